@@ -8,13 +8,19 @@ const long = [
   "test/chaos/rounds.test.ts",
   "test/processes/{master,worker,both}-killed.test.ts",
   "test/processes/{snapshot-restart,stopped-in-commit}.test.ts",
+  // Some thirty processes one after the other.
+  "test/processes/commands-document.test.ts",
+  "test/operations/long-*.test.ts",
 ];
 const processes = [
-  "test/{processes,faults}/**/*.test.ts",
+  "test/{processes,faults,operations}/**/*.test.ts",
+  "test/released/{data,program}.test.ts",
   // Beside the code, and yet they start whole clusters.
   "src/cli/{up,compiled}.test.ts",
 ];
 const browser = ["test/{browser,acceptance}/**/*.test.ts"];
+/** They fetch other versions of Node: `npm run versions`. */
+const versions = ["test/versions/**/*.test.ts"];
 const cluster = ["test/{simulator,scenarios,golden}/**/*.test.ts"];
 
 /** Small files that take long. Vitest begins with the largest, and would run these alone in the end. */
@@ -32,13 +38,14 @@ class SlowFirst extends BaseSequencer {
 /** One more than there are cores, for some tests wait. */
 const busyWorkers = Math.min(availableParallelism(), 4) + 1;
 
-// Four projects in two groups, one group after the other, and a fifth that `npm test` leaves out:
+// Four projects in two groups, one group after the other, and two that `npm test` leaves out:
 //   unit       what stands beside the code, conformance of the engines, tidy, examples: all the rest.
 //              Its files share a process, so that what many import is loaded once: no file may leave anything behind
 //   cluster    the simulator's seeds, scenarios, golden journals: deterministic, busy on one core each
 //   processes  real masters and workers, killed and cut off
 //   browser    the dashboard of such a cluster in Chromium
 //   long       masters and workers killed many times, a round of chaos for every nemesis
+//   long-versions  a cluster whose masters and workers run on different versions of Node
 // In a group vitest begins with the project whose name comes first: it has the longest files.
 export default defineConfig({
   plugins: mutantPlugins(),
@@ -48,14 +55,21 @@ export default defineConfig({
     // Bounds for what hangs. On a busy machine a sound test takes many times as long as on a quiet one.
     testTimeout: 300_000,
     hookTimeout: 300_000,
-    expect: { poll: { timeout: 30_000 } },
+    expect: { poll: { timeout: 240_000 } },
     projects: [
       {
         extends: true,
         test: {
           name: "unit",
           include: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
-          exclude: [...long, ...processes, ...cluster, ...browser, "**/node_modules/**"],
+          exclude: [
+            ...long,
+            ...processes,
+            ...cluster,
+            ...browser,
+            ...versions,
+            "**/node_modules/**",
+          ],
           isolate: false,
           maxWorkers: busyWorkers,
           sequence: { groupOrder: 0 },
@@ -102,6 +116,16 @@ export default defineConfig({
           // The machine to itself: these are about clocks.
           maxWorkers: 1,
           sequence: { groupOrder: 2 },
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: "long-versions",
+          include: versions,
+          globalSetup: ["test/processes/no-process-left.ts"],
+          maxWorkers: 1,
+          sequence: { groupOrder: 3 },
         },
       },
     ],

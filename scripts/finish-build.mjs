@@ -1,6 +1,18 @@
-// The last step of a build: the compiled CLI becomes executable.
-import { chmod } from "node:fs/promises";
+// The last step of a build: the compiled CLI becomes executable, and what was compiled from sources that are gone is
+// removed, so that no package holds it.
+import { chmod, readdir, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 
-await chmod(new URL("../dist/cli/main.js", import.meta.url), 0o755).catch((error) => {
+const root = join(import.meta.dirname, "..");
+const dist = join(root, "dist");
+
+for (const path of await readdir(dist, { recursive: true }).catch(() => [])) {
+  const [, module] = /^(?!dashboard\/)(.+?)(?:\.d\.ts|\.js|\.js\.map)$/.exec(path) ?? [];
+  if (module === undefined || existsSync(join(root, "src", `${module}.ts`))) continue;
+  await rm(join(dist, path), { force: true });
+}
+
+await chmod(join(dist, "cli/main.js"), 0o755).catch((error) => {
   if (error.code !== "ENOENT") throw error;
 });

@@ -25,7 +25,13 @@ for (let n = 1; n <= Number(count); n++) {
 
 function join(id: string, pool: string): void {
   const incarnation = randomBytes(8).toString("hex");
-  const identity = { id, incarnation, version, journalId: null };
+  const identity = {
+    id,
+    incarnation,
+    version,
+    journalId: null,
+    seen: () => ({ position: null, term: 0 }),
+  };
   const info: WorkerInfo = {
     id,
     incarnation,
@@ -53,6 +59,9 @@ function join(id: string, pool: string): void {
     onRefused: ({ message }) => {
       throw new Error(message);
     },
+    onOlderCopy: (message) => {
+      throw new Error(message);
+    },
   });
   const agent = new Agent(
     { info, slotsMax: 2, predecessor: [] },
@@ -70,6 +79,7 @@ function join(id: string, pool: string): void {
       close: (session, reason) => sessions.close(session, reason),
       defer: (fire) => void setImmediate(fire),
       machine: () => ({ memoryFreeMiB: 4_096, diskFreeBytes: 10 ** 11 }),
+      position: () => null,
       onExit: () => sessions.stop("left"),
     },
   );

@@ -9,7 +9,7 @@ import type { Viewing } from "./viewers.ts";
 import { longTasksOf, slotsPerWorker } from "./world.ts";
 import type { Size } from "./world.ts";
 
-/** Of issue 4. */
+/** What a dashboard needs to feel quick. */
 export const targets = {
   p99Ms: 100,
   viewerBytesPerSecond: 200_000,

@@ -43,6 +43,14 @@ groups:
         annotations:
           summary: 'Journal or disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Submits are refused from 80 %.'
           runbook_url: docs/runbooks.md#skeindiskfull
+      - alert: SkeinJournalEngine
+        expr: max by (instance, kind) (skein_journal_warnings{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The journal of {{ $labels.instance }} works, but something is wrong with its engine: {{ $labels.kind }}.'
+          runbook_url: docs/runbooks.md#skeinjournalengine
       - alert: SkeinJournalSlow
         expr: >-
           histogram_quantile(0.99, sum by (le, instance)

@@ -12,6 +12,8 @@ import { defer } from "../sdk/deferred.ts";
 import type { Io } from "./io.ts";
 
 export interface Ready {
+  /** The last line of a worker that was drained: it is not to come back. */
+  readonly left?: boolean;
   readonly url?: string;
   readonly amounts?: Readonly<Record<string, number>>;
 }
@@ -22,9 +24,13 @@ export interface Child {
   readonly pid: number;
   readonly ready: Promise<Ready>;
   readonly lives: boolean;
+  /** It has said that it goes for good. */
+  readonly hasLeft: boolean;
   /** Resolves, never rejects, with how it ended. */
   readonly exited: Promise<Exit>;
   kill(signal: NodeJS.Signals): void;
+  /** It will be told to end soon: whoever wants to work in its place may wait for that. */
+  announceEnd(): void;
   /** Lets go of its stdin: it then ends by itself, and at once. */
   release(): void;
 }
@@ -74,9 +80,11 @@ export function startChild({ name, args, env, onLine }: ChildOptions): Child {
     return exit;
   });
   const ready = defer<Ready>();
+  let hasLeft = false;
   createInterface({ input: stdout }).on("line", (line) => {
-    const said = parseReady(line);
-    if (said) ready.resolve(said);
+    const said = parseLine(line);
+    if (said?.ready) ready.resolve(said);
+    hasLeft ||= said?.left === true;
   });
   void exited.then((exit) => ready.reject(new ChildFailed(name, exit)));
   // Whoever does not wait for it is not to be ended by it.
@@ -88,8 +96,12 @@ export function startChild({ name, args, env, onLine }: ChildOptions): Child {
     get lives() {
       return child.exitCode === null && child.signalCode === null;
     },
+    get hasLeft() {
+      return hasLeft;
+    },
     exited,
     kill: (signal) => void child.kill(signal),
+    announceEnd: () => void (stdin.writable && stdin.write("ending\n")),
     release: () => void stdin.end(),
   };
 }
@@ -104,10 +116,9 @@ function endOf(child: ChildProcess): Promise<Exit> {
   });
 }
 
-function parseReady(line: string): Ready | undefined {
+function parseLine(line: string): (Ready & { readonly ready?: boolean }) | undefined {
   try {
-    const said = JSON.parse(line) as Ready & { readonly ready?: boolean };
-    return said.ready ? said : undefined;
+    return JSON.parse(line) as Ready & { readonly ready?: boolean };
   } catch {
     return undefined; // some other line
   }

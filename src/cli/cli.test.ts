@@ -24,6 +24,15 @@ describe("a command line that is not understood", () => {
     `);
   });
 
+  test("in the words of other programs is told where it stands here", async () => {
+    const { code, stderr } = await run("cancel 4f2a");
+    expect({ code, stderr }).toMatchObject({
+      code: 2,
+      stderr: "error: Unknown command 'cancel'.\n  fix  Did you mean job cancel?\n",
+    });
+    expect((await run("ps")).stderr).toContain("Did you mean job list?");
+  });
+
   test("of a group without a command gets the group's help on stderr", async () => {
     const { code, stdout, stderr } = await run("queue");
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
@@ -200,7 +209,7 @@ describe("job cancel and retry", () => {
     expect(await cluster.run("job retry aaaa")).toMatchInlineSnapshot(`
       {
         "code": 0,
-        "stderr": "✔ Job bbbb91c0 retries 10 tasks of 4f2a91c0.   watch: skein watch bbbb91c0
+        "stderr": "✔ Job bbbb91c0 retries 10 tasks of 4f2a91c0.   watch: skein watch bbbb91c0   all results: skein results bbbb91c0 -f --whole
       ",
         "stdout": "",
       }

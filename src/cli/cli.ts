@@ -16,6 +16,8 @@ import type { Step } from "./wrap.ts";
 
 export interface CliFlags extends StyleFlags {
   readonly debug: boolean;
+  /** Words behind the first `--`; undefined where there is none. */
+  readonly behindDashes?: readonly string[] | undefined;
 }
 
 /** Version of the documents that --json prints. */

@@ -6,6 +6,7 @@ import { createLog } from "../lib/log.ts";
 import type { Log, LogLevel } from "../lib/log.ts";
 import type { Cli } from "./cli.ts";
 import { defer } from "../sdk/deferred.ts";
+import { watchNpx } from "./npx-parent.ts";
 import { oneOf } from "./options.ts";
 
 export interface LogOptions {
@@ -76,7 +77,10 @@ export function untilToldToEnd(cli: Cli, owned: boolean): Told {
     else insisted.resolve();
   };
   const stops = [cli.io.onInterrupt(owned ? () => {} : told), cli.io.onTerminate(told)];
-  if (owned) void drained(cli.io.stdin).then(() => asked.resolve("owner"));
+  if (!owned) stops.push(watchNpx(cli.io.env, told));
+  // What an owner writes says that the end is near; that it closes, that it is here.
+  if (owned) void drained(cli.io.stdin, tellOthers).then(() => asked.resolve("owner"));
+  void asked.promise.then(tellOthers);
   return {
     asked: asked.promise,
     insisted: insisted.promise,
@@ -84,10 +88,20 @@ export function untilToldToEnd(cli: Cli, owned: boolean): Told {
   };
 }
 
+/** Tells a process that starts in the same directory now that it need only wait a little. */
+async function tellOthers(): Promise<void> {
+  // A process that holds a lock has loaded that module already. `--help` does not need it.
+  const { sayEnding } = await import("../lib/file-lock.ts");
+  sayEnding();
+}
+
 /** Resolves when a stream has ended, well or not. */
-export async function drained(stream: AsyncIterable<unknown>): Promise<void> {
+export async function drained(
+  stream: AsyncIterable<unknown>,
+  onData: () => unknown = () => {},
+): Promise<void> {
   try {
-    for await (const _ of stream);
+    for await (const _ of stream) void onData();
   } catch {
     // A broken pipe is an end too.
   }

@@ -1,5 +1,6 @@
 // Errors as people see them: what happened, why, what to do. And the exit code that says the same.
 
+import { isNoSpace, systemCode } from "../lib/no-space.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import { exitCodes } from "./exit-codes.ts";
@@ -28,7 +29,6 @@ const selfExplaining: ReadonlySet<ErrorCode> = new Set([
   "unreachable",
 ]);
 
-const full: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT"]);
 /** A path that was named cannot be used. */
 const places: ReadonlySet<string> = new Set([
   "EACCES",
@@ -44,13 +44,13 @@ export function usageError(message: string, hint?: string): SkeinError {
   return new SkeinError("usage", message, hint === undefined ? {} : { hint });
 }
 
-export function exitCodeOf(error: unknown): number {
+export function exitCodeOf(thrown: unknown): number {
+  const error = firstOf(thrown);
   if (error instanceof Quit) return error.exit;
   if (error instanceof PipeClosed) return exitCodes.pipe;
   if (error instanceof SkeinError) return error.kind.exit;
-  const code = error instanceof Error && "code" in error ? String(error.code) : "";
-  if (full.has(code)) return exitCodes.limit;
-  return places.has(code) ? exitCodes.usage : exitCodes.internal;
+  if (isNoSpace(error)) return exitCodes.limit;
+  return places.has(systemCode(error)) ? exitCodes.usage : exitCodes.internal;
 }
 
 /** The lines for stderr; "" when nothing is to be said. */
@@ -61,7 +61,17 @@ export function describeError(error: unknown, style: Style, debug: boolean): str
   return lines.map((line) => `${line}\n`).join("");
 }
 
-function linesOf(error: unknown, style: Style): string[] {
+/** What went wrong first: on its way out a broken program fails to close one thing after the other. */
+function firstOf(error: unknown): unknown {
+  if (!(error instanceof Error)) return error;
+  // Of `await using`: an error while another one was on its way.
+  if ("suppressed" in error) return firstOf(error.suppressed);
+  const inner: unknown = error instanceof AggregateError ? error.errors[0] : undefined;
+  return inner === undefined ? error : firstOf(inner);
+}
+
+function linesOf(thrown: unknown, style: Style): string[] {
+  const error = firstOf(thrown);
   if (error instanceof SkeinError) return skeinLines(error, style);
   if (error instanceof Error && "syscall" in error) return systemLines(error, style);
   return bugLines(error, style);
@@ -71,6 +81,7 @@ const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>
   EACCES: ["permission denied", "Change its permissions, or choose another place."],
   EDQUOT: ["the quota is used up", "Free space, or choose another place."],
   EEXIST: ["it exists already", "Choose another name."],
+  EFBIG: ["no file may grow this large", "Raise the limit (ulimit -f), or choose another place."],
   EISDIR: ["it is a folder", "Name a file."],
   ENOENT: ["no such file or folder", "Correct the path, or make the folder first."],
   ENOSPC: ["no space is left on the disk", "Free space, or choose another place."],
@@ -81,8 +92,8 @@ const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>
 
 /** The system refused: a path that may not be written, a disk that is full. */
 function systemLines(error: Error, style: Style): string[] {
-  const { code = "", path }: NodeJS.ErrnoException = error;
-  const words = systemWords[code];
+  const { path }: NodeJS.ErrnoException = error;
+  const words = systemWords[systemCode(error)];
   if (!words || path === undefined) {
     const fix = "Look at the path, its permissions, and the free space there.";
     return [...headLines(error.message, style), ...block("fix", fix, style)];

@@ -12,6 +12,8 @@ export const exitCodes = {
   partly: 8,
   limit: 9,
   internal: 70,
+  notExecutable: 126,
+  noProgram: 127,
   interrupted: 130,
   pipe: 141,
 } as const;
@@ -28,6 +30,8 @@ export const exitCodeTexts: readonly (readonly [code: number, text: string])[] =
   [exitCodes.partly, "some of several were done, some not"],
   [exitCodes.limit, "a limit is reached: try again later"],
   [exitCodes.internal, "an error inside Skein: please report it"],
+  [exitCodes.notExecutable, "`skein run`: the program cannot be executed"],
+  [exitCodes.noProgram, "`skein run`: there is no such program"],
   [exitCodes.interrupted, "interrupted (Ctrl-C)"],
   [exitCodes.pipe, "nobody reads the output any more"],
 ];

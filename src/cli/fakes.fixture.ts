@@ -27,12 +27,14 @@ export interface FakeIo extends Io {
   /** What was written, in its order. */
   readonly pieces: readonly Piece[];
   interrupt(): void;
+  press(key: string): void;
 }
 
 export function fakeIo({ env = {}, columns, stdin = "" }: FakeOptions = {}): FakeIo {
   const text = { stdout: "", stderr: "" };
   const pieces: Piece[] = [];
   const listeners = new Set<() => void>();
+  const keyListeners = new Set<(key: string) => void>();
   const sink = (name: "stdout" | "stderr"): Sink => ({
     isTTY: columns !== undefined,
     columns,
@@ -61,9 +63,14 @@ export function fakeIo({ env = {}, columns, stdin = "" }: FakeOptions = {}): Fak
       return () => void listeners.delete(listener);
     },
     onTerminate: () => () => {},
+    onKey: (listener) => {
+      keyListeners.add(listener);
+      return () => void keyListeners.delete(listener);
+    },
     text,
     pieces,
     interrupt: () => listeners.forEach((listener) => listener()),
+    press: (key) => keyListeners.forEach((listener) => listener(key)),
   };
 }
 

@@ -50,7 +50,8 @@ export async function followTask(
   }
 }
 
-async function followAttempt(
+/** All that one attempt prints, until it has ended. */
+export async function followAttempt(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number,

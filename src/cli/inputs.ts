@@ -1,12 +1,14 @@
-// What --input means: a range, lines of a file or of stdin, or paths that fit a pattern.
+// What --input means: a range, lines of a file or of stdin, or paths that fit a pattern; and --rows: what is in a file.
 
-import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { SkeinError } from "../protocol/errors.ts";
+import { decoded } from "./decoded.ts";
+import type { TextSource } from "./decoded.ts";
 import { usageError } from "./errors.ts";
 import { glob, isPattern } from "./glob.ts";
 import type { Io } from "./io.ts";
+import { jsonLines } from "./json-lines.ts";
+import { rowsOf } from "./rows.ts";
 
 export interface Inputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
@@ -19,6 +21,21 @@ export interface InputOptions {
   readonly cwd: string;
   /** Lines are texts, not JSON. */
   readonly text: boolean;
+  /** Lines of stdin are, whatever `text` says. */
+  readonly textOnStdin?: boolean;
+  /** Texts end with a zero byte, as `find -print0` writes them. */
+  readonly null?: boolean | undefined;
+  readonly encoding?: string | undefined;
+  /** Called with what may not be meant: a file whose path became an input. */
+  readonly onPlainFile?: ((word: string) => void) | undefined;
+}
+
+export interface RowOptions {
+  readonly stdin: Io["stdin"];
+  readonly cwd: string;
+  readonly encoding?: string | undefined;
+  readonly separator?: string | undefined;
+  readonly header: boolean;
 }
 
 const rangeMax = 10_000_000;
@@ -27,6 +44,27 @@ const rangeMax = 10_000_000;
 export async function readInputs(words: readonly string[], options: InputOptions): Promise<Inputs> {
   const parts: Inputs[] = [];
   for (const word of words) parts.push(await readOne(word, options));
+  return allOf(parts);
+}
+
+/** The rows of all files that --rows names. */
+export async function readRows(files: readonly string[], options: RowOptions): Promise<Inputs> {
+  const { stdin, cwd, encoding, separator, header } = options;
+  const parts: Inputs[] = [];
+  for (const name of files) {
+    const file = name === "-" ? undefined : resolve(cwd, name);
+    if (file === undefined) checkPiped(stdin, "--rows");
+    else if (!(await stat(file).catch(() => undefined))?.isFile()) {
+      throw usageError(`--rows: there is no file "${name}".`, "Look at the path.");
+    }
+    const shown = file === undefined ? "stdin" : name;
+    const source = { name: shown, file, stream: stdin, encoding };
+    parts.push({ items: rowsOf(source, { separator, header }), size: undefined });
+  }
+  return allOf(parts);
+}
+
+export function allOf(parts: readonly Inputs[]): Inputs {
   const [only] = parts;
   if (only && parts.length === 1) return only;
   const sizes = parts.map(({ size }) => size);
@@ -41,10 +79,9 @@ async function readOne(word: string, options: InputOptions): Promise<Inputs> {
   const range = parseRange(word);
   if (range) return range;
   if (word === "-") {
-    if (options.stdin.isTTY) {
-      throw usageError("--input - reads stdin, and stdin is a terminal.", "Pipe lines into it.");
-    }
-    return { items: lines(options.stdin, "stdin", options.text), size: undefined };
+    checkPiped(options.stdin, "--input");
+    const text = options.text || options.textOnStdin === true;
+    return linesOf({ name: "stdin", stream: options.stdin }, { ...options, text });
   }
   if (isPattern(word)) {
     const paths = await glob(word, options.cwd);
@@ -59,10 +96,23 @@ async function readOne(word: string, options: InputOptions): Promise<Inputs> {
       "Give 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
     );
   }
-  if (options.text || /\.(ndjson|jsonl)$/.test(word)) {
-    return { items: lines(createReadStream(file), word, options.text), size: undefined };
+  if (/\.(ndjson|jsonl)$/i.test(word)) {
+    return linesOf({ name: word, file }, { ...options, null: false });
   }
+  if (options.text) return linesOf({ name: word, file }, options);
+  options.onPlainFile?.(word);
   return { items: [file], size: 1 };
+}
+
+function linesOf(source: TextSource, { text, null: zero, encoding }: InputOptions): Inputs {
+  const lines = decoded({ ...source, encoding });
+  const end = zero ? "\0" : "\n";
+  return { items: jsonLines(lines, source.name, { text, end }), size: undefined };
+}
+
+function checkPiped(stdin: Io["stdin"], flag: string): void {
+  if (!stdin.isTTY) return;
+  throw usageError(`${flag} - reads stdin, and stdin is a terminal.`, "Pipe something into it.");
 }
 
 function parseRange(word: string): Inputs | undefined {
@@ -86,49 +136,4 @@ function* numbers(first: number, step: number, size: number): Generator<number> 
 
 async function* joined(parts: readonly Inputs[]): AsyncGenerator<unknown> {
   for (const { items } of parts) yield* items;
-}
-
-async function* lines(
-  source: AsyncIterable<Uint8Array | string>,
-  name: string,
-  text: boolean,
-): AsyncGenerator<unknown> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  let number = 0;
-  for await (const chunk of source) {
-    rest += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
-    const pieces = rest.split("\n");
-    rest = pieces.pop() ?? "";
-    for (const line of pieces) {
-      number++;
-      const value = parseLine(line, { name, number, text });
-      if (value !== undefined) yield value;
-    }
-  }
-  const value = parseLine(rest, { name, number: number + 1, text });
-  if (value !== undefined) yield value;
-}
-
-/** Empty lines are no inputs. */
-function parseLine(
-  raw: string,
-  {
-    name,
-    number,
-    text,
-  }: { readonly name: string; readonly number: number; readonly text: boolean },
-): unknown {
-  const line = raw.endsWith("\r") ? raw.slice(0, -1) : raw;
-  if (line.trim() === "") return undefined;
-  if (text) return line;
-  try {
-    return JSON.parse(line);
-  } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new SkeinError("bad_line", `Line ${number} of ${name}: ${why}`, {
-      cause,
-      hint: "Write one JSON value a line, or add --text to take each line as a text.",
-    });
-  }
 }

@@ -2,7 +2,9 @@
 
 import { once } from "node:events";
 import { exitCodes } from "./exit-codes.ts";
+import { hangUpEndsDaemon, isUnderNohup } from "./hang-up.ts";
 import type { Machine } from "./doctor/machine.ts";
+import type { StdinSource } from "./stdin-source.ts";
 
 export interface Sink {
   readonly isTTY: boolean;
@@ -17,7 +19,11 @@ export interface Sink {
 
 export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
-  readonly stdin: AsyncIterable<Uint8Array | string> & { readonly isTTY: boolean };
+  readonly stdin: AsyncIterable<Uint8Array | string> & {
+    readonly isTTY: boolean;
+    /** Where it comes from; left out, it is a pipe that ends. */
+    readonly source?: () => Promise<StdinSource>;
+  };
   readonly stdout: Sink;
   readonly stderr: Sink;
   /** Milliseconds since 1970. */
@@ -31,8 +37,10 @@ export interface Io {
    * stops it.
    */
   onInterrupt(listener: () => void): () => void;
-  /** The same for a polite request to end (SIGTERM, SIGHUP). */
+  /** The same for a polite request to end: SIGTERM, and a closed terminal (hang-up.ts). */
   onTerminate(listener: () => void): () => void;
+  /** Calls `listener` for each key at a terminal, until the function that it returns is called. */
+  onKey?(listener: (key: string) => void): () => void;
 }
 
 /** What `signal` is aborted with. */
@@ -57,6 +65,8 @@ export function processIo(): Io {
     const code = isClosed ? pipeExit : exitCodes.limit;
     setTimeout(() => process.exit(code), pipeGraceMs).unref();
   };
+  // A process that listens to SIGHUP does not end by it.
+  if (isUnderNohup()) process.on("SIGHUP", () => {});
   process.stdout.on("error", closed);
   // Nobody is left to be told.
   process.stderr.on("error", () => {});
@@ -67,13 +77,26 @@ export function processIo(): Io {
       get isTTY() {
         return process.stdin.isTTY === true;
       },
+      source: async () => (await import("./stdin-source.ts")).stdinSource(),
     },
     stdout: sinkOf(process.stdout, pipe.signal),
     stderr: sinkOf(process.stderr, left.signal),
     now: () => Date.now(),
     signal: pipe.signal,
     onInterrupt: (listener) => onSignals(["SIGINT"], listener),
-    onTerminate: (listener) => onSignals(["SIGTERM", "SIGHUP"], listener),
+    onTerminate: (listener) => {
+      const stops = [
+        onSignals(["SIGTERM"], listener),
+        onSignals(["SIGHUP"], hangUpEndsDaemon() ? listener : () => {}),
+      ];
+      return () => stops.forEach((stop) => stop());
+    },
+    onKey: (listener) => {
+      if (!process.stdin.isTTY) return () => {};
+      // Loaded here, since few commands need it and all start with this file.
+      const began = import("./keys.ts").then(({ onKeys }) => onKeys(process.stdin, listener));
+      return () => void began.then((stop) => stop());
+    },
   };
 }
 

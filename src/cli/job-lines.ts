@@ -92,7 +92,13 @@ class JobLines {
 
   end(): void {
     const say = (text: string) => this.#cli.say(this.#cli.err.dim(text));
-    if (this.#count === 0) say(`${shortId(this.#job)}: no line fits.`);
+    const { grep, since, stream, tail, attempt } = this.#o;
+    const isSearch =
+      stream !== "both" || [grep, since, tail, attempt].some((one) => one !== undefined);
+    const name = shortId(this.#job);
+    // A power cut may have taken what there was. Only the log of one task knows how much it printed.
+    const nothing = `no line is kept. \`skein logs ${name}/0\` says whether its first task printed any`;
+    if (this.#count === 0) say(`${name}: ${isSearch ? "no line fits" : nothing}.`);
     if (this.#more) say(`${plural(this.#count, "line")} are shown; --limit shows more.`);
     if (this.#partial) say(`Lines may be missing: ${this.#partial}.`);
   }

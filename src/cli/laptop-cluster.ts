@@ -1,15 +1,16 @@
 // The processes of `skein up`: masters and workers, started, watched, ended.
 
 import { readFile } from "node:fs/promises";
-import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { createClient } from "../client/index.ts";
 import type { Client } from "../client/index.ts";
 import { delay } from "../lib/abort.ts";
+import { usable } from "../lib/capacity.ts";
 import { startChild } from "./children.ts";
 import type { Child, Ready } from "./children.ts";
 import type { Io } from "./io.ts";
 import { httpTransport } from "./http-transport.ts";
+import type { Post } from "./revival.ts";
 
 export interface LaptopOptions {
   readonly dataDir: string;
@@ -24,16 +25,9 @@ export interface LaptopOptions {
   readonly onLine: (child: string, line: string) => void;
 }
 
-export interface MasterChild {
-  readonly id: string;
-  /** "" until it answers. */
-  url: string;
-  readonly child: Child;
-}
-
-export interface WorkerChild {
-  readonly id: string;
-  readonly child: Child;
+export interface MasterPost extends Post {
+  /** "" until it answers; the same for all processes that do its work. */
+  readonly url: string;
 }
 
 /** Running tasks get this long when all is to end. */
@@ -52,8 +46,8 @@ const mib = 1024 * 1024;
 const memoryShare = 0.8;
 
 export class LaptopCluster {
-  readonly masters: MasterChild[] = [];
-  readonly workers: WorkerChild[] = [];
+  readonly masters: Master[] = [];
+  readonly workers: Worker[] = [];
   readonly #options: LaptopOptions;
   #token = "";
   #client: Client | undefined;
@@ -73,8 +67,12 @@ export class LaptopCluster {
     return this.#token;
   }
 
+  get posts(): readonly Post[] {
+    return [...this.masters, ...this.workers];
+  }
+
   get children(): readonly Child[] {
-    return [...this.masters, ...this.workers].map(({ child }) => child);
+    return this.posts.map(({ child }) => child);
   }
 
   /** Until all masters answer. @throws ChildFailed */
@@ -95,8 +93,8 @@ export class LaptopCluster {
     const share = shareOf(workers.length);
     for (const id of workers) {
       const place = ["--data", dataDir, ...this.urls.flatMap((url) => ["--master", url])];
-      const child = this.#start(`worker ${id}`, ["worker", ...place, "--id", id, ...share]);
-      this.workers.push({ id, child });
+      const args = ["worker", ...place, "--id", id, ...share];
+      this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
     }
   }
 
@@ -106,7 +104,8 @@ export class LaptopCluster {
     const wanted = new Set(this.workers.map(({ id }) => id));
     const end = performance.now() + registeredMs;
     while (performance.now() < end) {
-      const page = await this.#client?.workers({ limit: 1_000 });
+      // A master that has just died is being started again.
+      const page = await this.#client?.workers({ limit: 1_000 }).catch(() => undefined);
       const there = page?.items.filter((one) => one.connected && wanted.has(one.id)) ?? [];
       if (there.length === wanted.size) break;
       await delay(lookMs);
@@ -123,6 +122,11 @@ export class LaptopCluster {
       // The master is gone: whatever runs will be asked for by the next one.
       return 0;
     }
+  }
+
+  /** A cluster that is started in this directory meanwhile is told to wait. */
+  announceEnd(): void {
+    for (const child of this.children) child.announceEnd();
   }
 
   /** Workers first, which let their tasks end; then the masters, the leader last: so nobody is elected. */
@@ -153,21 +157,18 @@ export class LaptopCluster {
 
   #startMaster(id: string, port: number): void {
     const { dataDir, masters } = this.#options;
-    const place = ["--data", dataDir, "--id", id, "--port", String(port)];
-    const child = this.#start(masters === 1 ? "master" : `master ${id}`, ["master", ...place]);
-    this.masters.push({ id, url: "", child });
+    const name = masters === 1 ? "master" : `master ${id}`;
+    const start = (at: number) =>
+      this.#start(name, ["master", "--data", dataDir, "--id", id, "--port", String(at)]);
+    this.masters.push(new Master(id, port, start));
   }
 
   async #answers(): Promise<void> {
-    await Promise.all(
-      this.masters.map(async (master) => {
-        master.url = (await master.child.ready).url ?? "";
-      }),
-    );
+    await Promise.all(this.masters.map((master) => master.answers()));
   }
 
   /** The master that says it leads. */
-  async leader(): Promise<MasterChild | undefined> {
+  async leader(): Promise<MasterPost | undefined> {
     const living = this.masters.filter(({ child, url }) => child.lives && url !== "");
     const leads = await Promise.all(
       living.map(async ({ url }) => {
@@ -190,6 +191,49 @@ export class LaptopCluster {
     const { env, logLevel, onLine } = this.#options;
     const log = ["--log-level", logLevel, "--log-format", "text"];
     return startChild({ name, args: [...args, ...log], env, onLine: (line) => onLine(name, line) });
+  }
+}
+
+class Master implements MasterPost {
+  readonly kind = "master";
+  readonly id: string;
+  url = "";
+  child: Child;
+  readonly #start: (port: number) => Child;
+
+  constructor(id: string, port: number, start: (port: number) => Child) {
+    this.id = id;
+    this.#start = start;
+    this.child = start(port);
+  }
+
+  /** @throws ChildFailed */
+  async answers(): Promise<void> {
+    this.url ||= (await this.child.ready).url ?? "";
+  }
+
+  /** Where clients and workers look for it. */
+  startAgain(): Child {
+    this.child = this.#start(Number(new URL(this.url).port || 80));
+    return this.child;
+  }
+}
+
+class Worker implements Post {
+  readonly kind = "worker";
+  readonly id: string;
+  child: Child;
+  readonly #start: () => Child;
+
+  constructor(id: string, start: () => Child) {
+    this.id = id;
+    this.#start = start;
+    this.child = start();
+  }
+
+  startAgain(): Child {
+    this.child = this.#start();
+    return this.child;
   }
 }
 
@@ -217,7 +261,8 @@ async function ended(children: readonly Child[], ms: number): Promise<void> {
 /** One worker offers what it finds; several split it. */
 function shareOf(workers: number): readonly string[] {
   if (workers <= 1) return [];
-  const cpus = Math.max(1, Math.floor(availableParallelism() / workers));
-  const memoryMiB = Math.floor(((totalmem() / mib) * memoryShare) / workers);
+  const all = usable();
+  const cpus = Math.max(1, Math.floor(all.cpus / workers));
+  const memoryMiB = Math.floor(((all.memoryBytes / mib) * memoryShare) / workers);
   return ["--cpus", String(cpus), "--memory", `${memoryMiB}MiB`];
 }

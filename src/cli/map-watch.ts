@@ -11,6 +11,9 @@ import { count, duration, shortId } from "./format.ts";
 import { bar } from "./render.ts";
 import { errorText } from "./task-error.ts";
 
+/** What is written of an outcome; a function writes by itself, when its turn has come. */
+export type Show = (outcome: Outcome<unknown>) => string | (() => Promise<void>);
+
 export interface Tally {
   succeeded: number;
   failed: number;
@@ -31,14 +34,19 @@ export class MapWatch {
   #total: number | undefined;
   #running = 0;
   #next = 0;
-  readonly #early = new Map<number, string>();
-  #lines = "";
+  readonly #show: Show;
+  readonly #early = new Map<number, ReturnType<Show>>();
+  #ready: ReturnType<Show>[] = [];
+  #readyChars = 0;
+  /** What is ready is written by one at a time. */
+  #writing: Promise<void> = Promise.resolve();
   #failureTold = false;
   readonly #samples: { readonly at: number; readonly done: number }[] = [];
 
-  constructor(cli: Cli, total: number | undefined) {
+  constructor(cli: Cli, total: number | undefined, show: Show = resultLine) {
     this.#cli = cli;
     this.#total = total;
+    this.#show = show;
   }
 
   get done(): number {
@@ -59,8 +67,8 @@ export class MapWatch {
     try {
       for await (const outcome of job.outcomes({ signal })) {
         this.#take(outcome, job.id);
-        if (this.#lines.length >= flushCharsMin) await this.#flush();
-        else if (this.#lines !== "") setImmediate(() => void this.#flush());
+        if (this.#readyChars >= flushCharsMin) await this.#flush();
+        else if (this.#ready.length > 0) setImmediate(() => void this.#flush().catch(() => {}));
       }
     } finally {
       drawing.abort();
@@ -72,19 +80,23 @@ export class MapWatch {
 
   #take(outcome: Outcome<unknown>, job: string): void {
     this.tally[outcome.state]++;
-    const value = outcome.state === "succeeded" ? outcome.value : null;
-    const line = `${JSON.stringify(value ?? null)}\n`;
     if (outcome.state === "failed") this.#tellFailure(outcome, job);
-    if (outcome.task !== this.#next) {
-      this.#early.set(outcome.task, line);
-      return;
+    const shown = this.#show(outcome);
+    if (outcome.task === this.#next) {
+      this.#next++;
+      this.#ready.push(shown);
+      this.#readyChars += shown.length;
+    } else this.#early.set(outcome.task, shown);
+    for (let ready = this.#takeNext(); ready !== undefined; ready = this.#takeNext()) {
+      this.#ready.push(ready);
+      this.#readyChars += ready.length;
     }
-    this.#lines += line;
-    this.#next++;
-    for (let ready = this.#early.get(this.#next); ready; ready = this.#early.get(this.#next)) {
-      this.#lines += ready;
-      this.#early.delete(this.#next++);
-    }
+  }
+
+  #takeNext(): ReturnType<Show> | undefined {
+    const ready = this.#early.get(this.#next);
+    if (ready !== undefined) this.#early.delete(this.#next++);
+    return ready;
   }
 
   /** The first failure, at once: the rest may take hours. */
@@ -101,11 +113,31 @@ export class MapWatch {
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
   }
 
-  async #flush(): Promise<void> {
-    if (this.#lines === "") return;
-    const lines = this.#lines;
-    this.#lines = "";
-    if (!this.#cli.print(lines)) await this.#cli.io.stdout.drained();
+  #flush(): Promise<void> {
+    this.#writing = this.#writing.then(() => this.#write());
+    return this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    const ready = this.#ready;
+    this.#ready = [];
+    this.#readyChars = 0;
+    let lines = "";
+    const print = async () => {
+      const text = lines;
+      lines = "";
+      if (text !== "" && !this.#cli.print(text)) await this.#cli.io.stdout.drained();
+    };
+    for (const piece of ready) {
+      if (typeof piece === "string") {
+        lines += piece;
+        continue;
+      }
+      await print();
+      this.#cli.progress("");
+      await piece();
+    }
+    await print();
   }
 
   async #draw(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
@@ -153,4 +185,10 @@ export class MapWatch {
     if (!first || now - first.at < drawMs) return 0;
     return ((this.done - first.done) / (now - first.at)) * 1_000;
   }
+}
+
+/** A task that did not succeed gives the line null, so that line n belongs to input n. */
+function resultLine(outcome: Outcome<unknown>): string {
+  const value = outcome.state === "succeeded" ? outcome.value : null;
+  return `${JSON.stringify(value ?? null)}\n`;
 }

@@ -176,6 +176,7 @@ function earlyFlags(argv: readonly string[]): CliFlags {
     noColor: seen.has("--no-color"),
     ascii: seen.has("--ascii"),
     debug: seen.has("--debug"),
+    behindDashes: end < 0 ? undefined : argv.slice(end + 1),
   };
 }
 
@@ -263,6 +264,29 @@ function calledOf(program: Command, argv: readonly string[]): string {
   return called;
 }
 
+/** What other programs call it, or where it stands here. */
+const elsewhere: Readonly<Record<string, string>> = {
+  cancel: "job cancel",
+  down: "Ctrl-C, where `skein up` runs",
+  drain: "worker drain",
+  exec: "run",
+  get: "job get",
+  jobs: "job list",
+  kill: "job cancel",
+  list: "job list",
+  ls: "job list",
+  masters: "master list",
+  ps: "job list",
+  queues: "queue list",
+  retry: "job retry",
+  start: "up",
+  stop: "job cancel",
+  submit: "run",
+  tasks: "task list",
+  top: "watch",
+  workers: "worker list",
+};
+
 const invalid =
   /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;
 
@@ -282,6 +306,10 @@ function ofCommander({ code, message }: CommanderError, called: string): Error {
     return usageError(`${option ?? argument}: "${value}" is invalid.`, right);
   const [what = "", ...more] = text.split("\n");
   const suggestion = more.map((line) => line.replace(/^\((.*)\)$/, "$1")).join(" ");
+  const [, word = ""] = /^unknown command '(.*)'/.exec(text) ?? [];
+  const known = called === "skein" && Object.hasOwn(elsewhere, word) ? elsewhere[word] : undefined;
+  if (known !== undefined)
+    return usageError(`Unknown command '${word}'.`, `Did you mean ${known}?`);
   const hint = suggestion === "" ? `\`${called} --help\` shows how it is used.` : suggestion;
   return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

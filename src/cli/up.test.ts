@@ -95,7 +95,7 @@ describe("a cluster on this machine", () => {
   });
 
   test("says who died, and how to start it again", async () => {
-    await using up = await startUp("e", []);
+    await using up = await startUp("e", ["--no-restart"]);
     const [worker] = up.ready.pids.workers;
     process.kill(worker?.pid ?? 0, "SIGKILL");
     await up.says(/The worker \S+ \(pid \d+\) ended: killed by SIGKILL/);
@@ -112,7 +112,7 @@ describe("a cluster on this machine", () => {
 
 describe("a cluster of three masters", () => {
   test("says who died and how to start it again, works on, and ends without an election", async () => {
-    await using up = await startUp("g", ["--masters", "3"]);
+    await using up = await startUp("g", ["--masters", "3", "--no-restart"]);
     expect(up.ready.masters.map(({ id }) => id)).toEqual(["m1", "m2", "m3"]);
     const leaderIn = async () => {
       const { stdout } = await skein("g", ["master", "list", "--json"]);

@@ -9,6 +9,9 @@
 //   C4. An aborted signal is thrown as it is, at once.
 //   C5. With several masters each read asks for at least what an answer before it rested on (`atLeast`): so a
 //       master that is behind shows no past, and not even what this client did itself is missed there.
+//   C7. A program says what it has seen of the journal. If an older copy of the cluster's data was put back, it is told so
+//       once. The call is made again then, unless it goes on from what is gone; and a job that is not there any more is
+//       called lost from then on, not unknown. A page does not say it: another master's dashboard may not send headers.
 //   C6. With several masters one that falls silent is left as if its connections were cut (vigil.ts), also by calls
 //       that may wait long and by streams.
 
@@ -16,10 +19,11 @@ import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
 import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
+import { positionHeader, seenHeader } from "../protocol/position-text.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { Vigil } from "./vigil.ts";
 import type { Watch } from "./vigil.ts";
-import { backoffMs, pause, reasonOf } from "./wait.ts";
+import { backoffMs, onAbort, pause, reasonOf } from "./wait.ts";
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
@@ -67,6 +71,9 @@ export class Caller {
   readonly #vigil: Vigil | undefined;
   /** The highest index that an answer rested on. */
   #seen = 0;
+  /** That answer's batch, as the master names it (C7). */
+  #position: string | undefined;
+  #isOlderCopy = false;
 
   constructor({ masters, token, transport, retryMs }: CallerOptions) {
     this.#masters = new MasterList(masters);
@@ -95,6 +102,7 @@ export class Caller {
       if (options.signal?.aborted) throw reasonOf(options.signal);
       const tried = await this.#try(request, options, read);
       if (tried.ok) return tried.value;
+      if (tried.isTold && !goesOn(request)) continue;
       if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
@@ -113,8 +121,11 @@ export class Caller {
     const { signal } = options;
     const master = this.#masters.current;
     const guard = this.#guard(master, signal);
+    let streams = false;
     const { method, body } = request;
     let headers = request.headers ? { ...this.#headers, ...request.headers } : this.#headers;
+    if (this.#position !== undefined && headers["authorization"] !== undefined)
+      headers = { ...headers, [seenHeader]: this.#position };
     if (request.key !== undefined) headers = { ...headers, "idempotency-key": request.key };
     try {
       const response = await this.#transport({
@@ -126,10 +137,12 @@ export class Caller {
         silenceMs: request.silenceMs ?? silenceMsDefault,
       });
       guard.watch?.heard();
-      this.#seen = Math.max(this.#seen, Number(response.header("skein-index")) || 0);
+      this.#see(response);
       if (response.status < 300) {
-        const body = request.streams ? this.#guarded(master, response.body, guard.lost) : undefined;
-        return { ok: true, value: await read(body ? { ...response, body } : response) };
+        const body = request.streams ? this.#guarded(master, response.body, guard) : undefined;
+        const value = await read(body ? { ...response, body } : response);
+        streams = body !== undefined;
+        return { ok: true, value };
       }
       return this.#refused(master, await readProblem(response, this.#masters.size > 1));
     } catch (error) {
@@ -141,7 +154,16 @@ export class Caller {
       return { ok: false, error: new SkeinError("unreachable", message, { cause: error }) };
     } finally {
       guard.watch?.end();
+      // A stream may be ended by the signal as long as somebody reads it.
+      if (!streams) guard.unlink();
     }
+  }
+
+  #see(response: TransportResponse): void {
+    const index = Number(response.header("skein-index")) || 0;
+    if (index < this.#seen) return;
+    this.#seen = index;
+    this.#position = response.header(positionHeader);
   }
 
   async #askWhether(aside: Transport, master: string, signal: AbortSignal): Promise<void> {
@@ -153,24 +175,23 @@ export class Caller {
 
   /** C6. */
   #guard(master: string, signal: AbortSignal | undefined): Guard {
-    const vigil = this.#vigil;
-    if (!vigil || this.#masters.size === 1) return { signal, watch: undefined, lost: undefined };
-    const silent = new AbortController();
+    const vigil = this.#masters.size === 1 ? undefined : this.#vigil;
+    if (!vigil && !signal) return unguarded;
+    // Its own, for whoever sends adds listeners too: the caller's may be that of a thousand calls.
+    const own = new AbortController();
+    const unlink = signal ? onAbort(signal, () => own.abort(reasonOf(signal))) : () => {};
+    if (!vigil) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
     const lost = () => {
       this.#masters.leave(master);
-      silent.abort(new Error("it has fallen silent"));
+      own.abort(new Error("it has fallen silent"));
     };
-    return {
-      signal: signal ? AbortSignal.any([signal, silent.signal]) : silent.signal,
-      watch: vigil.watch(master, lost),
-      lost,
-    };
+    return { signal: own.signal, watch: vigil.watch(master, lost), lost, unlink };
   }
 
   async *#guarded(
     master: string,
     body: AsyncIterable<Uint8Array>,
-    lost: (() => void) | undefined,
+    { lost, unlink }: Guard,
   ): AsyncGenerator<Uint8Array> {
     const watch = lost && this.#vigil?.watch(master, lost);
     try {
@@ -179,6 +200,7 @@ export class Caller {
         yield chunk;
       }
     } finally {
+      unlink();
       watch?.end();
     }
   }
@@ -196,6 +218,16 @@ export class Caller {
     if (foreign.has(error.code) && this.#masters.isWrong(master)) {
       const message = `${master} is no master of this cluster: ${error.message}`;
       return { ok: false, error: new SkeinError("unreachable", message) };
+    }
+    if (error.code === "older_copy") {
+      this.#isOlderCopy = true;
+      this.#seen = 0;
+      this.#position = undefined;
+      return { ok: false, error, isTold: true };
+    }
+    if (error.code === "not_found" && this.#isOlderCopy) {
+      const message = `${error.message} An older copy of the cluster's data was put back.`;
+      return { ok: false, error: new SkeinError("older_copy", message) };
     }
     const { leader } = error.details;
     if (leader !== undefined && this.#masters.follow(master, leader)) {
@@ -216,12 +248,26 @@ export class Caller {
   }
 }
 
+/** From where an earlier answer ended, which may be gone. */
+function goesOn({ path }: CallRequest): boolean {
+  return /[?&]after=/.test(path);
+}
+
 interface Guard {
   readonly signal: AbortSignal | undefined;
   /** None where there is no other master to go to. */
   readonly watch: Watch | undefined;
   readonly lost: (() => void) | undefined;
+  /** The caller's signal ends this no more. */
+  readonly unlink: () => void;
 }
+
+const unguarded: Guard = {
+  signal: undefined,
+  watch: undefined,
+  lost: undefined,
+  unlink: () => {},
+};
 
 /** Another master may do better. */
 const elsewhere: ReadonlySet<ErrorCode> = new Set(["not_leading", "unreachable", "stalled"]);
@@ -233,6 +279,8 @@ type Tried<T> =
       readonly error: SkeinError;
       /** The leader was named, and is asked next. */
       readonly followed?: boolean;
+      /** That an older copy was put back: it is not said again (C7). */
+      readonly isTold?: boolean;
     };
 
 function worthAnotherTry(code: ErrorCode, tries: number): boolean {

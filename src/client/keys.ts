@@ -8,7 +8,7 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { clientIdPattern, clientKeyText } from "../protocol/request-key.ts";
-import { reasonOf } from "./wait.ts";
+import { onAbort, reasonOf } from "./wait.ts";
 
 const lanesMax = 64;
 
@@ -70,17 +70,18 @@ export class IdempotencyKeys {
   #left(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(reasonOf(signal));
-      const stop = () => {
-        this.#waiting.delete(wake);
-        if (signal) reject(reasonOf(signal));
-      };
       const wake = () => {
         this.#waiting.delete(wake);
-        signal?.removeEventListener("abort", stop);
+        forget?.();
         resolve();
       };
       this.#waiting.add(wake);
-      signal?.addEventListener("abort", stop, { once: true });
+      const forget =
+        signal &&
+        onAbort(signal, () => {
+          this.#waiting.delete(wake);
+          reject(reasonOf(signal));
+        });
     });
   }
 }

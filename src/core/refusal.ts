@@ -12,12 +12,14 @@ export interface Refusal {
   readonly retryAfter?: number;
   /** Of `not_leading`: the address of the master that leads. */
   readonly leader?: string;
+  /** Of `key_reused`: the job that the key stands for. */
+  readonly job?: number;
 }
 
 export function refuse(
   code: ErrorCode,
   message: string,
-  more: Pick<Refusal, "hint" | "retryAfter" | "leader"> = {},
+  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job"> = {},
 ): Refusal {
   return { ok: false, code, message, ...more };
 }

@@ -9,7 +9,7 @@ import { isAway } from "./commands/worker.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
-import type { Job, State, TaskClass, Worker } from "./state.ts";
+import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
 export const snapshotVersion = 1;
 
@@ -114,6 +114,7 @@ export function decodeState(data: Plain): State {
   }
   const state = createState(String(loose["journalId"]));
   copyScalars(state, loose);
+  state.elections.push(...((loose["elections"] ?? []) as Election[])); // older ones do not say
   fill(state.masters, loose["masters"], (item) => ({ levels: [1, 1], process: null, ...item })); // older ones do not say
   fill(state.queues, loose["queues"], (queue) => ({
     ...queue,

@@ -17,6 +17,8 @@ export interface State {
   wall: number;
   featureLevel: number;
   leader: Leader | null;
+  /** The latest ones, in order: by them two journals of one id are told apart, see elections.ts. */
+  readonly elections: Election[];
   readonly masters: Map<string, MasterRecord>;
 
   readonly jobs: Map<JobNumber, Job>;
@@ -75,6 +77,14 @@ export interface Leader {
   readonly electedAt: number;
   readonly electedWall: number;
   readonly process: ProcessId | null;
+}
+
+export interface Election {
+  readonly term: number;
+  /** Of the batch that holds it. */
+  readonly index: number;
+  /** Of the master elected. */
+  readonly incarnation: string;
 }
 
 export interface MasterRecord {
@@ -320,6 +330,7 @@ export function createState(journalId: string): State {
     wall: 0,
     featureLevel: 1,
     leader: null,
+    elections: [],
     masters: new Map(),
     jobs: new Map(),
     jobNumbers: new Map(),

@@ -19,16 +19,23 @@ import { checkExpected, foreignJournal } from "./chain.ts";
 import { EtcdClient } from "./etcd/client.ts";
 import { hiddenLeader } from "./etcd/dial.ts";
 import { corruptCluster, EtcdRefusal } from "./etcd/errors.ts";
+import { FileWatch } from "./etcd/file-watch.ts";
 import { decodeId, encodeId, firstHead, JournalKeys } from "./etcd/keys.ts";
 import { readMetrics } from "./etcd/metrics.ts";
 import { isAbsent, methods, opPut, opRange, txn, txnAnswer } from "./etcd/messages.ts";
-import { survey, type EtcdSettings } from "./etcd/preflight.ts";
+import { refusedAtOpening, survey, type EtcdSettings } from "./etcd/preflight.ts";
 import { EtcdStore } from "./etcd/store.ts";
 import { parseEtcdUrl } from "./etcd/url.ts";
 import { followKey } from "./etcd/watch.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, JournalUsage, RefusalCode, StoredBatch } from "./journal.ts";
+import type {
+  EncodedBatch,
+  EngineWarning,
+  JournalUsage,
+  RefusalCode,
+  StoredBatch,
+} from "./journal.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 export interface EtcdJournalOptions {
@@ -64,41 +71,53 @@ export async function openEtcdJournal(options: EtcdJournalOptions): Promise<Etcd
   const client = new EtcdClient({ place, clock, ...(callMs !== undefined && { callMs }) });
   try {
     const settings = await survey(client, batchBytesMax + requestRoom);
-    const journalId = await create(client, wanted);
+    const journalId = await findOrCreate(client, wanted);
     if (wanted !== undefined && wanted !== journalId) throw foreignJournal(wanted, journalId);
     const bytesMax = options.bytesMax ?? Number.MAX_SAFE_INTEGER;
     return new EtcdJournal({ client, clock, settings, journalId, bytesMax });
   } catch (error) {
     client.close(closed(place.prefix));
-    throw error;
+    throw error instanceof EtcdRefusal ? refusedAtOpening(error, place) : error;
   }
 }
 
 /** The id of the journal below the prefix, which is made if nothing at all is there. */
-async function create(client: EtcdClient, wanted: string | undefined): Promise<string> {
+async function findOrCreate(client: EtcdClient, wanted: string | undefined): Promise<string> {
   const keys = new JournalKeys(client.place.prefix);
   const [from, end] = keys.all;
-  const ask = txn({
+  const look = [
+    opRange({ key: keys.journal }),
+    opRange({ key: from, end, keysOnly: true, limit: 1 }),
+  ];
+  // Only looked at first: an etcd whose quota is used up refuses each transaction that might write, and a master must
+  // start there all the same, since its trims make room.
+  const before = await client.call(methods.txn, txn({ success: look }), { linear: "read" });
+  const found = journalIn(before, keys);
+  if (found !== undefined) return found;
+  const create = txn({
     compare: [isAbsent(from, end)],
     success: [
       opPut(keys.journal, encodeId(wanted ?? newJournalId())),
       opPut(keys.head, firstHead),
       opRange({ key: keys.journal }),
     ],
-    failure: [
-      opRange({ key: keys.journal }),
-      opRange({ key: from, end, keysOnly: true, limit: 1 }),
-    ],
+    failure: look,
   });
-  const { ranges } = txnAnswer(await client.call(methods.txn, ask, { linear: true }));
-  const mark = ranges
-    .flatMap(({ values }) => values)
-    .find(({ key }) => key.equals(Buffer.from(keys.journal)));
+  const made = journalIn(await client.call(methods.txn, create, { linear: "write" }), keys);
+  if (made !== undefined) return made;
+  throw new EngineUnavailable(`etcd neither made nor found a journal below ${from}`);
+}
+
+/** Undefined where nothing at all stands below the prefix; a halt where something else does. */
+function journalIn(answer: Buffer, keys: JournalKeys): string | undefined {
+  const values = txnAnswer(answer).ranges.flatMap((range) => range.values);
+  const mark = values.find(({ key }) => key.equals(Buffer.from(keys.journal)));
   const found = mark && decodeId(mark.value);
   if (found !== undefined) return found;
-  const other = ranges.at(-1)?.values[0]?.key.toString() ?? keys.journal;
+  const other = values[0]?.key.toString();
+  if (other === undefined) return undefined;
   throw new JournalHalt("foreign_journal", {
-    what: `no journal can be made below ${from} in etcd`,
+    what: `no journal can be made below ${keys.all[0]} in etcd`,
     why: `something else is there (${other})`,
     todo: "Name a prefix of its own for this cluster",
   });
@@ -121,6 +140,7 @@ export class EtcdJournal implements Journal {
   readonly settings: EtcdSettings;
   readonly #parts: Parts;
   readonly #store: EtcdStore;
+  readonly #files: FileWatch;
   readonly #follows = new Set<() => void>();
   /** Why the last trim could not free what it deleted; the next one tries again. */
   #compactTrouble: Error | undefined;
@@ -130,6 +150,7 @@ export class EtcdJournal implements Journal {
     this.journalId = parts.journalId;
     this.settings = parts.settings;
     this.#store = new EtcdStore(parts.client, parts.journalId);
+    this.#files = new FileWatch(parts.client, parts.clock);
   }
 
   get notes(): readonly string[] {
@@ -137,6 +158,10 @@ export class EtcdJournal implements Journal {
     if (why === undefined) return this.settings.notes;
     const trouble = `etcd did not free what the last trim deleted: ${why}. The next trim tries again.`;
     return [...this.settings.notes, trouble];
+  }
+
+  get warnings(): readonly EngineWarning[] {
+    return this.#files.warnings;
   }
 
   members(): number | undefined {
@@ -190,7 +215,9 @@ export class EtcdJournal implements Journal {
     const corrupt = status.errors.find((one) => one.includes("CORRUPT"));
     if (corrupt !== undefined) throw corruptCluster(corrupt);
     const inUse = status.leader === hiddenLeader ? await this.#usedBytes() : status.bytesInUse;
-    const bytesMax = Math.min(status.quota || this.settings.quotaBytes, this.#parts.bytesMax);
+    const quota = status.quota || this.settings.quotaBytes;
+    await this.#files.look(status, quota);
+    const bytesMax = Math.min(quota, this.#parts.bytesMax);
     // With the alarm raised etcd takes no writes, whatever was freed since: it is full until disarmed.
     const isFull = status.errors.some((one) => one.includes("NOSPACE"));
     const bytes = isFull ? Math.max(inUse, bytesMax) : inUse;
@@ -249,6 +276,7 @@ export class EtcdJournal implements Journal {
       case "token":
         return refused("forbidden", why);
       case "compacted":
+      case "no_users":
       case "other":
         return { kind: "unknown", cause: refusal };
       default:

@@ -32,7 +32,8 @@
 // E9  Reads, verification, checkpoints and trims do not hold up appends by more than a slice.
 // E10 Every call ends. What the engine cannot answer now (it is away, or slow) rejects with
 //     `EngineUnavailable`, and with `unknown` for `append`: that is no halt. Nothing is tried again
-//     inside (J6): ask again after a pause.
+//     inside (J6): ask again after a pause. Opening keeps to it as well: an engine that starts, elects, is
+//     slow or is locked is unavailable; a halt says that a person has to do something.
 
 export interface BatchHeader {
   readonly journalId: string;
@@ -102,6 +103,16 @@ export interface JournalUsage {
   readonly diskFree: number;
 }
 
+/** What is wrong with an engine although it works: for the log, for `skein status`, and for alerts. */
+export interface EngineWarning {
+  /** Stays the same while the text changes. */
+  readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full";
+  /** A whole sentence. */
+  readonly text: string;
+  /** What ends it, as a whole sentence. */
+  readonly todo: string;
+}
+
 export interface Journal extends AsyncDisposable {
   readonly journalId: string;
   readonly engine: string;
@@ -126,6 +137,10 @@ export interface Journal extends AsyncDisposable {
   usage(): Promise<JournalUsage>;
   /** What whoever runs the engine should know now, found when it was opened or by the last trim: whole sentences. */
   readonly notes?: readonly string[];
+  /** Of a journal on a file system in memory: the name of that. All of it is lost at a reboot. */
+  readonly inMemory?: string | undefined;
+  /** What is wrong now and wants a person, as the last call of `usage` has found it. */
+  readonly warnings?: readonly EngineWarning[];
   /** Of an engine with members of its own, of which a majority must live: how many there are. */
   members?(): number | undefined;
   /** Walks the chain from `from` (default: the oldest kept); throws the halt that fits. */

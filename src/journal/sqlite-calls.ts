@@ -1,12 +1,14 @@
 // What passes between the SQLite engine and its two threads: one message each way per call.
 //
-// C1  Every call ends: with its answer, with the halt that stopped the thread, or at its time limit.
+// C1  Every call ends: with its answer, with the halt that stopped the thread, or at its time limit. A call that
+//     ends at its limit, or at a lock that another process holds, is `EngineUnavailable` (E10).
 // C2  A thread that died answers all that waits for it, and all that comes later.
 
 import type { Worker } from "node:worker_threads";
 import type { Clock } from "../lib/clock.ts";
 import { haltFromText, JournalHalt, type HaltKind } from "./halt.ts";
 import type { AppendResult, Head } from "./journal.ts";
+import { EngineUnavailable } from "./unavailable.ts";
 
 export interface OpenAsk {
   readonly path: string;
@@ -34,6 +36,13 @@ export interface RawBatch {
   readonly hash: string;
 }
 
+export interface CopiedLog {
+  /** What the write-ahead log has. */
+  readonly walBytes: number;
+  /** What of it is not in the database yet. */
+  readonly restBytes: number;
+}
+
 /** Every call with what it asks and what it answers. The thread's handlers have the same keys. */
 export interface Calls {
   open: { ask: OpenAsk; answer: Opened };
@@ -44,7 +53,10 @@ export interface Calls {
   read: { ask: { index: number }; answer: RawBatch | null };
   readAfter: { ask: { index: number; limitBytes: number }; answer: RawBatch[] };
   verify: { ask: { from: number | undefined }; answer: null };
-  checkpoint: { ask: null; answer: { walBytes: number } };
+  copyLog: { ask: null; answer: CopiedLog };
+  startOver: { ask: null; answer: { isOver: boolean } };
+  /** Everything into a new file, also when the database has no name any more. */
+  save: { ask: { to: string }; answer: null };
   usage: { ask: null; answer: { bytes: number } };
   close: { ask: null; answer: null };
 }
@@ -60,6 +72,7 @@ export interface Ask<K extends CallKind = CallKind> {
 export type Answer =
   | { readonly id: number; readonly kind: "answer"; readonly answer: unknown }
   | { readonly id: number; readonly kind: "halt"; readonly halt: HaltKind; readonly text: string }
+  | { readonly id: number; readonly kind: "unavailable"; readonly text: string }
   | { readonly id: number; readonly kind: "error"; readonly cause: Error };
 
 interface Waiting {
@@ -98,7 +111,8 @@ export class ThreadCaller {
       const id = ++this.#lastId;
       const cancel = this.#clock.after(limitMs, () => {
         this.#waiting.delete(id);
-        reject(new Error(`the journal did not answer "${kind}" within ${limitMs} ms`));
+        const late = `the journal did not answer "${kind}" within ${limitMs} ms`;
+        reject(new EngineUnavailable(late));
       });
       const done = () => {
         cancel();
@@ -108,6 +122,7 @@ export class ThreadCaller {
         settle: (answer) => {
           done();
           if (answer.kind === "halt") reject(haltFromText(answer.halt, answer.text));
+          else if (answer.kind === "unavailable") reject(new EngineUnavailable(answer.text));
           else if (answer.kind === "error") reject(answer.cause);
           // The thread's handler of this kind is typed by the same table.
           else resolve(answer.answer as Calls[K]["answer"]);

@@ -12,8 +12,10 @@ import { checkJournalId, newJournalId } from "./batch.ts";
 import { foreignJournal } from "./chain.ts";
 import { JournalHalt } from "./halt.ts";
 import { describe, haltOf, troubleOf } from "./sqlite-errors.ts";
+import { waitForOthers } from "./sqlite-files.ts";
 import { cannotLie, checkVersion } from "./sqlite-preflight.ts";
 import type { OpenAsk, SqliteSettings } from "./sqlite-calls.ts";
+import { EngineUnavailable } from "./unavailable.ts";
 
 export interface Connection {
   /** Q3: held here although only its statements are used. */
@@ -25,7 +27,7 @@ export interface Connection {
 }
 
 /** How long a statement waits for another process's commit or checkpoint. */
-const busyMs = 1000;
+export const busyMs = 1000;
 const openTries = 5;
 const applicationId = 0x534b4e4a; // "SKNJ"
 const schemaVersion = 1;
@@ -49,6 +51,7 @@ const schema = `
 `;
 
 export function openConnection(ask: OpenAsk): Connection {
+  waitForOthers(ask.path);
   for (let tries = 1; ; tries++) {
     try {
       return open(ask);
@@ -151,10 +154,11 @@ function create(db: DatabaseSyncInstance, wanted: string | undefined): string {
 function openTrouble(path: string, error: unknown): Error {
   switch (troubleOf(error)) {
     case "busy":
-      return cannotLie(path, "another process keeps it locked", {
-        todo: "Find it with: fuser -v <path>; only masters of this cluster may use the file",
-        cause: error,
-      });
+      // No halt: a copy that is being made, or a master that was stopped inside a commit, lets go of it.
+      return new EngineUnavailable(
+        `no journal at ${path} yet: another process keeps it locked. Find it with: fuser -v ${path}`,
+        { cause: error },
+      );
     case "not_a_database":
       return cannotLie(path, "the file is not a SQLite database", {
         todo: "Choose another path; nothing was changed",
@@ -163,7 +167,8 @@ function openTrouble(path: string, error: unknown): Error {
     case "corrupt":
       return haltOf(error);
     case "other":
-      return error instanceof JournalHalt ? error : cannotOpen(path, error);
+      if (error instanceof JournalHalt || error instanceof EngineUnavailable) return error;
+      return cannotOpen(path, error);
     default:
       return cannotOpen(path, error);
   }

@@ -1,8 +1,10 @@
 // What SQLite's result codes mean for a journal. One place decides which of them stops a master.
 
 import { asError } from "../lib/as-error.ts";
+import { isSqliteNoSpace } from "../lib/no-space.ts";
 import { JournalHalt } from "./halt.ts";
 import type { AppendResult } from "./journal.ts";
+import { EngineUnavailable } from "./unavailable.ts";
 
 export type SqliteTrouble =
   | "busy"
@@ -32,16 +34,18 @@ const troubles: ReadonlyMap<number, SqliteTrouble> = new Map([
 /** The file was moved or deleted under the open connection: its next commit would be lost. */
 const readOnlyMoved = 1032;
 
-export function troubleOf(error: unknown): SqliteTrouble {
+/** `path`: of the journal, where it may be lack of space that SQLite does not call so. */
+export function troubleOf(error: unknown, path?: string): SqliteTrouble {
+  if (path !== undefined && isSqliteNoSpace(error, path)) return "full";
   const code = codeOf(error);
   if (code === undefined) return "other";
   return code === readOnlyMoved ? "io" : (troubles.get(code & 0xff) ?? "other");
 }
 
 /** The answer of an append that SQLite did not take; throws where the master must stop. */
-export function appendTrouble(error: unknown): AppendResult {
+export function appendTrouble(error: unknown, path?: string): AppendResult {
   const cause = asError(error);
-  const trouble = troubleOf(error);
+  const trouble = troubleOf(error, path);
   switch (trouble) {
     case "full":
       return { kind: "refused", code: "no_space", why: `no space is left (${cause.message})` };
@@ -61,10 +65,16 @@ export function appendTrouble(error: unknown): AppendResult {
   }
 }
 
-/** The halt that fits a failed disk or file; any other error as it is. */
-export function haltOf(error: unknown): Error {
+/**
+ * The halt that fits a failed disk or file; `EngineUnavailable` for what passes by itself, or as soon as there is room
+ * again; any other error as it is.
+ */
+export function haltOf(error: unknown, path?: string): Error {
   const cause = asError(error);
-  switch (troubleOf(error)) {
+  switch (troubleOf(error, path)) {
+    case "busy":
+    case "full":
+      return new EngineUnavailable(`the journal cannot do it now (${describe(error)})`, { cause });
     case "io":
       return new JournalHalt("fsync_failed", {
         what: `SQLite could not read or write the journal (${describe(error)})`,

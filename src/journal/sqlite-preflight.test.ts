@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { JournalHalt } from "./halt.ts";
 import { appendTrouble, haltOf } from "./sqlite-errors.ts";
-import { sharedFileSystem } from "../lib/shared-file-systems.ts";
 import { checkVersion } from "./sqlite-preflight.ts";
 
 describe("the version of SQLite", () => {
@@ -13,24 +12,6 @@ describe("the version of SQLite", () => {
     for (const version of ["3.51.2", "3.50.9", "3.9.99", "2.99.0"]) {
       expect(() => checkVersion(version)).toThrow(/can corrupt a WAL/);
     }
-  });
-});
-
-describe("the file system under a journal", () => {
-  it("may be local", () => {
-    for (const type of [0xef53, 0x58465342, 0x9123683e, 0x01021994]) {
-      expect(sharedFileSystem(type, "linux")).toBeUndefined();
-    }
-  });
-
-  it("may not be shared, however the number is signed", () => {
-    expect(sharedFileSystem(0x6969, "linux")).toBe("NFS");
-    expect(sharedFileSystem(0xff534d42, "linux")).toBe("CIFS");
-    expect(sharedFileSystem(0xff534d42 | 0, "linux")).toBe("CIFS");
-  });
-
-  it("is not judged by Linux numbers elsewhere", () => {
-    expect(sharedFileSystem(0x6969, "darwin")).toBeUndefined();
   });
 });
 

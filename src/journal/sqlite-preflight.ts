@@ -2,9 +2,9 @@
 // settings of the connection in `sqlite-connection.ts`.
 
 import { accessSync, constants, existsSync, fsyncSync, openSync, closeSync } from "node:fs";
-import { mkdirSync, statfsSync, statSync } from "node:fs";
+import { mkdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { sharedFileSystem } from "../lib/shared-file-systems.ts";
+import { byNumber, fileSystemOf, type FileSystem } from "../lib/file-systems.ts";
 import { JournalHalt } from "./halt.ts";
 
 /** The first SQLite without the WAL-reset race that can corrupt a database with two writers. */
@@ -22,12 +22,12 @@ export function checkVersion(version: string): void {
 }
 
 /** Creates the folder if it is missing; throws where a journal must not or cannot lie. */
-export function checkPlace(path: string, fileSystemType?: number): void {
+export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   const folder = dirname(resolve(path));
   makeFolder(folder);
-  const shared = sharedFileSystem(fileSystemType ?? statfsSync(folder).type);
-  if (shared !== undefined) {
-    throw cannotLie(path, `${folder} is on a shared file system (${shared})`, {
+  const found = fileSystemType === undefined ? fileSystemOf(folder) : byNumber(fileSystemType);
+  if (found.kind === "shared") {
+    throw cannotLie(path, `${folder} is on a shared file system (${found.name})`, {
       todo:
         "Put the journal on a local disk; for masters on several machines use an engine " +
         "made for that",
@@ -38,7 +38,11 @@ export function checkPlace(path: string, fileSystemType?: number): void {
   } catch (cause) {
     throw cannotLie(path, `the directory ${folder} is not writable`, { cause, todo: ownIt });
   }
-  if (!existsSync(path)) return;
+  if (existsSync(path)) checkFile(path);
+  return found;
+}
+
+function checkFile(path: string): void {
   if (!statSync(path).isFile()) {
     throw cannotLie(path, "it is not a regular file", { todo: "Name a file, not a directory" });
   }

@@ -6,14 +6,16 @@
 // R3  No iterator is left open: it would keep a read mark, and the WAL could never start over.
 
 import type { DatabaseSyncInstance, StatementSyncInstance } from "@photostructure/sqlite";
+import { closeSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
 import { decodeBatch } from "./batch.ts";
 import type { EncodedBatch } from "./journal.ts";
 import { checkExtends, checkNext, gap, headOf, trimmedAway } from "./chain.ts";
 import { JournalHalt } from "./halt.ts";
 import { emptyHead, type AppendResult, type Head } from "./journal.ts";
 import { appendTrouble } from "./sqlite-errors.ts";
-import type { RawBatch } from "./sqlite-calls.ts";
-import { pragma, type Connection } from "./sqlite-connection.ts";
+import type { CopiedLog, RawBatch } from "./sqlite-calls.ts";
+import { busyMs, pragma, type Connection } from "./sqlite-connection.ts";
 
 /** A trim holds the write lock for one slice; this much takes a few milliseconds. */
 const sliceBytes = 4 * 1024 * 1024;
@@ -65,7 +67,7 @@ export class SqliteStore {
       const { changes } = this.#insertNext.run(index, term, id, hashBytes, bytes, previousHash);
       if (changes === 1) return { kind: "appended" };
     } catch (error) {
-      return appendTrouble(error);
+      return appendTrouble(error, this.#connection.path);
     }
     checkExtends(this.#connection.journalId, this.head(), batch);
     return { kind: "conflict" };
@@ -119,17 +121,39 @@ export class SqliteStore {
     return true;
   }
 
-  /**
-   * Copies the WAL into the database. The long part runs beside appends; only what they added
-   * meanwhile is copied while they wait, and then the WAL starts over instead of growing.
-   */
-  checkpoint(): { walBytes: number } {
-    this.#db.exec("PRAGMA wal_checkpoint(PASSIVE)");
-    this.#db.exec("PRAGMA wal_checkpoint(PASSIVE)");
-    const row: unknown = this.#db.prepare("PRAGMA wal_checkpoint(RESTART)").get();
+  /** Copies the write-ahead log into the database, beside appends: the second time what came during the first. */
+  copyLog(): CopiedLog {
+    this.#checkpoint("PASSIVE");
+    const { frames, copied } = this.#checkpoint("PASSIVE");
+    const { pageBytes } = this.#connection;
+    return { walBytes: frames * pageBytes, restBytes: (frames - copied) * pageBytes };
+  }
+
+  /** Copies the rest and lets the log start over, unless somebody reads from it: that is not waited for. */
+  startOver(): { isOver: boolean } {
+    this.#db.exec("PRAGMA busy_timeout = 0");
+    try {
+      return { isOver: !this.#checkpoint("RESTART").isBusy };
+    } finally {
+      this.#db.exec(`PRAGMA busy_timeout = ${busyMs}`);
+    }
+  }
+
+  #checkpoint(mode: "PASSIVE" | "RESTART") {
+    const row: unknown = this.#db.prepare(`PRAGMA wal_checkpoint(${mode})`).get();
     // Columns: busy, log (frames in the WAL), checkpointed.
-    const [busy, frames] = Object.values(row as object).map(Number);
-    return { walBytes: busy === 0 ? 0 : (frames ?? 0) * this.#connection.pageBytes };
+    const [busy, frames = 0, copied = 0] = Object.values(row as object).map(Number);
+    return { isBusy: busy !== 0, frames, copied };
+  }
+
+  /** Another process may have saved an earlier state of the same file there: it is replaced. */
+  save(to: string): void {
+    const draft = `${to}-${process.pid}`;
+    rmSync(draft, { force: true });
+    this.#db.prepare("VACUUM INTO ?").run(draft);
+    syncFile(draft);
+    renameSync(draft, to);
+    syncFile(dirname(to));
   }
 
   usage(): { bytes: number } {
@@ -195,6 +219,15 @@ interface BytesRow {
   readonly idx: number;
   readonly hash: Uint8Array;
   readonly bytes: Uint8Array;
+}
+
+function syncFile(path: string): void {
+  const handle = openSync(path, "r");
+  try {
+    fsyncSync(handle);
+  } finally {
+    closeSync(handle);
+  }
 }
 
 function misplaced(index: number): JournalHalt {

@@ -11,6 +11,7 @@ import { closeConnection, openConnection, type Connection } from "./sqlite-conne
 import { haltOf } from "./sqlite-errors.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 import type { Answer, Ask, CallKind, Calls, RawBatch } from "./sqlite-calls.ts";
+import { EngineUnavailable } from "./unavailable.ts";
 
 /** Larger ones are handed over, smaller ones are cheaper to copy. */
 const transferBytesMin = 16 * 1024;
@@ -57,7 +58,12 @@ const handlers: Handlers = {
     }
     return null;
   },
-  checkpoint: () => opened().checkpoint(),
+  copyLog: () => opened().copyLog(),
+  startOver: () => opened().startOver(),
+  save({ to }) {
+    opened().save(to);
+    return null;
+  },
   usage: () => opened().usage(),
   close() {
     if (connection) closeConnection(connection);
@@ -81,7 +87,8 @@ async function answer({ id, kind, ask }: Ask): Promise<void> {
 }
 
 function failure(id: number, error: unknown): Answer {
-  const found = haltOf(error);
+  const found = haltOf(error, connection?.path);
+  if (found instanceof EngineUnavailable) return { id, kind: "unavailable", text: found.message };
   if (!(found instanceof JournalHalt)) return { id, kind: "error", cause: found };
   if (found.kind === "fsync_failed") stopped = found;
   return { id, kind: "halt", halt: found.kind, text: found.message };

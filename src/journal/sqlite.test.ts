@@ -1,13 +1,5 @@
 import { spawnSync } from "node:child_process";
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "@photostructure/sqlite";
@@ -19,9 +11,15 @@ import { journalCases } from "./conformance.ts";
 import type { JournalBench } from "./conformance-bench.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
 import { syncCounter } from "./sync-count.ts";
+import { EngineUnavailable } from "./unavailable.ts";
 
 const root = mkdtempSync(join(tmpdir(), "skein-sqlite-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+/** Left by a run of a few tests only. */
+const mounted: string[] = [];
+afterAll(() => {
+  for (const folder of mounted) spawnSync("umount", ["-l", folder]);
+  rmSync(root, { recursive: true, force: true });
+});
 
 let folders = 0;
 function freshFolder(): string {
@@ -156,10 +154,24 @@ describe("a SQLite journal without space", () => {
   });
 });
 
+describe("a SQLite journal that meets a limit other than a full disk", () => {
+  it.skipIf(process.platform === "win32")("refuses for lack of space, and does not halt", () => {
+    const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
+    const url = `sqlite:${join(freshFolder(), "journal.db")}`;
+    const plan = JSON.stringify({ url, options: {}, appends: 1_000 });
+    // No file may have more than 1 MiB; a write beyond that fails as one beyond a quota does.
+    const limited = `trap "" XFSZ; ulimit -f 1024; exec "$@"`;
+    const child = spawnSync("bash", ["-c", limited, "bash", process.execPath, file, plan]);
+    expect(child.stdout.toString().split("\n").length).toBeGreaterThan(2);
+    expect(child.stderr.toString()).toContain('"code":"no_space"');
+  });
+});
+
 function smallDisk(megabytes: number): { folder: string; unmount: () => void } | undefined {
   const folder = freshFolder();
   const options = ["-t", "tmpfs", "-o", `size=${megabytes}m`, "tmpfs", folder];
   if (process.platform !== "linux" || spawnSync("mount", options).status !== 0) return undefined;
+  mounted.push(folder);
   return { folder, unmount: () => void spawnSync("umount", ["-l", folder]) };
 }
 
@@ -186,18 +198,6 @@ describe("a SQLite journal on a dying disk", () => {
       }
     },
   );
-});
-
-describe("a SQLite journal whose file is moved away under it", () => {
-  it("stops when it notices, instead of writing where nobody will look", async () => {
-    const folder = freshFolder();
-    const path = join(folder, "journal.db");
-    const journal = await open({ path });
-    const { head } = await fill(journal, { count: 3 });
-    renameSync(path, join(folder, "elsewhere.db"));
-    await expect(journal.usage()).rejects.toThrow(/deleted or moved away/);
-    await expect(journal.append(3, nextBatch(journal, head))).rejects.toThrow(/no longer the file/);
-  });
 });
 
 describe("the write-ahead log", () => {
@@ -274,30 +274,41 @@ describe("the preflight of a SQLite journal", () => {
     await expect(nfs).rejects.toThrow(/shared file system \(NFS\)/);
   });
 
-  it("says so when another process keeps the file locked", async () => {
+  it("takes a file system in memory, and says that all is lost at a reboot", async () => {
+    const path = join(freshFolder(), "journal.db");
+    const journal = await at(path, { testing: { fileSystemType: 0x01021994 } });
+    expect(journal.inMemory).toBe("tmpfs");
+    expect(journal.notes.join()).toContain("lost at a reboot");
+  });
+
+  it("is unavailable while another process keeps the file locked: that passes", async () => {
     const path = join(freshFolder(), "journal.db");
     await (await at(path))[Symbol.asyncDispose]();
     const holder = new DatabaseSync(path);
     try {
       holder.exec("BEGIN IMMEDIATE");
-      await expect(at(path)).rejects.toThrow(/another process keeps it locked/);
+      const opened = at(path);
+      await expect(opened).rejects.toThrow(/another process keeps it locked/);
+      await expect(opened).rejects.toThrow(EngineUnavailable);
     } finally {
       holder.close();
     }
+    await at(path);
   });
 
   it("waits at most a second for a lock and then answers unknown, with nothing stored", async () => {
     const path = join(freshFolder(), "journal.db");
     const journal = await at(path);
-    const { head } = await fill(journal, { count: 1 });
+    const { head } = await fill(journal, { count: 3 });
     const holder = new DatabaseSync(path);
     try {
       holder.exec("BEGIN IMMEDIATE");
       const batch = nextBatch(journal, head);
-      expect((await journal.append(1, batch)).kind).toBe("unknown");
-      expect(await journal.read(2)).toBeUndefined();
+      expect((await journal.append(3, batch)).kind).toBe("unknown");
+      expect(await journal.read(4)).toBeUndefined();
+      await expect(journal.trim(3)).rejects.toThrow(EngineUnavailable);
       holder.exec("ROLLBACK");
-      expect((await journal.append(1, batch)).kind).toBe("appended");
+      expect((await journal.append(3, batch)).kind).toBe("appended");
     } finally {
       holder.close();
     }

@@ -6,9 +6,11 @@
 // only tells people who holds the lock.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { accessSync, constants, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { accessSync, constants, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
+import { delay } from "./abort.ts";
+import { writeWholeSync } from "./whole-file.ts";
 
 export interface FileLock {
   readonly taken: true;
@@ -20,11 +22,46 @@ export interface LockHeld {
   readonly taken: false;
   /** Who has it, for people: "process 42 on laptop". */
   readonly by: string;
+  /** It has been told to end, and will let go by itself. */
+  readonly isEnding: boolean;
 }
 
-/** A database that nobody refers to is closed by the garbage collector, and its lock with it. */
-const held = new Set<DatabaseSyncInstance>();
+export interface Patience {
+  /** A process that was told to end a moment ago may not have written that down yet. */
+  readonly graceMs?: number | undefined;
+  /** Called once, if there is something to wait for. */
+  readonly onWait?: ((by: string) => void) | undefined;
+}
+
+/** With its file. A database that nobody refers to is closed by the garbage collector, and its lock with it. */
+const held = new Map<DatabaseSyncInstance, string>();
 const busy = 5;
+const graceMsDefault = 1_000;
+/** Longer than a worker lets tasks run on and its reports wait, and a master hands over. */
+const endingMsMax = 30_000;
+const lookMs = 50;
+
+/** Waits for a holder that is ending; one that works on is told at once, or nearly so. */
+export async function waitForFileLock(
+  file: string,
+  { graceMs = graceMsDefault, onWait }: Patience = {},
+): Promise<FileLock | LockHeld> {
+  const begin = performance.now();
+  for (let said = false; ;) {
+    const lock = takeFileLock(file);
+    if (lock.taken) return lock;
+    const waited = performance.now() - begin;
+    if (waited >= (lock.isEnding ? endingMsMax : graceMs)) return lock;
+    if (lock.isEnding && !said) onWait?.(lock.by);
+    said ||= lock.isEnding;
+    await delay(lookMs);
+  }
+}
+
+/** Tells whoever wants a lock of this process that it will be free soon. */
+export function sayEnding(): void {
+  for (const file of held.values()) tell(file, " ending");
+}
 
 export function takeFileLock(file: string): FileLock | LockHeld {
   const db = open(`${file}.db`);
@@ -33,15 +70,19 @@ export function takeFileLock(file: string): FileLock | LockHeld {
   } catch (error) {
     db.close();
     if (codeOf(error) !== busy) throw error;
-    return { taken: false, by: holderIn(file) };
+    return { taken: false, ...holderIn(file) };
   }
-  held.add(db);
-  writeFileSync(file, `${process.pid} ${hostname()}\n`, { mode: 0o600 });
+  held.set(db, file);
+  tell(file);
   return {
     taken: true,
     release() {
       if (!held.delete(db)) return;
-      rmSync(file, { force: true });
+      try {
+        rmSync(file, { force: true });
+      } catch {
+        // A disk that can only be read by now. The text is for people, and the next one overwrites it.
+      }
       db.close();
     },
   };
@@ -57,12 +98,22 @@ function open(path: string): DatabaseSyncInstance {
   }
 }
 
-function holderIn(file: string): string {
+function tell(file: string, more = ""): void {
   try {
-    const [pid = "", host = ""] = readFileSync(file, "utf8").trim().split(" ");
-    return host === "" ? "another process" : `process ${pid} on ${host}`;
+    writeWholeSync(file, `${process.pid} ${hostname()}${more}\n`);
   } catch {
-    return "another process"; // which has not written it yet, or does not any more
+    // A full disk takes no more. The lock holds all the same, and this is only for people.
+  }
+}
+
+function holderIn(file: string): Pick<LockHeld, "by" | "isEnding"> {
+  try {
+    const [pid = "", host = "", state = ""] = readFileSync(file, "utf8").trim().split(" ");
+    const by = host === "" ? "another process" : `process ${pid} on ${host}`;
+    return { by, isEnding: state === "ending" };
+  } catch {
+    // It has not written it yet, or does not any more.
+    return { by: "another process", isEnding: false };
   }
 }
 

@@ -3,7 +3,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { afterEach, expect, test } from "vitest";
 import type { ProcessName } from "./own-process.ts";
-import { hasEnded, isAlive, nameOf, stopOf } from "./own-process.ts";
+import { isAlive, nameOf, stopOf } from "./own-process.ts";
 
 const children: ChildProcess[] = [];
 afterEach(() => {
@@ -66,6 +66,17 @@ test.skipIf(elsewhere)(
     child.kill("SIGKILL");
     await exit;
     expect(stopOf(name)).toBe(undefined);
-    expect([isAlive(name), hasEnded(name)]).toEqual([false, true]);
+    expect(isAlive(name)).toBe(false);
+  },
+);
+
+test.skipIf(elsewhere)(
+  "a process of another container is not taken for the one that has its pid here (skipped where there is no /proc)",
+  async () => {
+    const { name } = await start();
+    const [boot = ""] = name.machine.split(" ");
+    await stop(name);
+    expect(name.machine).toMatch(/ pid:\[\d+\]$/);
+    expect(stopOf({ ...name, machine: `${boot} pid:[1]` })).toBe(undefined);
   },
 );

@@ -1,12 +1,15 @@
-// A process, named beyond doubt: pid, its start time and the boot of its machine. Linux only; elsewhere undefined.
+// A process, named beyond doubt: its pid, its start time, and where that pid is one. Linux only; elsewhere undefined.
+//
+// The name tells who is to be signalled. It never tells that a process has ended: one that is not seen here may live in
+// another container or on another machine.
 
-import { bootId, startTime, statFields, switchesOf } from "./proc.ts";
+import { bootId, pidNamespace, startTime, statFields, switchesOf } from "./proc.ts";
 
 export interface ProcessName {
   readonly pid: number;
   /** In clock ticks since boot, as /proc says it. */
   readonly started: string;
-  /** Of the machine since it booted. */
+  /** The boot of the machine, and in it the namespace that pids are counted in: containers have one each. */
   readonly machine: string;
 }
 
@@ -18,20 +21,21 @@ export function ownProcess(): { readonly process?: ProcessName } {
 
 /** The process that has this pid now; undefined when there is none, or the system does not tell. */
 export function nameOf(pid: number): ProcessName | undefined {
-  const machine = bootId();
+  const machine = thisMachine();
   if (machine === undefined) return undefined;
   const started = startTime(pid);
   return started === undefined ? undefined : { pid, started, machine };
 }
 
-/** Whether exactly this process lives here; false too when it ran on another machine. */
+/** Whether exactly this process lives here; false too when it runs on another machine or in another container. */
 export function isAlive({ pid, started, machine }: ProcessName): boolean {
-  return machine === bootId() && startTime(pid) === started;
+  return machine === thisMachine() && startTime(pid) === started;
 }
 
-/** Whether this process is known to have ended: it ran on this machine since its last boot, and does not now. */
-export function hasEnded(name: ProcessName): boolean {
-  return name.machine === bootId() && !isAlive(name);
+function thisMachine(): string | undefined {
+  const boot = bootId();
+  const pids = pidNamespace();
+  return boot === undefined || pids === undefined ? undefined : `${boot} ${pids}`;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createLog } from "./log.ts";
-import { canExport, startExport, tracing, wantsExport } from "./tracing.ts";
+import { canExport, resourceOf, startExport, tracing, wantsExport } from "./tracing.ts";
 
 function logged() {
   const lines: string[] = [];
@@ -21,6 +21,7 @@ test.each([
   [{ OTEL_EXPORTER_OTLP_ENDPOINT: "http://c:4318" }, true],
   [{ OTEL_EXPORTER_OTLP_ENDPOINT: "" }, false],
   [{ OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "http://c:4318/v1/traces" }, true],
+  [{ OTEL_SDK_DISABLED: "TRUE", OTEL_EXPORTER_OTLP_ENDPOINT: "http://c:4318" }, false],
   [{ OTEL_SDK_DISABLED: "true", OTEL_EXPORTER_OTLP_ENDPOINT: "http://c:4318" }, false],
 ])("%o asks for export: %s", (env, wanted) => {
   expect(wantsExport(env)).toBe(wanted);
@@ -45,4 +46,19 @@ test("an exporter that is not known here is one warning", () => {
   expect(canExport(log, { OTEL_TRACES_EXPORTER: "zipkin" })).toBe(false);
   expect(lines).toHaveLength(1);
   expect(lines[0]).toContain("zipkin");
+});
+
+test("a protocol that is not spoken here is one warning, and nothing is sent", () => {
+  const { lines, log } = logged();
+  const env = { OTEL_TRACES_EXPORTER: "otlp", OTEL_EXPORTER_OTLP_PROTOCOL: "grpc" };
+  expect(canExport(log, env, (name) => name)).toBe(false);
+  expect(lines[0]).toContain('OTEL_EXPORTER_OTLP_PROTOCOL is \\"grpc\\"');
+  const own = { ...env, OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: "http/json" };
+  expect(canExport(log, own, (name) => name)).toBe(true);
+});
+
+test("a resource's value may hold the sign that stands before it", () => {
+  const env = { OTEL_RESOURCE_ATTRIBUTES: "token=YWJj==, team = a%20b,none" };
+  expect(resourceOf("t", env)).toMatchObject({ token: "YWJj==", team: "a b" });
+  expect(resourceOf("t", env)).not.toHaveProperty("none");
 });

@@ -68,7 +68,9 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Whether the environment asks for spans to be sent, in OpenTelemetry's own words. */
 export function wantsExport(env: Environment): boolean {
-  if (env["OTEL_SDK_DISABLED"] === "true" || env["OTEL_TRACES_EXPORTER"] === "none") return false;
+  // In any case, as the specification says.
+  const disabled = env["OTEL_SDK_DISABLED"]?.trim().toLowerCase() === "true";
+  if (disabled || env["OTEL_TRACES_EXPORTER"] === "none") return false;
   return [
     "OTEL_TRACES_EXPORTER",
     "OTEL_EXPORTER_OTLP_ENDPOINT",
@@ -98,6 +100,13 @@ export function canExport(
   const kind = env["OTEL_TRACES_EXPORTER"] ?? "";
   if (kind !== "" && kind !== "otlp") {
     log.warn(`traces are not sent: OTEL_TRACES_EXPORTER is "${kind}", only otlp is known here`);
+    return false;
+  }
+  const protocols = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"] as const;
+  const protocol = protocols.find((name) => (env[name] ?? "") !== "");
+  if (protocol !== undefined && env[protocol] === "grpc") {
+    const hint = "Name the collector's port for HTTP, mostly 4318, and unset the protocol.";
+    log.warn(`traces are not sent: ${protocol} is "grpc", only HTTP is known here`, { hint });
     return false;
   }
   const missing = [sdk, exporter].filter((name) => !isThere(name, resolve));
@@ -157,10 +166,11 @@ function toResource(attributes: Record<string, string>): Resource {
 }
 
 /** Who sends: OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES win. */
-function resourceOf(service: string, env: Environment): Record<string, string> {
+export function resourceOf(service: string, env: Environment): Record<string, string> {
   const own = (env["OTEL_RESOURCE_ATTRIBUTES"] ?? "")
     .split(",")
-    .map((pair) => pair.split("=", 2).map((part) => part.trim()))
+    // A value may hold further "=".
+    .map((pair) => (/^([^=]*)=(.*)$/s.exec(pair) ?? []).slice(1).map((part) => part.trim()))
     .filter(([name, value]) => name && value)
     .map(([name = "", value = ""]) => [name, safeDecode(value)] as const);
   return {

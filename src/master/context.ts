@@ -48,6 +48,8 @@ export interface Master {
   readonly log: Log;
   /** It was told to stop: nobody new is to be sent here. */
   isLeaving: boolean;
+  /** Of its folder on the disk, once it serves. */
+  folder?: { readonly trouble: string | undefined };
   readonly startedWall: number;
   readonly settings: MasterSettings;
   /** Bytes and shares of journal and disk, as of a second ago at most (J7). */

@@ -7,7 +7,7 @@ import { endReasons } from "../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "./archive/archive.ts";
 import { noteWords } from "./archive/timeline-words.ts";
 import type { Hub } from "./hub.ts";
-import { jobView } from "./api/views.ts";
+import { bareJobView } from "./api/views.ts";
 
 export interface FedBatch {
   readonly index: number;
@@ -32,7 +32,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       if (!job) return undefined;
       const { number, id, spec, createdWall } = job;
       const { queue, labels, task, by } = spec;
-      const json = JSON.stringify({ ...jobView(job), spec });
+      const json = JSON.stringify({ ...bareJobView(job), spec });
       return { kind: "job", number, id, queue, labels, task, by, created: createdWall, json };
     }
     case "inputs": {
@@ -63,7 +63,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobEnded": {
       const job = state.jobs.get(effect.job);
       if (!job || job.ended === "") return undefined;
-      const json = JSON.stringify({ ...jobView(job), spec: job.spec });
+      const json = JSON.stringify({ ...bareJobView(job), spec: job.spec });
       return { kind: "jobEnded", job: effect.job, state: job.ended, json };
     }
     case "retired":

@@ -19,19 +19,26 @@ import { catchUp, copySnapshot } from "./peers/catch-up.ts";
 import type { Master } from "./context.ts";
 import { openDataDir } from "./data-dir.ts";
 import type { DataDir } from "./data-dir.ts";
+import { onceEngineAnswers } from "./engine-wait.ts";
+import { agree } from "./replica/agree.ts";
 import { ground } from "./replica/ground.ts";
 import type { LoopIdentity } from "./loop/loop-ports.ts";
 import { openHistory } from "./history/history.ts";
 import { KeptLogs } from "./logs/kept-logs.ts";
 import { openLogStore } from "./logs/log-store.ts";
 import type { LogStore } from "./logs/log-store.ts";
+import { checkNobodyElse } from "./peers/original.ts";
+import type { OriginalOptions } from "./peers/original.ts";
 import { PeerFiles } from "./peers/peer-files.ts";
 import { servePeers } from "./peers/peer-server.ts";
 import { otherMasters } from "./peers/peer-wiring.ts";
+import { isReadOnly, OwnFolder } from "./own-folder.ts";
 import { Retention } from "./retention.ts";
 import { serveSessions } from "./workers/session-server.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
+import { listSnapshots } from "./snapshots/snapshots.ts";
 import { serveUpgrades } from "./sockets/upgrades.ts";
+import { EngineWarnings } from "./engine-warnings.ts";
 import { UsageWatch } from "./usage-watch.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
@@ -60,6 +67,8 @@ export interface MasterOptions {
   readonly lostAfterMs?: number | undefined;
   /** After how much journal a snapshot is made (A4); the defaults unless set. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
+  /** Ends a start that waits for the journal's engine. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface RunningMaster extends AsyncDisposable {
@@ -90,8 +99,17 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     });
   }
   await using opening = new Closer();
-  const dir = openDataDir({ root: dataDir, id, token });
+  const onWait = (by: string) =>
+    options.log.warn("waiting for an earlier master of this directory, which is ending", { by });
+  const dir = await openDataDir({ root: dataDir, id, token, onWait });
   opening.defer(() => dir.release());
+  if (dir.tokenRepaired) {
+    const why = "a power cut leaves it so; programs that have the old token must be given this one";
+    options.log.warn("the token's file was empty and has a new one", {
+      file: join(dataDir, "token"),
+      why,
+    });
+  }
   if (dir.tokenDiffers) {
     const why = "the token that was given wins; programs that read the file are refused";
     options.log.warn("the data directory has another token", { file: join(dataDir, "token"), why });
@@ -100,21 +118,42 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const stopped = oneReason();
   const halt = (why: Error) => {
     options.log.error("this master stops", { error: why });
-    stopped.say(why.message);
+    const todo =
+      "Mount it to be written again (`dmesg` says what happened), then start this master";
+    stopped.say(
+      isReadOnly(dir.own) ? `the disk of ${dir.own} is read-only. ${todo}.` : why.message,
+    );
   };
   const master = await createMaster(options, dir, kept, halt, opening);
+  await onceEngineAnswers(() => checkNobodyElse(elsewhere(options, dir, master)), options);
   const url = await serve(master, host, options, opening);
   start(master);
   dir.publish(url);
+  const { archive, snapshots } = kept;
+  const watched = { dir: dir.own, archive, snapshots, log: options.log, halt };
+  const folder = new OwnFolder({ ...watched, publish: () => dir.publish(url) });
+  master.folder = folder;
+  opening.defer(() => folder.stop());
   options.log.info("master ready", { url, journal: kept.journal.journalId });
   const closer = opening.move();
   const stop = async () => {
     stopped.say("it was told to stop");
     master.isLeaving = true;
     await handOver(master);
-    await closer[Symbol.asyncDispose]();
+    await closer[Symbol.asyncDispose]().catch((error: unknown) => {
+      // The journal is safe at any moment; what a broken disk does not take is said, and is no reason to fail.
+      options.log.warn("this master could not close all that it had open", { error });
+    });
   };
   return { url, token: dir.token, closed: stopped.reason, stop, [Symbol.asyncDispose]: stop };
+}
+
+/** Asked before this master listens: its own address would answer. */
+function elsewhere(options: MasterOptions, dir: DataDir, master: Wired & Master): OriginalOptions {
+  const { journal, loop, tail, token, identity } = master;
+  const others = othersNamed(options, dir);
+  const asks = { token, journalId: journal.journalId, identity };
+  return { ...asks, journal, loop, look: () => tail.look(), others };
 }
 
 type KeptHere = Kept & { readonly logStore: LogStore };
@@ -122,7 +161,7 @@ type KeptHere = Kept & { readonly logStore: LogStore };
 async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): Promise<KeptHere> {
   const { log } = options;
   const journalUrl = options.journalUrl ?? `sqlite:${dir.journal}`;
-  const journal = opening.use(await openJournal(journalUrl));
+  const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
   // Before any of what it may copy is opened.
@@ -133,12 +172,17 @@ async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): 
     token: dir.token,
     log,
   };
-  await catchUp(others);
-  const archive = opening.use(await openArchive({ path: join(dir.own, "archive.db"), journalId }));
+  const known = await onceEngineAnswers(() => agree(others), options);
+  if (known) opening.use(known);
+  await onceEngineAnswers(() => catchUp(others), options);
+  const path = join(dir.own, "archive.db");
+  const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
   const retain = { ms: limits.historyMs, bytes: limits.historyBytesMax };
   const historyDir = join(dir.own, "history");
-  const history = opening.use(await openHistory({ dir: historyDir, journalId, retain, log }));
+  const snapshotsKept = () => listSnapshots(join(dir.own, "snapshots"));
+  const keepHistory = { dir: historyDir, journalId, retain, snapshots: snapshotsKept, log };
+  const history = opening.use(await openHistory(keepHistory));
   const { bytes, batches } = options.snapshotEvery ?? {};
   const every = { everyBytes: bytes, everyBatches: batches };
   const copy = (known: readonly string[]) =>
@@ -158,7 +202,7 @@ async function createMaster(
 ): Promise<Wired & Master> {
   const { log } = options;
   const { journal, archive, history, payloads, snapshots } = kept;
-  const usage = new UsageWatch(journal, archive, (error) => halt(error as Error));
+  const usage = watchUsage(options, kept, halt);
   opening.defer(() => usage.stop());
   const addresses: string[] = [];
   const identity: LoopIdentity & { readonly addresses: string[] } = {
@@ -180,7 +224,8 @@ async function createMaster(
     ground() {
       const snapshot = (indexMax: number) => snapshots.load(indexMax);
       const { incarnation } = identity;
-      return ground({ journal, archive, history, payloads, log, snapshot, incarnation });
+      const wanted = { journal, archive, history, payloads, log, snapshot, incarnation };
+      return onceEngineAnswers(() => ground(wanted), options);
     },
     halt,
   });
@@ -217,6 +262,14 @@ async function createMaster(
     },
     usage: () => usage.usage,
   };
+}
+
+function watchUsage({ log }: MasterOptions, kept: KeptHere, halt: (why: Error) => void) {
+  const warnings = new EngineWarnings(kept.journal, log);
+  return new UsageWatch(kept.journal, kept.archive, {
+    onError: (error) => halt(error as Error),
+    onLook: () => warnings.tell(),
+  });
 }
 
 function keptLogs(options: MasterOptions, dir: DataDir, store: LogStore, { loop }: Wired) {

@@ -8,16 +8,20 @@ import type { Usage } from "./context.ts";
 
 /** Bytes that the archive may be behind before submits are refused and dispatch slows. */
 const archiveQueueMax = 256 * 1024 * 1024;
-/** Free bytes on the disk below which it counts as full. */
-const diskReserve = 64 * 1024 * 1024;
 /** Tasks assigned in one turn: a turn stays short. */
 const dispatchPerTurn = 20_000;
 
 /** 0 to 1: of the engine's quota or the disk, whichever is nearer. */
 export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
   // The disk counts as full when what is left would not hold a reserve for outcomes and trims.
-  const ofDisk = diskFree < diskReserve ? 1 : bytes / (bytes + diskFree);
+  const ofDisk = diskFree < limits.diskReserveBytes ? 1 : bytes / (bytes + diskFree);
   return Math.max(bytes / bytesMax, ofDisk);
+}
+
+export interface UsageListeners {
+  readonly onError: (error: unknown) => void;
+  /** After each look: what the engine warns of is up to date. */
+  readonly onLook: () => void;
 }
 
 export class UsageWatch {
@@ -25,13 +29,15 @@ export class UsageWatch {
   readonly #journal: Journal;
   readonly #archive: Archive;
   readonly #timer: NodeJS.Timeout;
+  readonly #onLook: () => void;
   /** The least that dispatch was given since the last look. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
 
-  constructor(journal: Journal, archive: Archive, onError: (error: unknown) => void) {
+  constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
     this.#journal = journal;
     this.#archive = archive;
+    this.#onLook = onLook;
     const look = () => void this.look().catch(onError);
     this.#timer = setInterval(look, 1_000).unref();
     look();
@@ -63,6 +69,7 @@ export class UsageWatch {
       if (error instanceof EngineUnavailable) return undefined;
       throw error;
     });
+    this.#onLook();
     if (!usage) return;
     this.#usage = { journalBytes: usage.bytes, share: shareOf(usage) };
     const given = this.#given;

@@ -1,12 +1,11 @@
 // How the parts of a master hang together. Each is made with ports that find the others when they are called.
 // What becomes of a durable batch is in performing.ts, the ports towards other masters are in peer-wiring.ts.
 
-import { EngineUnavailable } from "../journal/unavailable.ts";
-import { delay } from "../lib/abort.ts";
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
-import { hasEnded, stopOf } from "../lib/own-process.ts";
+import { stopOf } from "../lib/own-process.ts";
 import { networkId } from "../lib/network-id.ts";
+import { namesakeAnswers } from "./peers/who-answers.ts";
 import { Absences } from "./leading/absences.ts";
 import { admit } from "./loop/admission.ts";
 import { Hub } from "./hub.ts";
@@ -17,7 +16,7 @@ import { Metrics } from "./metrics/metrics.ts";
 import { otherMasters, wireCopies, wirePeers } from "./peers/peer-wiring.ts";
 import { handOverIfCutOff } from "./leading/cut-off.ts";
 import { adopted, perform } from "./loop/performing.ts";
-import { exitDial, journalPorts } from "./loop/ports.ts";
+import { exitDial, headTerm, journalPorts } from "./loop/ports.ts";
 import { traceQueued } from "./workers/queued-spans.ts";
 import { Series } from "./series.ts";
 import { Sessions } from "./workers/sessions.ts";
@@ -101,11 +100,14 @@ function loopPorts(
     admit: (request, turn) => admit(request, turn, (hash) => kept.payloads.has(hash)),
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => the().sessions.recalls.recalling(),
-    resting: () => the().sessions.recalls.resting(),
+    resting() {
+      const { conditions, recalls } = the().sessions;
+      return conditions.resting(recalls.resting());
+    },
   };
 }
 
-/** An engine that is away is waited for; any other trouble with the journal is a halt (J5). */
+/** Any trouble with the journal is a halt (J5), but an engine that is away: `ground` waits for it. */
 async function rebuild(
   { ground, log, halt }: WiringOptions,
   wired: Wired,
@@ -113,16 +115,12 @@ async function rebuild(
 ): Promise<void> {
   const { loop } = wired;
   log.warn("the state is built again", { why });
-  for (;;) {
-    try {
-      const grounded = await ground();
-      loop.adopt(grounded);
-      return loop.peek((state) => adopted(wired, state));
-    } catch (error) {
-      if (!(error instanceof EngineUnavailable)) return halt(asError(error));
-      log.warn("the journal does not answer; trying again", { error });
-      await delay(engineAwayMs);
-    }
+  try {
+    const grounded = await ground();
+    loop.adopt(grounded);
+    loop.peek((state) => adopted(wired, state));
+  } catch (error) {
+    halt(asError(error));
   }
 }
 
@@ -150,7 +148,11 @@ function wireLeadership(options: WiringOptions, loop: Loop, the: The): Leadershi
     headAt: () => the().tail.headAt,
     live: () => the().peers.live(),
     leaderCutMs: () => the().peers.leaderCutMs(),
-    hasEnded: ({ process }) => process !== null && hasEnded(process),
+    askNamesake: (leader, done) => {
+      const { token } = options;
+      const asks = { token, journalId: kept.journal.journalId, identity };
+      void namesakeAnswers(leader.addresses, asks).then(done, () => done(false));
+    },
     halt: options.halt,
     standing: () => the().stoppedWriters?.standing(),
     survivesStopped: () => kept.journal.engine !== "sqlite" || identity.process !== undefined,
@@ -199,11 +201,10 @@ function wireSessions(options: WiringOptions, loop: Loop, logs: LogRelay, the: T
     version,
     identity,
     lostAfterMs,
+    headTerm: (done) => headTerm(kept.journal, done),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(the(), silent),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),
     onWorkerGone: (worker) => logs.gone(worker),
   });
 }
-
-const engineAwayMs = 1_000;

@@ -8,11 +8,14 @@
 // F2  A file gets its final name only after its bytes are fsynced.
 
 import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
+import { rename, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../lib/log.ts";
+import { isNoSpace } from "../lib/no-space.ts";
+import { renameDurably, syncFolder } from "../lib/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
+import { limits } from "../protocol/limits.ts";
 
 export interface Places {
   readonly dir: string;
@@ -61,9 +64,8 @@ export function payloadFile(places: Places, hash: PayloadHash, size: number): st
 }
 
 /** Gives a finished file its name, durably (F2). */
-export async function publish(draft: string, file: string, folder: string): Promise<void> {
-  await rename(draft, file);
-  await syncFolder(folder);
+export async function publish(draft: string, file: string): Promise<void> {
+  await renameDurably(draft, file);
 }
 
 export async function setAside(places: Places, file: string, why: string, log: Log): Promise<void> {
@@ -76,26 +78,31 @@ export async function setAside(places: Places, file: string, why: string, log: L
   });
 }
 
-export async function syncFolder(folder: string): Promise<void> {
-  if (process.platform === "win32") return;
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+/** Smaller ones are always tried: results are never refused for a disk that is merely nearly full. */
+const smallBytes = 1024 * 1024;
+
+/** Throws when a large payload would take the last room, which everything else of the master needs too. */
+export async function checkRoom(folder: string, hash: PayloadHash, bytes: number): Promise<void> {
+  if (bytes <= smallBytes) return;
+  const { bavail, bsize } = await statfs(folder).catch((cause: unknown) => {
+    throw diskError(cause, `Payload ${hash} cannot be stored`);
+  });
+  const free = Math.max(0, bavail * bsize - limits.diskReserveBytes);
+  if (bytes <= free) return;
+  const megabytes = (n: number): string => `${Math.floor(n / 1e6)} MB`;
+  const message = `Payload ${hash} has ${megabytes(bytes)}, and the disk has room for ${megabytes(free)}`;
+  throw new SkeinError("journal_full", message, { hint: roomHint, retryAfter: 5 });
 }
 
-const noSpace = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
+const roomHint = "Free space on the master's disk, then send it again.";
 
 /** What the disk said, in our words. */
 export function diskError(cause: unknown, what: string): SkeinError {
   if (cause instanceof SkeinError) return cause;
-  const code = codeOf(cause);
-  if (code !== undefined && noSpace.has(code)) {
+  if (isNoSpace(cause)) {
     return new SkeinError("journal_full", `${what}: the disk is full`, {
       cause,
-      hint: "Free space on the master's disk, then send it again.",
+      hint: roomHint,
       retryAfter: 5,
     });
   }

@@ -13,12 +13,12 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { open, rm, type FileHandle } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { Readable } from "node:stream";
 import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
-import { codeOf, diskError, makePlaces, payloadFile, publish } from "./payload-files.ts";
+import { checkRoom, codeOf, diskError, makePlaces, payloadFile, publish } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
 /** Bytes `start` … `end - 1`, as in `slice`; cut to what is there. */
@@ -56,6 +56,8 @@ export type PayloadSource = Uint8Array | AsyncIterable<Uint8Array>;
 
 export interface PutOptions {
   readonly maxBytes: number;
+  /** How many will come, where that is known: what has no room is refused before it fills the disk. */
+  readonly bytes?: number;
 }
 
 export interface PayloadStoreOptions {
@@ -109,10 +111,15 @@ class DiskStore implements PayloadStore {
     return { payloads: this.#sizes.size, bytes: this.#bytes };
   }
 
-  async put(hash: PayloadHash, source: PayloadSource, { maxBytes }: PutOptions): Promise<number> {
+  async put(
+    hash: PayloadHash,
+    source: PayloadSource,
+    { maxBytes, bytes = 0 }: PutOptions,
+  ): Promise<number> {
     if (!hashPattern.test(hash)) {
       throw new SkeinError("bad_request", "A payload is named by 64 lower-case hex digits");
     }
+    if (!this.has(hash)) await checkRoom(this.#places.incoming, hash, bytes);
     if (!(source instanceof Uint8Array)) return this.#receive(hash, source, maxBytes);
     if (source.length > maxBytes) throw tooLarge(hash, maxBytes);
     const known = this.#fromMemory.get(hash);
@@ -173,7 +180,7 @@ class DiskStore implements PayloadStore {
     if (this.has(hash)) return;
     const file = payloadFile(this.#places, hash, size);
     try {
-      await publish(draft, file, dirname(file));
+      await publish(draft, file);
     } catch (cause) {
       // Its name may be there without being durable: better not there at all.
       await rm(file, { force: true }).catch(() => {});

@@ -72,6 +72,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "The two sides are of versions so far apart that they do not understand each other.",
   foreign_journal:
     "A worker or master keeps the id of the cluster it belongs to, and this is another one: perhaps one that was restored from a backup or made anew.",
+  older_copy:
+    "The data directory was replaced by a copy that was made earlier. Whoever has seen more than the copy holds, a program or a worker, is told so: what it waits for, or brings, belongs to work that this cluster never heard of.",
   worker_id_in_use:
     "Two living workers say they are the same one: two processes with one --id, or one copied data directory.",
   inside_task:

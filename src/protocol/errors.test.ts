@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { errorKinds, fromProblem, isErrorCode, SkeinError, toProblem } from "./errors.ts";
 import type { ErrorCode } from "./errors.ts";
@@ -13,6 +14,13 @@ describe("the error table", () => {
     expect(exit).toBeLessThan(128);
     expect(title).toMatch(/^[A-Zc].*[^.]$/);
     expect(hint).toMatch(/[.]$/);
+  });
+
+  it("an error that nobody caught says nothing twice", () => {
+    const cause = new TypeError("bad 7");
+    const printed = inspect(new SkeinError("task_failed", "it failed", { cause, hint: "Mend 7." }));
+    expect(printed.match(/Mend 7\./g)).toHaveLength(1);
+    expect(printed.match(/bad 7/g)).toHaveLength(1);
   });
 
   it("what may be tried again has a status that says so", () => {

@@ -217,6 +217,13 @@ export const errorKinds = {
     "This worker works for another cluster",
     "Give it a fresh data directory, or the right address.",
   ),
+  older_copy: kind(
+    409,
+    5,
+    false,
+    "An older copy of the cluster's data was put back",
+    "What happened after the copy was made is not known any more: submit it again.",
+  ),
   worker_id_in_use: kind(
     409,
     5,
@@ -237,7 +244,7 @@ export const errorKinds = {
     2,
     false,
     "The module that defines the task cannot be used",
-    "Correct the named import.",
+    "Correct it at the place that is named.",
   ),
   unknown_task: kind(
     422,
@@ -265,6 +272,9 @@ export interface ErrorDetails {
   readonly instance?: string;
   /** Of `not_leading`: the address of the master that leads. */
   readonly leader?: string;
+  /** Of `key_reused`: the id of the job that the key stands for, and the hash of its bundle, if it has one. */
+  readonly job?: string;
+  readonly bundle?: string;
 }
 
 /** The one error class. `message` says what and why; `hint` says what to do. */
@@ -272,13 +282,15 @@ export class SkeinError extends Error {
   override readonly name = "SkeinError";
   readonly code: ErrorCode;
   readonly hint: string;
-  readonly details: ErrorDetails;
+  declare readonly details: ErrorDetails;
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.hint = details.hint ?? errorKinds[code].hint;
-    this.details = details;
+    // Not enumerable, as `cause` is: Node prints an error that nobody caught with all its fields, and most of these
+    // are said by the others already.
+    Object.defineProperty(this, "details", { value: details });
   }
 
   get kind(): ErrorKind {
@@ -302,6 +314,8 @@ export interface Problem {
   readonly instance?: string;
   readonly errors?: readonly { readonly pointer: string; readonly detail: string }[];
   readonly leader?: string;
+  readonly job?: string;
+  readonly bundle?: string;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -316,6 +330,8 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.instance === undefined ? {} : { instance: error.details.instance }),
     ...(error.details.fields === undefined ? {} : { errors: error.details.fields }),
     ...(error.details.leader === undefined ? {} : { leader: error.details.leader }),
+    ...(error.details.job === undefined ? {} : { job: error.details.job }),
+    ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
   };
 }
 
@@ -327,5 +343,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(problem.errors === undefined ? {} : { fields: problem.errors }),
     ...(retryAfter === undefined ? {} : { retryAfter }),
     ...(typeof problem.leader === "string" ? { leader: problem.leader } : {}),
+    ...(typeof problem.job === "string" ? { job: problem.job } : {}),
+    ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
   });
 }

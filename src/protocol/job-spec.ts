@@ -28,6 +28,12 @@ export const codeSchema = z.discriminatedUnion("kind", [
     argv: z.array(z.string().max(65_536)).min(1).max(4_096),
     env: z.record(z.string(), z.string()).default({}),
     stdin: z.enum(["none", "input"]).default("none"),
+    fill: z.literal("fields").optional(),
+    cwd: z.string().min(1).max(4_096).optional(),
+    pieces: z
+      .array(z.strictObject({ hash, size: z.int().min(1).max(limits.payloadBytesMax) }))
+      .max(limits.stdinPiecesMax)
+      .optional(),
   }),
 ]);
 

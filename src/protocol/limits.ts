@@ -14,6 +14,10 @@ export const limits = {
   payloadBytesMax: 512 * mib,
   /** A task's input with all results that it names: a slot reads it as one string, and V8 ends at 512 MiB. */
   inputBytesMax: 256 * mib,
+  /** What a command reads on stdin is stored in pieces of this size, so that nobody holds all of it in memory. */
+  stdinPieceBytes: 16 * mib,
+  /** 2 GiB in all. */
+  stdinPiecesMax: 128,
   /** A bundle of user code. */
   bundleBytesMax: 64 * mib,
   /** A worker removes a bundle that nothing there has used for so long. */
@@ -37,6 +41,8 @@ export const limits = {
   heldMs: 5_000,
   /** A read that asks for a batch waits so long for it at a master that has not applied it (L5). */
   atLeastMs: 5_000,
+  /** Elections that the state remembers: what is older than all of them is taken for part of this journal. */
+  electionsMax: 1_000,
   /** Addresses that a client knows: told, learned from answers, found in a list of masters. */
   mastersKnownMax: 16,
   /** Requests that wait for one turn of the loop; past it submits are told to come back (P7). */
@@ -101,6 +107,13 @@ export const limits = {
   peerDialMs: 300,
   /** A payload must be on a second master within this, or whoever sent it tries again (A1). */
   payloadSpreadMs: 5_000,
+  /**
+   * A master that answers may be unable to store a result for so long, then its task fails: longer than a full disk
+   * takes that clears itself, short enough for people who wait.
+   */
+  storePatienceMs: 120_000,
+  /** Results that masters cannot store hold up no other work on their worker, up to so many bytes of its disk. */
+  unstoredBytesMax: 2_048 * mib,
   /** Copies of payloads from other masters at one time. */
   payloadCopiesMax: 4,
   /** A master looks this often for payloads that the state names and that it lacks. */
@@ -174,8 +187,12 @@ export const limits = {
   refuseLogsAt: 0.7,
   slowDispatchAt: 0.8,
   stopDispatchAt: 0.9,
+  /** Free bytes on a master's disk below which it counts as full. No large payload takes them. */
+  diskReserveBytes: 64 * mib,
   /** Cancelled attempts get this long between the polite and the hard signal. */
   killGraceMs: 5_000,
+  /** Share of its memory that earlier tasks may have left behind in a slot, before another takes its place. */
+  leftBehindShare: 0.5,
   /** A login code is good so long, once; so many at a time (`skein ui`). */
   loginCodeMs: 60_000,
   loginCodesMax: 64,

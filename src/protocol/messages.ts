@@ -5,7 +5,7 @@
 // travel as blocks of bytes inside it (W11). A ping is a frame without messages. README.md tells the story.
 
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
-import type { Code, Labels, Needs, Timeouts, WorkerInfo } from "./model.ts";
+import type { Code, JournalPosition, Labels, Needs, Timeouts, WorkerInfo } from "./model.ts";
 
 export const protocolVersion = 1;
 export const protocolVersionMin = 1;
@@ -23,6 +23,10 @@ export interface WorkerHello {
   readonly incarnation: Incarnation;
   /** The journal this worker's incarnation works for; null before its first welcome. */
   readonly journalId: string | null;
+  /** The newest batch that it has acted on; null before its first verdict. Older workers do not say. */
+  readonly position?: JournalPosition | null;
+  /** The highest term that it has taken; 0 before its first. Older workers do not say. */
+  readonly term?: number;
 }
 
 /** Tasks first … first + count - 1 of a job, at one attempt number. */
@@ -48,6 +52,8 @@ export interface WorkerRegister {
   readonly reports: readonly WorkerReport[];
   /** It leaves, by its own wish: nothing new may be sent here. */
   readonly leaving?: Pick<WorkerLeaving, "deadlineMs">;
+  /** As in `hello`, as of now. */
+  readonly position?: JournalPosition | null;
 }
 
 /** Ends of attempts. `n` counts a worker incarnation's reports from 1 and is repeated if sent again. */
@@ -91,6 +97,19 @@ export interface WorkerLoad {
   readonly spoolBytes: number;
   readonly memoryFreeMiB: number;
   readonly diskFreeBytes: number;
+  /** Why it can start nothing now; left out while it can, and by workers older than this field. */
+  readonly ailing?: string;
+  /** Results that a master answered it cannot store, the first ones of them. */
+  readonly unstored?: readonly UnstoredResult[];
+}
+
+/** Of an attempt that ran. */
+export interface UnstoredResult {
+  readonly job: JobNumber;
+  readonly task: TaskNumber;
+  readonly attempt: number;
+  /** To end a sentence: "the master's disk has no room for its 400 MB". */
+  readonly why: string;
 }
 
 /** Part of a log that was asked for, in order; the last one has `end`. */
@@ -160,6 +179,8 @@ export interface MasterVerdict {
   readonly kill: readonly AttemptRange[];
   /** Reports up to this number are recorded. */
   readonly recorded: number;
+  /** The batch after which this is true. Older masters do not say. */
+  readonly position?: JournalPosition;
 }
 
 /** What a worker must know of a job: in every start message that names it. */
@@ -208,6 +229,8 @@ export interface MasterCancel {
   readonly ranges: readonly AttemptRange[];
   /** Code of an end reason. */
   readonly reason: number;
+  /** Of the batch that decided it. Older masters do not say. */
+  readonly index?: number;
 }
 
 /** Reports up to `n` are recorded: forget them (W6). */
@@ -215,6 +238,8 @@ export interface MasterRecorded {
   readonly kind: "recorded";
   readonly term: number;
   readonly n: number;
+  /** Of the batch that recorded them. Older masters do not say. */
+  readonly index?: number;
 }
 
 /** Start nothing new; give back what has not started; go on answering. `exit`: say goodbye when done. */
@@ -264,3 +289,9 @@ export type MasterMessage =
   | LogRequest
   | LogStop
   | MasterRefuse;
+
+/** What only the leader of a worker's term may say. */
+export type LeaderOrder = Exclude<
+  MasterMessage,
+  { kind: "lead" | "welcome" | "masters" | "refuse" | "logRequest" | "logStop" }
+>;

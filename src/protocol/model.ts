@@ -51,14 +51,31 @@ export interface FunctionCode {
   readonly bundle: PayloadHash;
 }
 
-/** argv may hold `{}`, replaced by the input; env is added to a clean environment (K11). */
+/**
+ * argv may hold `{}`, replaced by the input; env is added to a clean environment (K11). What can be left out here older
+ * workers do not know: a job that sets it asks for workers that do (`commandsLabel`).
+ */
 export interface CommandCode {
   readonly kind: "command";
   readonly argv: readonly string[];
   readonly env: Labels;
   /** What the command reads on stdin: nothing, or the input as a line of JSON. */
   readonly stdin: "none" | "input";
+  /** "fields": `{name}` in argv is replaced by that field of the input (see command-line.ts). */
+  readonly fill?: "fields" | undefined;
+  /** The folder that it starts in; left out: an empty one of its own. */
+  readonly cwd?: string | undefined;
+  /** Stored payloads that each attempt reads on stdin, one after the other, in place of what `stdin` says. */
+  readonly pieces?: readonly StdinPiece[] | undefined;
 }
+
+export interface StdinPiece {
+  readonly hash: PayloadHash;
+  readonly size: number;
+}
+
+/** Workers that know all of CommandCode say so with this label of their own; it is not shown among the others. */
+export const commandsLabel = { name: "skein.commands", value: "2" } as const;
 
 export type Code = FunctionCode | CommandCode;
 
@@ -195,6 +212,8 @@ export interface TaskError {
   readonly name: string;
   readonly message: string;
   readonly stack?: string;
+  /** What to do, where the error says so itself. */
+  readonly hint?: string;
   /** For commands. */
   readonly exitCode?: number;
   readonly signal?: string;
@@ -249,6 +268,17 @@ export const workerStates = [
   "gone",
 ] as const;
 export type WorkerState = (typeof workerStates)[number];
+
+/**
+ * One batch, named beyond doubt: two journals that came from one copy of the data give an index twice, but never with
+ * the same leader's incarnation.
+ */
+export interface JournalPosition {
+  /** Of the leader that appended the batch. */
+  readonly term: number;
+  readonly incarnation: string;
+  readonly index: number;
+}
 
 export interface WorkerInfo {
   readonly id: WorkerId;

@@ -41,6 +41,8 @@ export const overviewSchema = z.object({
     z.object({
       id: z.string(),
       task: z.string(),
+      /** Of a command: its command line, cut. */
+      command: z.string().optional(),
       queue: z.string(),
       tasks: z.int(),
       counts,

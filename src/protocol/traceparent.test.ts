@@ -25,6 +25,7 @@ test.each([
   `00-${trace.toUpperCase()}-${span}-01`,
   `00-${trace}-${span}-01x`,
   `00-${trace}-${span}`,
+  `00-${trace}-${span}-01-more`,
 ])("%s is none", (header) => {
   expect(parseTraceparent(header)).toBe(undefined);
 });

@@ -1,8 +1,9 @@
 // W3C Trace Context: by which the spans of several processes are known to be of one trace. We hand it on, from a
 // submit to its attempts, whether or not anybody records spans. Its companion `tracestate` is not carried.
 
+/** Only later versions than 00 may have more behind it. */
 const form =
-  /^(?!ff)[0-9a-f]{2}-((?!0{32})[0-9a-f]{32})-((?!0{16})[0-9a-f]{16})-([0-9a-f]{2})(?=$|-)/;
+  /^(?!ff)(?!00.{54})[0-9a-f]{2}-((?!0{32})[0-9a-f]{32})-((?!0{16})[0-9a-f]{16})-([0-9a-f]{2})(?=$|-)/;
 
 export interface TraceParent {
   readonly traceId: string;

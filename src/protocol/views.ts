@@ -22,6 +22,14 @@ export const jobSchema = z.object({
   reason: z.string().nullable(),
   task: z.string(),
   kind: z.enum(["function", "command"]),
+  /** Of a command: its command line, quoted for a shell; a long one is cut, and ends with "…". */
+  command: z.string().optional(),
+  /** Of a command, where one job is asked for: all of its arguments, `{}` among them standing for the input. */
+  argv: z.array(z.string()).optional(),
+  /** Names of the variables that were added to its environment; their values may be secrets. */
+  env: z.array(z.string()).optional(),
+  /** The folder that it starts in, where it was given one. */
+  cwd: z.string().optional(),
   queue: z.string(),
   priority: z.int(),
   labels: z.record(z.string(), z.string()),
@@ -94,6 +102,9 @@ export const taskSchema = z.object({
   runMs: z.number().nullable(),
   fence: z.int().nullable(),
   progress: z.object({ percent: z.number(), message: z.string().optional() }).nullable(),
+  /** In lists: the beginning of its error, and of its input as JSON. Left out where there is none, or nobody can tell. */
+  message: z.string().optional(),
+  inputText: z.string().optional(),
 });
 export type TaskView = z.infer<typeof taskSchema>;
 
@@ -123,6 +134,8 @@ export const jobLogsSchema = z.object({
 
 export const taskDetailSchema = taskSchema.extend({
   attempts: z.array(attemptSchema),
+  /** Of a command: the command line that it ran, with its input in it, quoted for a shell. */
+  command: z.string().optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
   error: z.unknown().optional(),
@@ -132,6 +145,8 @@ export type TaskDetailView = z.infer<typeof taskDetailSchema>;
 export const whySchema = z.object({
   task: z.string(),
   state: z.string(),
+  /** Of a command: the command line that it runs, quoted for a shell. */
+  command: z.string().optional(),
   /** One sentence. */
   verdict: z.string(),
   reasons: z.array(
@@ -146,6 +161,8 @@ export const whySchema = z.object({
   line: z.object({ tasks: z.int(), jobs: z.int(), text: z.string() }).nullable(),
   /** When it may start; `ms` is null where nothing was measured. */
   forecast: z.object({ ms: z.number().nullable(), text: z.string() }).nullable(),
+  /** Time alone will not start it: somebody has to do something. Left out by masters older than this field. */
+  stuck: z.boolean().optional(),
   /** The smallest change that would let it run, all of it needed; empty where time alone helps. */
   change: z.array(z.object({ text: z.string(), command: z.string() })),
   /** What became of each attempt that has ended, and why the task was tried again. */

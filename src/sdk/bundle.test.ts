@@ -93,6 +93,31 @@ describe("a bundle", () => {
     expect(await evaluate(file, "m.result")).toBe('["loaded.mjs","string","mine","function"]');
   });
 
+  it("keeps the names of classes, whatever else is called so in it", async () => {
+    const error = (name: string) =>
+      `class ${name} extends Error { constructor(m) { super(m); this.name = new.target.name; } }`;
+    await source("other.cjs", `${error("ValidationError")}\nexports.Other = ValidationError;`);
+    await source(
+      "names.ts",
+      `import { Other } from "./other.cjs"; import * as more from "./more.ts";
+       ${error("ValidationError")}
+       class TimeoutError extends mixed(Error) { static late() { return new TimeoutError("x"); } }
+       function mixed(base) { return class extends base {}; }
+       const HTTPError = class extends Error { static name = "mine"; };
+       function nested() { class NotFoundError extends ValidationError {} return NotFoundError; }
+       export const names = [Other, ValidationError, TimeoutError, HTTPError, nested()].map(
+         (one) => one.name).concat(Object.values(more).map((one) => one.name),
+           new ValidationError("x").name, TimeoutError.late().constructor.name);`,
+    );
+    const all = ["HTTPError", "NotFoundError", "TimeoutError", "ValidationError"];
+    const more = all.map((name) => `export ${error(name)}`).join("\n");
+    await source("more.ts", more);
+    const [one, two] = ["ValidationError", "TimeoutError"];
+    const names = [one, one, two, "mine", "NotFoundError", ...all, one, two];
+    const printed = await evaluate(join(folder, "names.ts"), "m.names");
+    expect(JSON.parse(printed)).toEqual(names);
+  });
+
   it("names the native addon that a worker does not have", async () => {
     const file = await source("native.ts", 'import native from "native"; export { native };');
     expect(await evaluate(file, "m.native")).toContain("x.node cannot be loaded on this worker");
@@ -170,6 +195,30 @@ describe("loadTasks", () => {
     expect([...tasks.keys()]).toEqual(["square"]);
     const task = tasks.get("square");
     if (task) expect((await bundleTask(task)).hash).toBe((await bundleFile(file)).hash);
+  });
+
+  it("gives the tasks of a CommonJS module, whether named or the module itself", async () => {
+    const define = 'const { defineTask } = require("skein");';
+    const task = 'defineTask({ name: "square", run: (n) => n * n })';
+    const named = await source("named.cjs", `${define} exports.square = ${task}; exports.n = 1;`);
+    expect([...(await loadTasks(named)).keys()]).toEqual(["square"]);
+    const whole = await source("whole.cjs", `${define} module.exports = ${task};`);
+    expect([...(await loadTasks(whole)).keys()]).toEqual(["default"]);
+    const none = await source("none.cjs", "exports.a = 1; exports.b = 2;");
+    await expect(loadTasks(none)).rejects.toThrow(/exports no task; it exports a, b/);
+  });
+
+  it("advises what mends the module", async () => {
+    const hintOf = async (name: string, text: string) => {
+      const error: unknown = await loadTasks(await source(name, text)).catch((e: unknown) => e);
+      return (error as { hint?: string }).hint;
+    };
+    expect(await hintOf("syntax.ts", "export const a = (1;")).toBe("Correct the syntax there.");
+    expect(await hintOf("gone.ts", 'import "no-such-package";')).toMatch(/Install the package/);
+    await source("there.ts", "export const a = 1;");
+    expect(await hintOf("name.ts", 'import { b } from "./there.ts"; b();')).toBe(
+      "Correct the named import.",
+    );
   });
 
   it("refuses two tasks of one name", async () => {

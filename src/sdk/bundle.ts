@@ -13,6 +13,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
+import { withClassNames } from "./class-names.ts";
 import { moduleOf } from "./define-task.ts";
 import type { Task } from "./define-task.ts";
 
@@ -85,7 +86,7 @@ async function build(file: string): Promise<Bundle> {
   const built = await esbuild.build(optionsFor(file)).catch((error: unknown) => {
     throw failure(file, error);
   });
-  const bytes = built.outputFiles[0]?.contents ?? new Uint8Array();
+  const bytes = Buffer.from(withClassNames(built.outputFiles[0]?.text ?? ""));
   const [output] = Object.values(built.metafile.outputs);
   if (bytes.length > limits.bundleBytesMax) {
     const size = (bytes.length / 2 ** 20).toFixed(1);
@@ -239,7 +240,18 @@ function failure(file: string, error: unknown): SkeinError {
   const shown = lines.slice(0, 5);
   if (lines.length > shown.length) shown.push(`and ${lines.length - shown.length} more`);
   const text = lines.length > 0 ? shown.join("\n") : String(error);
-  return new SkeinError("bundle_failed", text, { cause: error });
+  const hint = hintFor(errors?.[0]?.text ?? "");
+  return new SkeinError("bundle_failed", text, { cause: error, ...(hint && { hint }) });
+}
+
+/** What mends the first error, by the words that esbuild has for it. */
+function hintFor(text: string): string | undefined {
+  if (text.startsWith("Could not resolve")) {
+    return "Install the package that it names, or correct the path of the import.";
+  }
+  if (text.startsWith("No matching export")) return "Correct the named import.";
+  const isSyntax = /^(Expected|Unexpected|Unterminated|Syntax error|Invalid)/.test(text);
+  return isSyntax ? "Correct the syntax there." : undefined;
 }
 
 function describe({ location, text }: Message, file: string): string {

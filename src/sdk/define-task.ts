@@ -3,7 +3,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
-import type { CommandResult } from "../protocol/model.ts";
+import type { CommandResult, StdinPiece } from "../protocol/model.ts";
 import type { Json } from "./json.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
@@ -16,38 +16,40 @@ const moduleMark: unique symbol = Symbol.for("skein.task.module");
 /** What one attempt occupies on its worker, and which workers will do. */
 export interface TaskNeeds {
   /** Cores; 1 unless set. Fractions are fine: 0.5. */
-  readonly cpu?: number;
+  readonly cpu?: number | undefined;
   /** "512MiB", "2GiB", or a number of MiB. A function may use 100 MiB in any case: Node itself needs some. */
-  readonly memory?: Size | number;
-  readonly gpu?: number;
+  readonly memory?: Size | number | undefined;
+  readonly gpu?: number | undefined;
   /** Amounts of your own naming that workers offer: { license: 1 }. */
-  readonly custom?: Readonly<Record<string, number>>;
-  readonly labels?: {
-    /** The worker must have these. */
-    readonly required?: Readonly<Record<string, string>>;
-    /** The worker had better have these. */
-    readonly preferred?: Readonly<Record<string, string>>;
-  };
+  readonly custom?: Readonly<Record<string, number>> | undefined;
+  readonly labels?:
+    | {
+        /** The worker must have these. */
+        readonly required?: Readonly<Record<string, string>> | undefined;
+        /** The worker had better have these. */
+        readonly preferred?: Readonly<Record<string, string>> | undefined;
+      }
+    | undefined;
 }
 
 export interface TaskTimeouts {
   /** From ready to started. */
-  readonly queued?: Duration;
+  readonly queued?: Duration | undefined;
   /** One attempt's run. */
-  readonly run?: Duration;
+  readonly run?: Duration | undefined;
   /** Without output, progress or end. */
-  readonly silence?: Duration;
+  readonly silence?: Duration | undefined;
 }
 
 export interface TaskRetry {
   /** Attempts in all; 1, the default, means no retry. The loss of a worker never counts. */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /** Before the second attempt; doubles with each. "1s" unless set. */
-  readonly backoff?: Duration;
+  readonly backoff?: Duration | undefined;
   /** "1m" unless set. */
-  readonly backoffMax?: Duration;
+  readonly backoffMax?: Duration | undefined;
   /** Names of errors that are never retried. */
-  readonly finalErrors?: readonly string[];
+  readonly finalErrors?: readonly string[] | undefined;
 }
 
 /** How a task is to be treated; each of these can be set anew at a submit. */
@@ -67,7 +69,7 @@ export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
   /** Letters, digits and _ . : @ # -; unique within its module. */
   readonly name: string;
   /** Once per slot and bundle, before the first run; its value is `ctx.setup`. */
-  readonly setup?: (ctx: SetupContext) => Setup | Promise<Setup>;
+  readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
   readonly run: (input: Input, ctx: TaskContext<Setup>) => Output | Promise<Output>;
   /** `import.meta.url` of the module that exports the task, where it cannot be found by itself. */
   readonly module?: string | undefined;
@@ -100,6 +102,9 @@ export interface Command {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly stdin: "none" | "input";
+  readonly fill?: "fields" | undefined;
+  readonly cwd?: string | undefined;
+  readonly pieces?: readonly StdinPiece[] | undefined;
 }
 
 /**
@@ -143,6 +148,10 @@ export interface CommandOptions<Input> extends TaskPolicy {
   readonly name: string;
   /** The program and its arguments; "{}" in one is replaced by the input. No shell is involved. */
   readonly argv: readonly [string, ...string[]];
+  /** "fields": "{name}" in an argument is replaced by that field of the input, too. */
+  readonly fill?: "fields" | undefined;
+  /** The folder that it starts in, on its worker; an empty one of its own unless set. */
+  readonly cwd?: string | undefined;
   /** Added to a clean environment. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** "input": the command reads the input as a line of JSON. */
@@ -163,8 +172,8 @@ export interface CommandOptions<Input> extends TaskPolicy {
 export function defineCommand<Input = unknown>(
   options: CommandOptions<Input>,
 ): Task<Input, CommandResult> {
-  const { name, argv, env = {}, stdin = "none", input, ...policy } = options;
-  const command = { argv, env, stdin };
+  const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
+  const command = { argv, env, stdin, fill, cwd };
   return { [taskMark]: true, kind: "command", name: checkName(name), policy, input, command };
 }
 

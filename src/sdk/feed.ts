@@ -1,5 +1,6 @@
 // From an iterable to a job: takes inputs as fast as the cluster takes parts, and no faster.
 
+import { onAbort } from "../client/wait.ts";
 import { setImmediate } from "node:timers/promises";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";
@@ -47,9 +48,13 @@ async function feedSlowly(
       .write(builder.take(), builder.jobs)
       .catch((error: unknown) => void (failure ??= error));
   };
+  const over = new AbortController();
+  const unlink = [signal, writer.failed].map((one) => {
+    if (one?.aborted) over.abort(one.reason);
+    return one && onAbort(one, () => over.abort(one.reason));
+  });
   try {
-    const over = signal ? AbortSignal.any([signal, writer.failed]) : writer.failed;
-    for await (const input of untilAborted(inputs, over)) {
+    for await (const input of untilAborted(inputs, over.signal)) {
       const late = builder.add(input);
       if (late) await late;
       if (failure !== undefined) throw failure;
@@ -57,6 +62,7 @@ async function feedSlowly(
       else if (!keyed) timer ??= setTimeout(linger, lingerMs);
     }
   } finally {
+    for (const forget of unlink) forget?.();
     clearTimeout(timer);
     await lingering;
   }
@@ -70,8 +76,8 @@ async function* untilAborted<Item>(
 ): AsyncGenerator<Item, void, undefined> {
   const iterator = items[Symbol.asyncIterator]();
   let stop = () => {};
-  const onAbort = () => stop();
-  signal.addEventListener("abort", onAbort, { once: true });
+  const over = () => stop();
+  signal.addEventListener("abort", over, { once: true });
   try {
     for (;;) {
       signal.throwIfAborted();
@@ -84,7 +90,7 @@ async function* untilAborted<Item>(
       yield next.value;
     }
   } finally {
-    signal.removeEventListener("abort", onAbort);
+    signal.removeEventListener("abort", over);
     // A source that hangs in next() never answers return() either: it is told, not waited for.
     void iterator.return?.()?.catch(() => {});
   }

@@ -30,7 +30,14 @@ export type {
 export type { SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
 export type { SubmitOptions } from "./spec.ts";
-export type { JobHandle, JobProgress, LogOptions, TaskHandle, WaitOptions } from "./job-handle.ts";
+export type {
+  JobHandle,
+  JobProgress,
+  LogOptions,
+  ResultsOptions,
+  TaskHandle,
+  WaitOptions,
+} from "./job-handle.ts";
 export type { Outcome } from "./outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
 export { loadTasks } from "./load-tasks.ts";

@@ -3,17 +3,28 @@
 
 import type { Client } from "../client/index.ts";
 import type { JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
+import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { collectResults } from "./collect.ts";
+import { lineageOf } from "./lineage.ts";
 import { OutcomeBlock, taskFailed } from "./outcomes.ts";
 import type { Outcome } from "./outcomes.ts";
 import { allOutputs, oneOutput } from "./refs.ts";
 import type { OutputsRef, Ref } from "./refs.ts";
 import { parseDuration } from "./units.ts";
 import type { Duration } from "./units.ts";
+import { resultsFrom, wholeOutcomes } from "./whole.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;
+}
+
+export interface ResultsOptions extends WaitOptions {
+  /**
+   * Of a job that `retry()` made: also what succeeded before it was retried, in the order of the first inputs. Other
+   * jobs are whole by themselves.
+   */
+  readonly whole?: boolean | undefined;
 }
 
 export interface JobProgress {
@@ -62,7 +73,13 @@ export class JobHandle<out Output> {
   }
 
   /** Outcomes as they are recorded, from the first one, until the job has ended. */
-  async *outcomes(options: WaitOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
+  async *outcomes(options: ResultsOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
+    const { whole, ...rest } = options;
+    if (whole) {
+      const lineage = await lineageOf(this.#client, this.id, rest);
+      const outcomesOf = (id: string) => (id === this.id ? this : this.#other(id)).outcomes(rest);
+      return yield* wholeOutcomes(lineage, outcomesOf);
+    }
     for await (const event of this.#events(options)) {
       if (event.kind === "end") continue;
       const block = new OutcomeBlock(event.block, this.#fetch(options));
@@ -82,14 +99,15 @@ export class JobHandle<out Output> {
    *
    * @throws SkeinError `task_failed` naming the first task that did not succeed; its error is the cause.
    */
-  async results(options: WaitOptions = {}): Promise<Output[]> {
+  async results(options: ResultsOptions = {}): Promise<Output[]> {
+    if (options.whole) return resultsFrom(this.id, this.outcomes(options));
     const fetch = this.#fetch(options);
     const results = await collectResults(this.id, this.#events(options), fetch);
     return results as Output[];
   }
 
   /** Results in the order of the inputs, each as soon as it and those before it are there. */
-  async *resultsInOrder(options: WaitOptions = {}): AsyncGenerator<Output, void, undefined> {
+  async *resultsInOrder(options: ResultsOptions = {}): AsyncGenerator<Output, void, undefined> {
     const early = new Map<number, Outcome<Output>>();
     let next = 0;
     for await (const outcome of this.outcomes(options)) {
@@ -114,14 +132,16 @@ export class JobHandle<out Output> {
     const over = new AbortController();
     const late = `No master said within ${timeout} how job ${this.id} is.`;
     const stop = () => over.abort(new SkeinError("wait_expired", late));
+    signal?.throwIfAborted();
     const timer = setTimeout(stop, Math.min(ms + graceMs, timerMsMax));
+    const unlink = signal && onAbort(signal, () => over.abort(signal.reason));
     try {
-      const either = signal ? AbortSignal.any([signal, over.signal]) : over.signal;
-      const job = await this.#untilEnded(ms, { signal: either });
+      const job = await this.#untilEnded(ms, { signal: over.signal });
       if (hasEnded(job)) return job;
       throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);
     } finally {
       clearTimeout(timer);
+      unlink?.();
     }
   }
 
@@ -167,10 +187,21 @@ export class JobHandle<out Output> {
     return this.#client.cancelJob(this.id, reason === undefined ? {} : { reason }, options);
   }
 
-  /** A new job of the inputs whose tasks did not succeed. */
+  /**
+   * A new job of the inputs whose tasks did not succeed. Its tasks have numbers of their own.
+   *
+   * @example
+   * const again = await job.retry();
+   * const all = await again.results({ whole: true }); // with those that succeeded before, in the order of all inputs
+   */
   async retry(options: WaitOptions = {}): Promise<JobHandle<Output>> {
     const job = await this.#client.retryJob(this.id, options);
-    return new JobHandle(this.#client, job.id);
+    return this.#other(job.id);
+  }
+
+  /** A job of the same task. */
+  #other(id: string): JobHandle<Output> {
+    return new JobHandle(this.#client, id);
   }
 
   /** Why a task is where it is. */

@@ -17,6 +17,7 @@ import type { ErrorCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Part } from "./inputs.ts";
 import { whenThereIsRoom } from "./patience.ts";
+import { packedBefore } from "./same-code.ts";
 import { allDependencies } from "./spec.ts";
 import type { Dependency, SubmitOptions } from "./spec.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
@@ -67,6 +68,8 @@ export class JobWriter {
   /** Aborted with the first failure. */
   readonly #failed = new AbortController();
   #stopLooking = () => {};
+  /** Of the job that the key stands for, where that holds the same code, packed by another version of Skein. */
+  #packedBefore: string | undefined;
 
   constructor(client: Client, uploads: Uploads, plan: JobPlan) {
     this.#client = client;
@@ -124,12 +127,13 @@ export class JobWriter {
     const { options, traceparent } = this.#plan;
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
-    const head = this.#head(jobs, { payloads: [...part.payloads.keys()] });
     const payloads = new Map([...this.#plan.bundle, ...part.payloads]);
-    const job = await this.#uploads.sendWith(payloads, signal, () =>
-      this.#client.submit(
-        { head, lines: part.body },
-        { signal, cancelOnAbort: true, traceparent, ...(waitMs === undefined ? {} : { waitMs }) },
+    const job = await this.#submitted(() =>
+      this.#uploads.sendWith(payloads, signal, () =>
+        this.#client.submit(
+          { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
+          { signal, cancelOnAbort: true, traceparent, ...(waitMs === undefined ? {} : { waitMs }) },
+        ),
       ),
     );
     if (this.#wasThere(job) && job.state === "cancelled") throw this.#cancelled(job);
@@ -147,21 +151,33 @@ export class JobWriter {
 
   async #open(jobs: ReadonlySet<string>): Promise<SubmittedView> {
     this.#known = new Set(jobs);
-    const head = this.#head(jobs, { open: true });
     const { bundle, options, onJob, traceparent } = this.#plan;
     const open = () =>
       this.#client.submit(
-        { head, lines: "" },
+        { head: this.#head(jobs, { open: true }), lines: "" },
         { ...this.#call(), cancelOnAbort: true, traceparent },
       );
-    const job = await this.#uploads.sendWith(bundle, options.signal, () =>
-      whenThereIsRoom(options.signal, open),
+    const job = await this.#submitted(() =>
+      this.#uploads.sendWith(bundle, options.signal, () => whenThereIsRoom(options.signal, open)),
     );
     // One whose upstream failed takes no inputs either.
     if (job.state === "cancelled") throw this.#cancelled(job);
     onJob?.(job.id);
     this.#lookLater(job);
     return job;
+  }
+
+  /** A key's job may have the same code as this one, packed by another version: then it is meant. */
+  async #submitted(send: () => Promise<SubmittedView>): Promise<SubmittedView> {
+    try {
+      return await send();
+    } catch (error) {
+      const [bytes] = this.#plan.bundle.values();
+      if (!bytes) throw error;
+      this.#packedBefore = await packedBefore(this.#client, error, bytes, this.#call());
+      if (this.#packedBefore === undefined) throw error;
+      return send();
+    }
   }
 
   /** P-4. */
@@ -224,7 +240,7 @@ export class JobWriter {
     const { key } = this.#plan.options;
     const which = key === undefined ? "" : `, which the key ${JSON.stringify(key)} stands for,`;
     return new SkeinError("conflict", `Job ${id}${which} was cancelled.`, {
-      hint: "`skein job get` says why. Submit it anew, with another key if it has one.",
+      hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, runs what did not succeed, and \`results({ whole: true })\` of that gives all results. Another key submits all of it anew.`,
     });
   }
 
@@ -243,7 +259,10 @@ export class JobWriter {
   }
 
   #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {
-    const { spec, options, dependencies } = this.#plan;
+    const { options, dependencies } = this.#plan;
+    const bundle = this.#packedBefore;
+    const code = bundle === undefined ? {} : { code: { kind: "function" as const, bundle } };
+    const spec = { ...this.#plan.spec, ...code };
     const paired = new Set(dependencies.map(({ job }) => job));
     const named = [...jobs].filter((job) => !paired.has(job));
     const after = allDependencies(options, [

@@ -38,7 +38,8 @@ export interface Laptop {
   readonly close: () => Promise<void>;
 }
 
-const readyMs = 20_000;
+/** For a cluster that hangs: one that cannot start ends, and is noticed at once. A busy machine starts processes slowly. */
+const readyMs = 120_000;
 const endMsDefault = 8_000;
 const stderrCharsMax = 8_192;
 

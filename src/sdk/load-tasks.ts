@@ -25,16 +25,23 @@ export async function loadTasks(
   const { bytes } = await bundleFile(file);
   const exported = await importBytes(file, bytes);
   const tasks = new Map<string, Task<unknown, unknown>>();
-  for (const [name, value] of Object.entries(exported)) {
+  for (const [name, value] of Object.entries(flat(exported))) {
     // What a task takes is for its schema to say: a command line has no types.
     if (isTask(value)) tasks.set(name, withModule(value, file) as Task<unknown, unknown>);
   }
   checkNames(file, new Set(tasks.values()));
   if (tasks.size > 0) return tasks;
-  const names = Object.keys(exported).join(", ") || "nothing";
+  const names = Object.keys(flat(exported)).join(", ") || "nothing";
   throw new SkeinError("unknown_task", `${file} exports no task; it exports ${names}.`, {
     hint: "Export what defineTask returns.",
   });
+}
+
+/** A CommonJS module has its exports under `default`; slots look there, too. */
+function flat(exported: Record<string, unknown>): Record<string, unknown> {
+  const { default: inner, ...others } = exported;
+  if (typeof inner !== "object" || inner === null || isTask(inner)) return exported;
+  return { ...inner, ...others };
 }
 
 /** A worker finds a task by its name. */

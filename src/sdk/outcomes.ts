@@ -14,6 +14,10 @@ interface Ended {
   readonly reason: string;
   /** Run time of the last attempt, in milliseconds; not whole. */
   readonly runMs: number;
+  /** What the last attempt printed, in bytes. */
+  readonly logBytes: number;
+  /** Set by `outcomes({ whole: true })`: the job that ran the task, and its number there. */
+  readonly ranAs?: { readonly job: string; readonly task: number };
 }
 
 /** How a task ended: recorded once, never changed. */
@@ -68,16 +72,17 @@ export class OutcomeBlock {
   }
 
   #outcome(i: number, value: unknown): Outcome<unknown> {
-    const { tasks, attempts, codes, micros } = this.columns;
+    const { tasks, attempts, codes, micros, logs } = this.columns;
     const reason = endReason((codes[i] ?? 0) & ~storedBit);
     const task = tasks[i] ?? 0;
     const attempt = attempts[i] ?? 0;
     const runMs = (micros[i] ?? 0) / 1_000;
+    const logBytes = logs[i] ?? 0;
     if (reason.state === "succeeded") {
-      return { state: "succeeded", task, attempt, reason: reason.name, runMs, value };
+      return { state: "succeeded", task, attempt, reason: reason.name, runMs, logBytes, value };
     }
     const error = toTaskError(value) ?? { name: reason.name, message: reason.text };
-    return { state: reason.state, task, attempt, reason: reason.name, runMs, error };
+    return { state: reason.state, task, attempt, reason: reason.name, runMs, logBytes, error };
   }
 
   async #stored(value: Uint8Array): Promise<unknown> {
@@ -105,16 +110,21 @@ export function taskFailed(
   tasks = 1,
 ): SkeinError {
   if (outcome.state === "succeeded") throw new TypeError("a task that succeeded has not failed");
-  const { error, task, attempt, reason, state } = outcome;
+  const { error, attempt, reason, state } = outcome;
+  const { ranAs = { job, task: outcome.task } } = outcome;
+  const place = `${ranAs.job}/${ranAs.task}`;
   const cause = Object.assign(new Error(error.message), { name: error.name });
   if (error.stack !== undefined) cause.stack = error.stack;
   const others = failures > 1 ? `${failures} of ${tasks} tasks did not succeed; the first: ` : "";
   const said = reason === "error" || reason === "final_error" ? "" : ` (${reason})`;
   const message =
-    `${others}task ${job}/${task} ${state}${said} in attempt ${attempt}: ` +
+    `${others}task ${place} ${state}${said} in attempt ${attempt}: ` +
     `${error.name}: ${error.message}`;
-  return new SkeinError("task_failed", message, {
-    cause,
-    hint: `skein why ${job}/${task} and skein logs ${job}/${task} tell more.`,
-  });
+  const hint = error.hint ?? `skein why ${place} and skein logs ${place} tell more.`;
+  // Who has some of the results wants the others, not all of them again.
+  const rest =
+    failures < tasks
+      ? ` \`skein.job("${job}").retry()\` runs what did not succeed, and \`results({ whole: true })\` of that gives all results.`
+      : "";
+  return new SkeinError("task_failed", message, { cause, hint: hint + rest });
 }

@@ -1,12 +1,14 @@
 import { getEventListeners } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
-import { connect, defineCommand, SkeinError } from "./index.ts";
+import { bundleFile } from "./bundle.ts";
+import { withoutClassNames } from "./class-names.ts";
+import { connect, defineCommand, defineTask, SkeinError } from "./index.ts";
 import type { Skein, Task } from "./index.ts";
 
 const open: AsyncDisposable[] = [];
@@ -138,7 +140,8 @@ describe("map", () => {
     const waited = await skein.submit(echo, 1, { signal });
     await skein.submit(echo, 1, { signal });
     await Promise.all([ended.results(), waited.wait()]);
-    expect(getEventListeners(signal, "abort")).toHaveLength(before + 1);
+    // One of the client, for all its calls, and one that cancels jobs.
+    expect(getEventListeners(signal, "abort")).toHaveLength(before + 2);
     controller.abort();
     await skein.close();
     expect([...master.jobs.values()].map(({ cancelled }) => cancelled)).toEqual([
@@ -263,6 +266,33 @@ describe("a map with a key", () => {
     expect(job(master)?.cancelled).toBe(false);
   });
 
+  it("finds its job also when another version of Skein packed the same code", async () => {
+    const { master, skein } = await connected();
+    const folder = await mkdtemp(join(tmpdir(), "skein-packed-"));
+    open.push({ [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) });
+    const file = join(folder, "one.ts");
+    const source = (result: number) =>
+      `import { defineTask } from "skein";
+       class Late extends Error { static make() { return new Late(); } }
+       export const one = defineTask({ name: "one", run: () => ${result} || Late.make() });`;
+    await writeFile(file, source(1));
+    const { bytes } = await bundleFile(file);
+    const before = withoutClassNames(Buffer.from(bytes).toString()).replace("No valid token", "?");
+    master.payloads.set("b4", Buffer.from(before));
+    const one = defineTask({ name: "one", run: () => 1, module: file });
+    const refusal = new SkeinError("key_reused", "other code", { bundle: "b4" });
+    for (const many of [1, 100_000]) {
+      master.refuse(/POST \/v1\/jobs$/, refusal);
+      await skein.map(one, numbers(many), { key: `key-${many}` });
+      expect(job(master)?.head.spec).toMatchObject({ code: { kind: "function", bundle: "b4" } });
+    }
+    await writeFile(file, source(2));
+    await utimes(file, 1, 1);
+    const edited = defineTask({ name: "one", run: () => 2, module: file });
+    master.refuse(/POST \/v1\/jobs$/, refusal);
+    await expect(skein.map(edited, [1], { key: "edited" })).rejects.toThrow("other code");
+  });
+
   it("is refused when its job was cancelled", async () => {
     const { skein } = await connected();
     const first = await skein.map(echo, numbers(100_000), { key: "once" });
@@ -329,7 +359,7 @@ describe("outcomes", () => {
       task === 1 ? { code: 1, value: '{"name":"Oops","message":"no"}' } : { value: input };
     const handle = await skein.map(echo, ["a", "b", { c: "ü" }]);
     const outcomes = await all(handle.outcomes());
-    const common = { attempt: 1, runMs: 1.5 };
+    const common = { attempt: 1, runMs: 1.5, logBytes: 0 };
     expect(outcomes).toEqual([
       { ...common, task: 0, state: "succeeded", reason: "succeeded", value: "a" },
       {
@@ -352,6 +382,7 @@ describe("outcomes", () => {
       code: "task_failed",
       message: `2 of 4 tasks did not succeed; the first: task ${handle.id}/2 failed (run_timeout) in attempt 1: Slow: 10 s`,
       cause: { name: "Slow", message: "10 s" },
+      hint: expect.stringContaining(`skein.job("${handle.id}").retry()`),
     });
   });
 

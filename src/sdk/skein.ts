@@ -181,8 +181,7 @@ export class Skein implements AsyncDisposable {
     return traced(task.name, options.queue, async (traceparent) => {
       const plan = await this.#plan(task, options, { traceparent });
       const builder = new PartBuilder(task);
-      // A task without an input is called with null: JSON has no undefined.
-      const late = builder.add(input === undefined ? null : input);
+      const late = builder.add(input === undefined ? noInputFor(task) : input);
       if (late) await late;
       const writer = new JobWriter(this.client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
@@ -232,14 +231,28 @@ export class Skein implements AsyncDisposable {
   }
 }
 
+/**
+ * A task without an input is called with null: JSON has no undefined. Where a command has braces of its own, the input
+ * is what keeps them as they are on every worker, the oldest included: `{}` is replaced by `{}`.
+ */
+function noInputFor({ command }: Task<never, unknown>): "{}" | null {
+  return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
+}
+
 const noBundle: Payloads = new Map();
 
 async function codeOf(
   task: Task<never, unknown>,
 ): Promise<{ readonly code: JobSpecInput["code"]; readonly bundle: Payloads }> {
   if (task.command) {
-    const { argv, env, stdin } = task.command;
-    return { code: { kind: "command", argv: [...argv], env, stdin }, bundle: noBundle };
+    const { argv, env, stdin, fill, cwd, pieces } = task.command;
+    // What is not asked for is left out: older masters know none of it.
+    const more = {
+      ...(fill && { fill }),
+      ...(cwd !== undefined && { cwd }),
+      ...(pieces && { pieces: [...pieces] }),
+    };
+    return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
   }
   const { hash, bytes } = await bundleTask(task);
   return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]) };

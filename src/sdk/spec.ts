@@ -44,9 +44,10 @@ export function toSpec(
   checkNames("", policy, policyNames);
   checkNames("", options, submitNames);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
-  const timeouts = { ...policy.timeouts, ...options.timeouts };
-  const retry = { ...policy.retry, ...options.retry };
-  const needs = { ...policy.needs, ...options.needs };
+  // An option that is there and undefined says nothing: the definition's own holds.
+  const timeouts = { ...policy.timeouts, ...defined(options.timeouts ?? {}) };
+  const retry = { ...policy.retry, ...defined(options.retry ?? {}) };
+  const needs = { ...policy.needs, ...defined(options.needs ?? {}) };
   checkNames("timeouts.", timeouts, ["queued", "run", "silence"]);
   checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors"]);
   const concurrency = options.concurrency ?? policy.concurrency;

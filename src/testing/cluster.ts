@@ -11,15 +11,15 @@ import { startMaster } from "../master/master.ts";
 import type { RunningMaster } from "../master/master.ts";
 import { connect } from "../sdk/index.ts";
 import type { Skein } from "../sdk/index.ts";
+import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
-import type { RunningWorker } from "../worker/worker.ts";
 
 export interface TestClusterOptions {
   /** Workers; 1 unless set. */
-  readonly workers?: number;
+  readonly workers?: number | undefined;
   /** CPUs that each worker offers; 2 unless set. */
-  readonly cpus?: number;
-  readonly log?: Log;
+  readonly cpus?: number | undefined;
+  readonly log?: Log | undefined;
 }
 
 export interface TestCluster extends AsyncDisposable {

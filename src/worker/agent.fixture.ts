@@ -239,6 +239,7 @@ export class World {
       },
       defer: (fire) => void this.clock.after(0, fire),
       machine: () => ({ memoryFreeMiB: 1_000, diskFreeBytes: 10 ** 9 }),
+      position: () => null,
       onExit: (reason) => {
         this.exit = reason;
       },

@@ -23,6 +23,7 @@ import type { Log } from "../lib/log.ts";
 import type { JobId, JobNumber } from "../protocol/ids.ts";
 import type {
   AttemptRange,
+  LeaderOrder,
   MasterDrain,
   MasterMessage,
   MasterStart,
@@ -33,7 +34,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../protocol/messages.ts";
-import { endReasons, type WorkerInfo } from "../protocol/model.ts";
+import { endReasons, type JournalPosition, type WorkerInfo } from "../protocol/model.ts";
 import { Room } from "./amounts.ts";
 import { type AttemptKey, endItem } from "./ends.ts";
 import type { Executor } from "./executor.ts";
@@ -56,13 +57,12 @@ export interface AgentPorts {
   readonly resolveInput: ResolveInput;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
-  /**
-   * Ends a session whose master said what makes no sense; it is dialled again and registers anew.
-   */
+  /** Ends a session whose master said what makes no sense: it is dialled again, and registers. */
   readonly close: (session: SessionNumber, reason: string) => void;
   /** Calls back once, soon, after what waits now: reports of one turn travel together. */
   readonly defer: (fire: () => void) => void;
-  readonly machine: () => Pick<WorkerLoad, "memoryFreeMiB" | "diskFreeBytes">;
+  readonly position: () => JournalPosition | null;
+  readonly machine: () => Omit<WorkerLoad, "slots" | "slotsBusy" | "spoolBytes">;
   /** Nothing runs here any more and nothing will: the worker may end. */
   readonly onExit: (reason: string) => void;
 }
@@ -114,9 +114,8 @@ export class Agent {
         returned: (job, attempt) => this.#return(job.number, attempt),
         started: (job, task, attempt) => this.#hints.started(job.number, task, attempt),
         progress: (job, at, percent, message) => {
-          const { number } = job;
           const text = message === undefined ? {} : { message };
-          this.#hints.progress({ job: number, ...at, percent, ...text });
+          this.#hints.progress({ job: job.number, ...at, percent, ...text });
         },
         changed: () => this.#turnSoon(),
       },
@@ -244,18 +243,14 @@ export class Agent {
       started: started.take(),
       recorded: this.#reports.recordedMax,
       reports: inside,
+      position: this.#ports.position(),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),
     };
   }
 
   // ── orders ─────────────────────────────────────────────────────────────────────────────
 
-  #obey(
-    message: Exclude<
-      MasterMessage,
-      { kind: "lead" | "welcome" | "masters" | "refuse" | "logRequest" | "logStop" }
-    >,
-  ): void {
+  #obey(message: LeaderOrder): void {
     switch (message.kind) {
       case "verdict":
         return this.#judge(message);
@@ -296,7 +291,7 @@ export class Agent {
 
   /** Why nothing of this job is taken now. */
   #refusal(job: Job): string | undefined {
-    if (this.#leaving.draining) return "draining";
+    if (this.#leaving.rests) return "nothing is started here now";
     if (this.#reports.full) return "too many outcomes wait to be recorded";
     return this.#room.lacks(job.needs);
   }
@@ -384,6 +379,13 @@ export class Agent {
     if (own && session !== undefined) this.#ports.send(session, [{ kind: "leaving", ...own }]);
   }
 
+  /** It can start nothing, or can again: its leader hears why before anything comes back. */
+  ails(on: boolean): void {
+    this.#hints.tell();
+    this.#leaving.ails(on);
+    this.#turnSoon();
+  }
+
   /** Ends everything soon: what runs is killed, reported as drained, and starts elsewhere. */
   stop(): void {
     this.leave("stopped", 0);
@@ -420,10 +422,7 @@ export class Agent {
     this.#ports.onExit(reason);
   }
 
-  /**
-   * Tells the leader that nothing runs here any more; to be called late when slots had to be
-   * killed.
-   */
+  /** Tells the leader that nothing runs here any more: late, when slots had to be killed. */
   goodbye(reason: string): void {
     if (this.#saidGoodbye || this.#leader === undefined) return;
     this.#saidGoodbye = true;
@@ -433,7 +432,7 @@ export class Agent {
   // ── turns ──────────────────────────────────────────────────────────────────────────────
 
   #pump(): void {
-    if (!this.#leaving.draining && !this.#outbox.full) this.#lanes.pump();
+    if (!this.#leaving.rests && !this.#outbox.full) this.#lanes.pump();
   }
 
   /**

@@ -3,8 +3,9 @@
 
 import { createHash } from "node:crypto";
 import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { writeWhole } from "../lib/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
@@ -77,20 +78,7 @@ export class Bundles {
     }
     await mkdir(folder, { recursive: true });
     // A slot must never see half a file, and a crash must not leave one under this name.
-    const draft = `${file}.${process.pid}.draft`;
-    try {
-      const handle = await open(draft, "w");
-      try {
-        await handle.writeFile(answer.value);
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
-      await rename(draft, file);
-    } catch (error) {
-      await rm(draft, { force: true });
-      throw error;
-    }
+    await writeWhole(file, answer.value);
     return file;
   }
 }

@@ -101,7 +101,14 @@ const fields =
   (value) =>
     isFields(value) && Object.entries(checks).every(([name, check]) => check(value[name]));
 
+/** A field that older masters do not send. */
+const maybe =
+  (check: Check): Check =>
+  (value) =>
+    value === undefined || check(value);
+
 const labels = recordOf(isString);
+const position = fields({ term: isCount, incarnation: isString, index: isCount });
 const task: Check = (value) => isCount(value) && value <= limits.tasksPerJobMax;
 
 const rangeChecks = { job: isCount, first: task, count: task, attempt: isCount };
@@ -146,11 +153,16 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
   }),
   masters: fields({ masters: listOf(isString) }),
   lead: fields({ term: isCount }),
-  verdict: fields({ term: isCount, kill: listOf(range), recorded: isCount }),
+  verdict: fields({
+    term: isCount,
+    kill: listOf(range),
+    recorded: isCount,
+    position: maybe(position),
+  }),
   start: fields({ term: isCount, jobs: listOf(descriptor), ranges: listOf(startRange) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
-  cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount }),
-  recorded: fields({ term: isCount, n: isCount }),
+  cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: maybe(isCount) }),
+  recorded: fields({ term: isCount, n: isCount, index: maybe(isCount) }),
   drain: fields({ term: isCount, on: isBoolean, exit: isBoolean, deadlineMs: isCount }),
   logRequest: fields({
     request: isCount,

@@ -156,7 +156,9 @@ export class Jobs {
 }
 
 /** A slot is a process with limits of its own, so its amounts are part of what it can serve. */
-function slotKeyOf({ code, needs }: JobDescriptor): string {
+function slotKeyOf({ id, code, needs }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return `${code.kind === "function" ? code.bundle : "command"} ${JSON.stringify(amounts)}`;
+  // The slot has the file that its commands read on stdin.
+  const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
+  return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
 }

@@ -1,7 +1,8 @@
 // Draining, and when a worker may end.
 //
 // A drain gives back what has not started and lets the rest end. It may come from the leader, which
-// can take it back, or from the worker itself (a signal), which nobody takes back.
+// can take it back, or from the worker itself (a signal), which nobody takes back. A worker that can start nothing
+// gives back what has not started as well, until it can again; that is no reason to end.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 
@@ -50,6 +51,7 @@ export class Leaving {
   #waiting: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
+  #ails = false;
 
   constructor(options: LeavingOptions) {
     this.#o = options;
@@ -57,6 +59,17 @@ export class Leaving {
 
   get draining(): boolean {
     return this.#wish !== undefined;
+  }
+
+  /** Nothing new is taken or started. */
+  get rests(): boolean {
+    return this.draining || this.#ails;
+  }
+
+  /** It can start nothing, or can again. */
+  ails(on: boolean): void {
+    this.#ails = on;
+    this.#o.giveBack(this.rests);
   }
 
   /** The worker's own wish, with what is left of its time: what a leader must know. */
@@ -81,7 +94,7 @@ export class Leaving {
     if (this.#wish?.own === true) return;
     this.#wish = undefined;
     this.#deadline?.();
-    this.#o.giveBack(false);
+    this.#o.giveBack(this.#ails);
   }
 
   /** To be called whenever something ended or was recorded. */

@@ -86,7 +86,7 @@ function has(url: string, task: number): { text: string; ends: boolean } {
 }
 
 async function until(holds: () => boolean): Promise<void> {
-  await expect.poll(holds, { timeout: 20_000, interval: 20 }).toBe(true);
+  await expect.poll(holds, { interval: 20 }).toBe(true);
 }
 
 const holders = (task: number, text: string) =>

@@ -6,11 +6,12 @@
 //        answers. With one master it has it alone.
 //   LS3  What is pushed is remembered roughly, on the disk: who starts again here pushes what was not.
 
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { backoffMs } from "../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
+import { writeWhole } from "../lib/whole-file.ts";
 import { limits } from "../protocol/limits.ts";
 import { type Body, LogBacklog } from "./log-backlog.ts";
 import type { LogPush, Pushed } from "./log-push.ts";
@@ -154,7 +155,7 @@ export class LogShipper {
     this.#notedAt = this.#o.clock.now();
     const before = this.#body ? 0 : this.#backlog.pushedBefore - slackMs;
     if (before <= 0) return;
-    await writeFile(this.#file, `${before}\n`).catch((error: unknown) => {
+    await writeWhole(this.#file, `${before}\n`).catch((error: unknown) => {
       this.#o.log.debug("what was pushed could not be noted", { error });
     });
   }

@@ -1,8 +1,10 @@
 // What this machine has, and what of it is free.
 
 import { statfs } from "node:fs/promises";
-import { availableParallelism, freemem, totalmem } from "node:os";
+import { type Capacity, usable } from "../lib/capacity.ts";
 import type { CancelTimer, Clock } from "../lib/clock.ts";
+import type { Log } from "../lib/log.ts";
+import { firstProgram } from "../lib/proc.ts";
 import type { WorkerLoad } from "../protocol/messages.ts";
 import type { Amounts } from "../protocol/model.ts";
 
@@ -11,10 +13,20 @@ const mib = 1024 * 1024;
 const memoryShare = 0.8;
 const lookMs = 5_000;
 
-/** All processors, and 80 % of the memory; what the operator says goes before. */
-export function detectAmounts(said: Amounts = {}): Amounts {
-  const memoryMiB = Math.floor((totalmem() / mib) * memoryShare);
-  return { cpu: availableParallelism() * 1_000, memory: memoryMiB * 1_000, ...said };
+/** All processors that it may use, and 80 % of the memory; what the operator says goes before. */
+export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts {
+  const { cpus, memoryBytes } = usable(capacity);
+  const memoryMiB = Math.floor((memoryBytes / mib) * memoryShare);
+  return { cpu: Math.floor(cpus * 1_000), memory: memoryMiB * 1_000, ...said };
+}
+
+/** Processes that have ended stay until their parent, or else process 1, has taken note of them. Node does not. */
+export function warnWithoutInit(log: Log, first = firstProgram()): void {
+  if (first !== "node") return;
+  const whose = process.pid === 1 ? "this worker is process 1" : "process 1 is node";
+  log.warn(
+    `${whose}: what commands leave behind piles up as zombies; start the container with --init`,
+  );
 }
 
 /** Looks at the disk now and then, so that asking costs nothing. */
@@ -46,6 +58,9 @@ export class Machine {
   }
 
   free(): Pick<WorkerLoad, "memoryFreeMiB" | "diskFreeBytes"> {
-    return { memoryFreeMiB: Math.floor(freemem() / mib), diskFreeBytes: this.#diskFreeBytes };
+    return {
+      memoryFreeMiB: Math.floor(process.availableMemory() / mib),
+      diskFreeBytes: this.#diskFreeBytes,
+    };
   }
 }

@@ -37,6 +37,16 @@ export interface MasterRequest {
    * newest.
    */
   readonly leaderOnly?: boolean;
+  /** Told each time that the leader tried and could not; may throw a SkeinError to end all trying. */
+  readonly onFailed?: (failure: LeaderFailure) => void;
+}
+
+/** What a leader answered that has the right to do it, and cannot. */
+export interface LeaderFailure {
+  readonly status: number;
+  /** Of the error table, where it named one. */
+  readonly code: string | undefined;
+  readonly detail: string;
 }
 
 export type Answer<T> =
@@ -90,7 +100,7 @@ export class MasterHttp implements AsyncDisposable {
   /** One try at one master; undefined when another try may fare better. */
   async #ask<T>(
     url: string,
-    { method, path, signal, contentType, bytes, body }: MasterRequest,
+    { method, path, signal, contentType, bytes, body, onFailed }: MasterRequest,
     read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
     leads: boolean,
   ): Promise<Answer<T> | undefined> {
@@ -111,8 +121,10 @@ export class MasterHttp implements AsyncDisposable {
       });
       const status = response.statusCode;
       if (status < 300) return { kind: "ok", value: await read(response.body) };
-      const message = `${url} answered ${status}: ${await briefly(response.body)}`;
+      const said = await briefly(response.body);
+      const message = `${url} answered ${status}: ${said}`;
       if (status >= 500 || passing.has(status) || status < 400) {
+        if (leads && status >= 500) onFailed?.({ status, ...problemIn(said) });
         log.warn("a master did not answer a request", { path, status, message });
         return undefined;
       }
@@ -128,6 +140,18 @@ export class MasterHttp implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#http.destroy();
+  }
+}
+
+function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {
+  try {
+    const { code, detail } = JSON.parse(said) as { code?: unknown; detail?: unknown };
+    return {
+      code: typeof code === "string" ? code : undefined,
+      detail: typeof detail === "string" ? detail : said,
+    };
+  } catch {
+    return { code: undefined, detail: said }; // not of a master: a proxy, perhaps
   }
 }
 

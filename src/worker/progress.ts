@@ -33,6 +33,11 @@ export class ProgressHints {
     this.#send = send;
   }
 
+  /** Tells the load at once, if a leader listens. */
+  tell(): void {
+    if (this.#loadTimer) this.#flush(true);
+  }
+
   /** A leader listens: tells it the load now and every few seconds. */
   begin(): void {
     this.end();

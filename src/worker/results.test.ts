@@ -178,6 +178,34 @@ test("a leader without room is asked again; with room it gets the bytes", async 
   expect([tries, stored.get(hash)]).toEqual([3, "patience"]);
 });
 
+test("a leader that has no room for it is lost patience with, and nothing of it is kept", async () => {
+  results.begin(1);
+  put = () => 507;
+  const said: string[] = [];
+  const bytes = new Uint8Array(3_000_000);
+  const storing = results.store({ bytes }, { patienceMs: 300, onWaits: (why) => said.push(why) });
+  await expect.poll(() => said.length).toBeGreaterThan(0);
+  // Meanwhile it holds up no other work.
+  expect(results.bytes).toBe(0);
+  const why = "the master's disk has no room for its 3 MB";
+  await expect(storing).rejects.toMatchObject({ code: "journal_full", message: why });
+  expect(new Set(said)).toEqual(new Set([why]));
+  await settled();
+  expect([results.bytes, await readdir(folder)]).toEqual([0, []]);
+});
+
+test("a result that is not wanted any more is given up at once", async () => {
+  results.begin(1);
+  put = () => 507;
+  const ending = new AbortController();
+  const onWaits = () => ending.abort(new Error("cancelled"));
+  const bytes = new TextEncoder().encode("x");
+  const storing = results.store({ bytes }, { signal: ending.signal, onWaits });
+  await expect(storing).rejects.toThrow("cancelled");
+  await settled();
+  expect([results.bytes, await readdir(folder)]).toEqual([0, []]);
+});
+
 test("what is recorded while it is brought is not waited for", async () => {
   const hash = await give("recorded");
   stored.clear();

@@ -7,26 +7,31 @@
 //   R1. Bytes are counted once for every outcome that names them, and go when all of these are recorded.
 //   R2. That the leader has them is the word of one session. A new one begins with nothing, and an answer
 //       to a request that began before it does not count.
-//   R3. What is nowhere here counts as had, since nothing is to be waited for: the leader says what becomes
+//   R3. Bytes that a leader answers it cannot store are waited for with patience (patience.ts), and meanwhile
+//       they hold up no other work.
+//   R4. What is nowhere here counts as had, since nothing is to be waited for: the leader says what becomes
 //       of an outcome without its bytes.
 
 import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { linkAbortController } from "../lib/abort.ts";
+import { systemClock, type Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
+import { limits } from "../protocol/limits.ts";
+import { busyController } from "./busy-signal.ts";
 import type { MasterHttp } from "./master-http.ts";
+import { Patience } from "./patience.ts";
 import type { SessionNumber } from "./session.ts";
 import { Turns } from "./turns.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
 
 /** What the agent asks. Calls return at once. */
 export interface ResultKeeper {
-  /** On this machine's disk. */
+  /** On this machine's disk, as far as they count against new work (R3). */
   readonly bytes: number;
   /** A leader is listened to, on a session that is new. */
   begin(session: SessionNumber): void;
   end(): void;
-  /** Whether nothing is to be waited for before this session's leader hears of them (R2, R3). */
+  /** Whether nothing is to be waited for before this session's leader hears of them (R2, R4). */
   areHad(hashes: readonly string[]): boolean;
   /** Asks the leader, and stores what it lacks; calls back once they are had, if the session lives. */
   bring(hashes: readonly string[], done: () => void): void;
@@ -41,6 +46,17 @@ export interface ResultsOptions {
   /** The worker ends. */
   readonly signal: AbortSignal;
   readonly found: readonly FoundResult[];
+  readonly clock?: Clock;
+}
+
+/** Of one result that is to be stored. */
+export interface StoreWishes {
+  /** Its outcome is not wanted any more. */
+  readonly signal?: AbortSignal;
+  /** How long a leader may answer that it cannot store it. */
+  readonly patienceMs?: number;
+  /** Told why it waits, at each such answer. */
+  readonly onWaits?: (why: string) => void;
 }
 
 export interface FoundResult extends StoredResult {
@@ -82,6 +98,8 @@ interface Kept {
   keeping: Promise<void>;
   /** Ends the upload that goes on for them. */
   readonly ended: AbortController;
+  /** A leader answered that it cannot store them. */
+  isUnstored: boolean;
 }
 
 export class Results implements ResultKeeper {
@@ -90,27 +108,29 @@ export class Results implements ResultKeeper {
   /** Files on their way out. */
   readonly #removing = new Map<string, Promise<void>>();
   readonly #had = new Set<string>();
-  /** Neither with this session's leader nor here (R3). */
+  /** Neither with this session's leader nor here (R4). */
   readonly #lost = new Set<string>();
   readonly #bringing = new Map<string, Promise<void>>();
   readonly #asks = new Turns(asksMax);
   readonly #uploads = new Turns(uploadsMax);
   #session: SessionNumber | undefined;
-  #sessionEnds = new AbortController();
+  #sessionEnds = busyController();
   #bytes = 0;
+  #unstoredBytes = 0;
 
   constructor(options: ResultsOptions) {
     this.#o = options;
     for (const { hash, claims, size } of options.found) {
       const source = { file: this.#file(hash) };
       const keeping = Promise.resolve();
-      this.#kept.set(hash, { claims, size, source, keeping, ended: new AbortController() });
+      const ended = new AbortController();
+      this.#kept.set(hash, { claims, size, source, keeping, ended, isUnstored: false });
       this.#bytes += size;
     }
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes - Math.min(this.#unstoredBytes, limits.unstoredBytesMax);
   }
 
   // ── what slots give ────────────────────────────────────────────────────────────────────
@@ -119,15 +139,15 @@ export class Results implements ResultKeeper {
    * Keeps bytes and stores them with the leader, for one outcome that will name them; waits for one as long
    * as it takes. A file stays the caller's. Rejects when it cannot be stored: then nothing is kept of it.
    */
-  async store(source: ResultSource): Promise<StoredResult> {
+  async store(source: ResultSource, wishes: StoreWishes = {}): Promise<StoredResult> {
     const stored = await identify(source);
     const kept = this.#claim(stored, source);
-    const { signal } = this.#o;
+    const signal = AbortSignal.any([this.#o.signal, ...(wishes.signal ? [wishes.signal] : [])]);
     try {
       await kept.keeping;
       const session = this.#session;
       if (session === undefined || !this.#had.has(stored.hash)) {
-        await upload(this.#o.http, stored, source, signal);
+        await this.#upload(stored, kept, source, { ...wishes, signal });
         // The same session from first to last, or nobody knows who has taken it (R2).
         if (session !== undefined && session === this.#session) this.#had.add(stored.hash);
       }
@@ -136,6 +156,33 @@ export class Results implements ResultKeeper {
       this.forget([stored.hash]);
       throw error;
     }
+  }
+
+  async #upload(
+    stored: StoredResult,
+    kept: Kept,
+    source: ResultSource,
+    { signal, patienceMs, onWaits }: StoreWishes & { readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { http, clock = systemClock } = this.#o;
+    const patience = new Patience({
+      clock,
+      size: stored.size,
+      ...(patienceMs === undefined ? {} : { forMs: patienceMs }),
+      onWaits: (why) => {
+        this.#setUnstored(kept, true);
+        onWaits?.(why);
+      },
+    });
+    await upload(http, stored, source, { signal, onFailed: (failure) => patience.failed(failure) });
+    this.#setUnstored(kept, false);
+  }
+
+  #setUnstored(kept: Kept, is: boolean): void {
+    const isForgotten = kept.claims === 0;
+    if (kept.isUnstored === is || (is && isForgotten)) return;
+    kept.isUnstored = is;
+    this.#unstoredBytes += is ? kept.size : -kept.size;
   }
 
   #claim({ hash, size }: StoredResult, source: ResultSource): Kept {
@@ -147,7 +194,14 @@ export class Results implements ResultKeeper {
       return known;
     }
     const ended = new AbortController();
-    const kept: Kept = { claims: 1, size, source: undefined, keeping: Promise.resolve(), ended };
+    const kept: Kept = {
+      claims: 1,
+      size,
+      source: undefined,
+      keeping: Promise.resolve(),
+      ended,
+      isUnstored: false,
+    };
     this.#kept.set(hash, kept);
     this.#bytes += size;
     kept.keeping = this.#keep(hash, kept, source);
@@ -179,7 +233,7 @@ export class Results implements ResultKeeper {
   begin(session: SessionNumber): void {
     this.end();
     this.#session = session;
-    this.#sessionEnds = linkAbortController(this.#o.signal);
+    this.#sessionEnds = busyController(this.#o.signal);
   }
 
   end(): void {
@@ -248,7 +302,7 @@ export class Results implements ResultKeeper {
         throw new Error("its bytes are gone or damaged here");
       }
       log.info("a leader lacks a result that is not recorded: it is stored again", { hash, size });
-      await upload(http, here, source, ends);
+      await this.#upload(here, kept, source, { signal: ends });
     });
   }
 
@@ -259,6 +313,7 @@ export class Results implements ResultKeeper {
       this.#kept.delete(hash);
       this.#had.delete(hash);
       this.#bytes -= kept.size;
+      this.#setUnstored(kept, false);
       kept.ended.abort(new Error("the result is recorded"));
       const removing = kept.keeping
         .then(() => rm(this.#file(hash), { force: true }))

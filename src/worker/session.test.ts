@@ -20,7 +20,8 @@ class Side implements Disposable {
     journalId: string | null = null,
     clock: Clock = systemClock,
   ) {
-    this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId };
+    const seen = () => ({ position: null, term: 0 });
+    this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId, seen };
     this.sessions = new Sessions({
       masters,
       token: "secret",
@@ -33,6 +34,7 @@ class Side implements Disposable {
       },
       onClosed: (session) => void this.closed.push(session),
       onRefused: (refusal) => void this.refusals.push(refusal),
+      onOlderCopy: () => false,
     });
     this.sessions.start();
   }

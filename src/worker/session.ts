@@ -20,6 +20,7 @@ import {
   type MasterWelcome,
   protocolVersion,
   protocolVersionMin,
+  type WorkerHello,
   type WorkerMessage,
 } from "../protocol/messages.ts";
 import { sessionPath } from "../protocol/routes.ts";
@@ -42,6 +43,8 @@ export interface WorkerIdentity {
   readonly incarnation: Incarnation;
   readonly version: string;
   journalId: string | null;
+  /** What it has seen of that journal. */
+  seen: () => Required<Pick<WorkerHello, "position" | "term">>;
 }
 
 export interface ConnectionOptions {
@@ -96,7 +99,8 @@ export class Connection {
     this.#socket.on("open", () => {
       const { id, incarnation, version, journalId } = identity;
       const protocol = [protocolVersionMin, protocolVersion] as const;
-      this.send([{ kind: "hello", protocol, version, id, incarnation, journalId }]);
+      const hello = { protocol, version, id, incarnation, journalId, ...identity.seen() };
+      this.send([{ kind: "hello", ...hello }]);
     });
     this.#socket.on("message", (data, isBinary) => this.#receive(data, isBinary));
     this.#socket.on("unexpected-response", (_request, response) => this.#answered(response));

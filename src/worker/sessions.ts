@@ -29,6 +29,8 @@ export interface SessionsOptions {
   readonly onClosed: (session: SessionNumber) => void;
   /** None of the masters will have this worker, and none has welcomed it in its life. */
   readonly onRefused: (refusal: Refusal) => void;
+  /** A leader's journal lacks what this worker has seen. False: the worker goes on with another leader. */
+  readonly onOlderCopy: (message: string) => boolean;
 }
 
 export interface Refusal {
@@ -241,7 +243,8 @@ export class Sessions {
   }
 
   #refused(master: Master, { code, message }: Refusal): void {
-    const { log, onRefused } = this.#o;
+    const { log, onRefused, onOlderCopy } = this.#o;
+    if (code === "older_copy" && onOlderCopy(message)) return;
     const tell = !master.refused || isToldAgain(master.tries);
     master.refused = true;
     const { url } = master;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../lib/log.ts";
 import type { WorkerReport } from "../protocol/messages.ts";
+import type { JournalPosition } from "../protocol/model.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./spool.ts";
 
 let folder: string;
@@ -14,7 +15,13 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-const nothing: FoundSpool = { journalId: null, reports: [] };
+/** What the worker has seen. */
+let position: JournalPosition | null;
+beforeEach(() => {
+  position = null;
+});
+
+const nothing: FoundSpool = { journalId: null, position: null, reports: [] };
 const report = (n: number, size = 10): WorkerReport => ({
   kind: "report",
   n,
@@ -22,7 +29,14 @@ const report = (n: number, size = 10): WorkerReport => ({
   returned: [{ job: 1, first: n, count: 1, attempt: 1 }],
 });
 const open = (found = nothing): Promise<FileSpool> =>
-  FileSpool.open({ file, incarnation: "aa", journalId: () => "j", found, log: silentLog });
+  FileSpool.open({
+    file,
+    incarnation: "aa",
+    journalId: () => "j",
+    position: () => position,
+    found,
+    log: silentLog,
+  });
 const load = (): Promise<FoundSpool> => loadSpool(file, silentLog);
 
 test("what was appended is found after a restart, numbered anew", async () => {
@@ -33,6 +47,7 @@ test("what was appended is found after a restart, numbered anew", async () => {
   const found = await load();
   expect(found).toEqual({
     journalId: "j",
+    position: null,
     reports: [report(5), report(6), report(7)].map((one, i) => ({ ...one, n: i + 1 })),
   });
   await spool[Symbol.asyncDispose]();
@@ -104,4 +119,26 @@ test("a file that is no spool is set aside, never deleted", async () => {
 
 test("no file is no problem", async () => {
   expect(await load()).toEqual(nothing);
+});
+
+test("it says what the worker had seen when it wrote the last report, also when its front was cut off", async () => {
+  const at = (index: number) => ({ term: 2, incarnation: "m", index });
+  {
+    await using spool = await open();
+    position = at(5);
+    spool.append([report(1)]);
+    await spool.flushed();
+    position = at(9);
+    spool.append([report(2, 17 * 1024 * 1024)]);
+    await spool.flushed();
+    expect((await load()).position).toEqual(at(9));
+    position = at(12);
+    spool.append([report(3)]);
+    await spool.flushed();
+    spool.recorded(2);
+    await spool.flushed();
+  }
+  const found = await load();
+  expect(found.position).toEqual(at(12));
+  expect(found.reports.map(({ blocks }) => blocks[0]?.job)).toEqual([3]);
 });

@@ -14,8 +14,10 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type FileHandle, mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Log } from "../lib/log.ts";
+import { renameDurably } from "../lib/whole-file.ts";
 import { limits } from "../protocol/limits.ts";
 import type { WorkerReport } from "../protocol/messages.ts";
+import type { JournalPosition } from "../protocol/model.ts";
 import type { Spool } from "./reports.ts";
 
 const format = 1;
@@ -27,18 +29,27 @@ interface Header {
   readonly format: number;
   readonly incarnation: string;
   readonly journalId: string;
+  readonly position?: JournalPosition | null;
+}
+
+/** Stands before reports that were made when the worker had seen more. Older versions skip it. */
+interface Reached {
+  readonly skein: "position";
+  readonly position: JournalPosition;
 }
 
 export interface FoundSpool {
   /** The journal that the reports are for; null when there are none. */
   readonly journalId: string | null;
+  /** What the worker had seen of it when it wrote the last of them; null when an older version wrote them. */
+  readonly position: JournalPosition | null;
   /** Numbered anew from 1. */
   readonly reports: readonly WorkerReport[];
 }
 
 /** What lies in a file, as far as it is whole. A file that is none is set aside, never deleted. */
 export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
-  const nothing: FoundSpool = { journalId: null, reports: [] };
+  const nothing: FoundSpool = { journalId: null, position: null, reports: [] };
   let bytes: Uint8Array;
   try {
     bytes = await readFile(file);
@@ -61,7 +72,20 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
   const cut = bytes.length - end;
   if (cut > 0) log.warn("the spool ended in half a record, which was cut", { file, bytes: cut });
   if (reports.length > 0) log.info("found outcomes of an earlier run", { reports: reports.length });
-  return reports.length === 0 ? nothing : { journalId: header.journalId, reports };
+  const { journalId, position = null } = header;
+  const reached = rest.filter((record) => isReached(record)).map((record) => record.position);
+  return reports.length === 0
+    ? nothing
+    : { journalId, position: newest(position, reached), reports };
+}
+
+/** Where a recorded front was cut off, the header is newer than what follows. */
+function newest(
+  first: JournalPosition | null,
+  others: readonly JournalPosition[],
+): JournalPosition | null {
+  const all = first ? [first, ...others] : others;
+  return all.toSorted((a, b) => a.term - b.term || a.index - b.index).at(-1) ?? null;
 }
 
 export interface FileSpoolOptions {
@@ -69,6 +93,8 @@ export interface FileSpoolOptions {
   readonly incarnation: string;
   /** Known before the first report, since there is no work before a welcome. */
   readonly journalId: () => string | null;
+  /** What the worker has seen of it (seen.ts). */
+  readonly position: () => JournalPosition | null;
   readonly found: FoundSpool;
   readonly log: Log;
 }
@@ -83,6 +109,8 @@ export class FileSpool implements Spool, AsyncDisposable {
   #file: FileHandle | undefined;
   #size = 0;
   #headerSize = 0;
+  /** The last one in the file. */
+  #position: JournalPosition | null = null;
   /** Reports in the file, in order; those up to `#recorded` are dead. */
   #entries: Entry[] = [];
   #queue: WorkerReport[] = [];
@@ -157,6 +185,11 @@ export class FileSpool implements Spool, AsyncDisposable {
     const file = this.#file;
     if (!file) throw new Error("the spool is not open");
     const records = reports.map((report) => recordOf(report));
+    const position = this.#o.position();
+    const [first] = records;
+    if (position && position !== this.#position && first) {
+      records[0] = Buffer.concat([recordOf({ skein: "position", position }), first]);
+    }
     const bytes = Buffer.concat(records);
     if (this.#size + bytes.length > limits.spoolBytesMax) throw new Error("the spool is full");
     try {
@@ -168,6 +201,7 @@ export class FileSpool implements Spool, AsyncDisposable {
       throw error;
     }
     this.#size += bytes.length;
+    this.#position = position;
     reports.forEach(({ n }, i) => this.#entries.push({ n, bytes: records[i]?.length ?? 0 }));
     // More may have come meanwhile, and some of these may be recorded and gone from the queue.
     const written = new Set(reports);
@@ -205,19 +239,21 @@ export class FileSpool implements Spool, AsyncDisposable {
   async #replace(records: readonly Uint8Array[], entries: readonly Entry[]): Promise<void> {
     const { file, incarnation, found } = this.#o;
     const journalId = this.#o.journalId() ?? found.journalId ?? "";
-    const head = recordOf({ skein: "spool", format, incarnation, journalId } satisfies Header);
+    const position = this.#o.position();
+    const header: Header = { skein: "spool", format, incarnation, journalId, position };
+    const head = recordOf(header);
     const draft = `${file}.draft`;
     const handle = await open(draft, "w+");
     try {
       const bytes = Buffer.concat([head, ...records]);
       await writeAll(handle, bytes, 0);
       await handle.sync();
-      await rename(draft, file);
-      await syncFolder(dirname(file));
+      await renameDurably(draft, file);
       await this.#file?.close();
       this.#file = handle;
       this.#size = bytes.length;
       this.#headerSize = head.length;
+      this.#position = position;
       this.#entries = [...entries];
     } catch (error) {
       await handle.close();
@@ -233,18 +269,7 @@ async function writeAll(file: FileHandle, bytes: Uint8Array, at: number): Promis
   }
 }
 
-/** Without this the new name itself may be lost with the power. */
-async function syncFolder(folder: string): Promise<void> {
-  if (process.platform === "win32") return;
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
-function recordOf(value: Header | WorkerReport): Uint8Array {
+function recordOf(value: Header | Reached | WorkerReport): Uint8Array {
   const body = encode(value);
   const record = Buffer.alloc(8 + body.length);
   record.writeUInt32BE(body.length, 0);
@@ -273,6 +298,12 @@ function isHeader(value: unknown): value is Header {
   if (typeof value !== "object" || value === null) return false;
   const { skein, format: found, journalId } = value as Partial<Header>;
   return skein === "spool" && found === format && typeof journalId === "string";
+}
+
+function isReached(value: unknown): value is Reached {
+  return (
+    typeof value === "object" && value !== null && "skein" in value && value.skein === "position"
+  );
 }
 
 /** The CRC vouches for the rest: these bytes are what a worker wrote. */

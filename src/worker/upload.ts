@@ -6,7 +6,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import type { MasterHttp } from "./master-http.ts";
+import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 
 export type ResultSource = { readonly file: string } | { readonly bytes: Uint8Array };
 
@@ -37,12 +37,21 @@ export async function isStored(
   return answer.kind === "ok";
 }
 
-/** Stores bytes by their hash; waits for a leader as long as it takes. Rejects when refused for good. */
+export interface UploadOptions {
+  readonly signal: AbortSignal;
+  /** Told of each try that a leader answered and could not do; throws when that is enough. */
+  readonly onFailed: (failure: LeaderFailure) => void;
+}
+
+/**
+ * Stores bytes by their hash; waits for a leader as long as it takes, and for one that cannot store them as long as
+ * `onFailed` lets it. Rejects when refused for good.
+ */
 export async function upload(
   http: MasterHttp,
   { hash, size }: StoredResult,
   source: ResultSource,
-  signal: AbortSignal,
+  { signal, onFailed }: UploadOptions,
 ): Promise<void> {
   const answer = await http.request(
     {
@@ -53,6 +62,7 @@ export async function upload(
       bytes: size,
       body: () => ("file" in source ? createReadStream(source.file) : source.bytes),
       leaderOnly: true,
+      onFailed,
     },
     (body) => body.dump(),
   );

@@ -1,19 +1,38 @@
 // One worker per data directory: two would share a spool, slots' pid file and bundles.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { takeFileLock } from "../lib/file-lock.ts";
-import { makeDir } from "../lib/make-dir.ts";
+import { waitForFileLock } from "../lib/file-lock.ts";
+import type { Patience } from "../lib/file-lock.ts";
+import { foreignFiles } from "../lib/foreign-files.ts";
+import { makePrivateDir } from "../lib/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
+/** What tasks leave in their slots' folders may be anybody's. */
+const ownPaths = ["", "spool.skein", "worker.lock.db", "bundles", "logs", "results", "slots"];
+
 /** Takes the lock, or throws and says who has it. Returns what releases it. */
-export function lockDataDir(dataDir: string): AsyncDisposable {
-  makeDir(dataDir);
-  const lock = takeFileLock(join(dataDir, "worker.lock"));
+export async function lockDataDir(dataDir: string, patience?: Patience): Promise<AsyncDisposable> {
+  const foreign = foreignFiles(dataDir, ownPaths);
+  if (foreign) {
+    const message = `Files of this worker belong to another user, and this one may not write them: ${foreign.names}.`;
+    throw new SkeinError("data_unusable", message, {
+      hint: `Give them to this user: ${foreign.todo}. Somebody has run Skein there as another user, maybe as root.`,
+    });
+  }
+  const file = join(dataDir, "worker.lock");
+  makePrivateDir(dataDir);
+  const lock = await waitForFileLock(file, patience);
   if (!lock.taken) {
     const message = `A worker works in ${dataDir} already: ${lock.by}`;
     throw new SkeinError("worker_id_in_use", message, {
       hint: "Give this worker a data directory of its own, or stop the other one.",
     });
+  }
+  if (!existsSync(file)) {
+    // The folder was removed while this process waited, as one that nobody used (left-behind.ts).
+    lock.release();
+    return lockDataDir(dataDir, patience);
   }
   return { [Symbol.asyncDispose]: async () => lock.release() };
 }

@@ -12,7 +12,8 @@ import type { JobDescriptor, MasterMessage, WorkerReport } from "../protocol/mes
 import { endReasons } from "../protocol/model.ts";
 import { FakeMaster } from "./master.fixture.ts";
 import { endsIn, jobOf, namesIn, rangeOf } from "./agent.fixture.ts";
-import { type RunningWorker, startWorker, type WorkerOptions } from "./worker.ts";
+import type { RunningWorker } from "./lives.ts";
+import { startWorker, type WorkerOptions } from "./worker.ts";
 
 const bundle = `
 import { existsSync } from "node:fs";

@@ -11,23 +11,30 @@ import type { Log } from "../lib/log.ts";
 import { networkId } from "../lib/network-id.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import { protocolVersion, type MasterMessage } from "../protocol/messages.ts";
-import type { Amounts, Labels, WorkerInfo } from "../protocol/model.ts";
-import { Agent } from "./agent.ts";
+import { commandsLabel } from "../protocol/model.ts";
+import type { Amounts, JournalPosition, Labels, WorkerInfo } from "../protocol/model.ts";
+import { Agent, type AgentPorts } from "./agent.ts";
+import { busyController } from "./busy-signal.ts";
 import { Bundles } from "./bundles.ts";
 import { checkOptions } from "./check-options.ts";
 import { openExitPort } from "./exit-port.ts";
+import { fetchPieces } from "./fetch-pieces.ts";
 import { Inputs } from "./inputs.ts";
+import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
+import { Health } from "./health.ts";
 import { LogPush } from "./log-push.ts";
 import { LogRequests } from "./log-requests.ts";
 import { LogShipper } from "./log-shipper.ts";
-import { detectAmounts, Machine } from "./machine.ts";
+import { detectAmounts, Machine, warnWithoutInit } from "./machine.ts";
 import { MasterHttp } from "./master-http.ts";
 import { hashesIn } from "./reports.ts";
 import { findResults, type FoundResult, Results } from "./results.ts";
+import { Seen } from "./seen.ts";
 import type { SessionNumber, WorkerIdentity } from "./session.ts";
 import { Sessions } from "./sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/executor.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./spool.ts";
+import { Unstored } from "./unstored.ts";
 import { lockDataDir } from "./worker-lock.ts";
 
 export interface WorkerOptions {
@@ -50,23 +57,6 @@ export interface WorkerOptions {
   readonly log: Log;
 }
 
-export interface WorkerExit {
-  /** 0 when it was drained or told to end; else that of the error table. */
-  readonly code: number;
-  readonly reason: string;
-}
-
-export interface RunningWorker extends AsyncDisposable {
-  readonly info: WorkerInfo;
-  readonly agent: Agent;
-  /** Settles once, when nothing of this worker is left. */
-  readonly closed: Promise<WorkerExit>;
-  /** Takes nothing new, gives back what has not started, ends when the rest has. 0: no deadline. */
-  drain(deadlineMs?: number): void;
-  /** Ends now: what runs is killed and starts elsewhere. */
-  stop(): void;
-}
-
 /** Time in which killed attempts are reported and recorded, before the end. */
 const stopMs = 3_000;
 /** Time in which a goodbye leaves the socket. */
@@ -81,26 +71,48 @@ const lastOutputMs = 2_000;
  */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
+  const { dataDir, log } = options;
+  const onWait = (by: string): void =>
+    log.warn("waiting for an earlier worker of this directory, which is ending", { by });
+  const lock = await lockDataDir(dataDir, { onWait });
+  const begin = () => beginLife(options);
+  try {
+    const outcomes = [spoolFile(options), resultsFolder(options)];
+    const asideDir = join(dataDir, "set-aside");
+    return new Lives(await begin(), { log, outcomes, asideDir, begin, lock });
+  } catch (error) {
+    await lock[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+async function beginLife(options: WorkerOptions): Promise<Life> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
-    opened.push(lockDataDir(options.dataDir));
     const exitPort = await openExitPort(options.listenHost ?? "127.0.0.1");
     opened.push(exitPort);
-    const file = join(options.dataDir, "spool.skein");
+    const file = spoolFile(options);
     const found = await loadSpool(file, options.log);
+    const seen = new Seen(found.position);
+    const position = (): JournalPosition | null => seen.position;
     const { id, version, log } = options;
-    const identity = { id, incarnation, version, journalId: found.journalId };
+    const known = { journalId: found.journalId, seen: () => ({ position: position(), term: 0 }) };
+    const identity: WorkerIdentity = { id, incarnation, version, ...known };
     const journalId = (): string | null => identity.journalId;
-    const spool = await FileSpool.open({ file, incarnation, journalId, found, log });
+    const spool = await FileSpool.open({ file, incarnation, journalId, position, found, log });
     opened.push(spool);
     const results = await findResults(resultsFolder(options), found.reports.flatMap(hashesIn));
     const info = infoOf(options, incarnation, exitPort.address);
-    return new WorkerProcess(options, { identity, info, found, spool, results, opened });
+    return new WorkerProcess(options, { identity, info, found, seen, spool, results, opened });
   } catch (error) {
     await closeAll(opened);
     throw error;
   }
+}
+
+function spoolFile({ dataDir }: WorkerOptions): string {
+  return join(dataDir, "spool.skein");
 }
 
 function resultsFolder({ dataDir }: WorkerOptions): string {
@@ -126,14 +138,16 @@ interface Parts {
   readonly identity: WorkerIdentity;
   readonly info: WorkerInfo;
   readonly found: FoundSpool;
+  readonly seen: Seen;
   readonly spool: FileSpool;
   readonly results: readonly FoundResult[];
   /** Closed in reverse order, last of all. */
   readonly opened: readonly AsyncDisposable[];
 }
 
-class WorkerProcess implements RunningWorker {
+class WorkerProcess implements Life {
   readonly info: WorkerInfo;
+  beginsAnew = false;
   readonly agent: Agent;
   readonly closed: Promise<WorkerExit>;
   readonly #o: WorkerOptions;
@@ -147,8 +161,10 @@ class WorkerProcess implements RunningWorker {
   readonly #shipper: LogShipper;
   readonly #machine: Machine;
   readonly #results: Results;
+  readonly #unstored = new Unstored();
+  readonly #health: Health;
   /** Ends all requests to masters. */
-  readonly #ending = new AbortController();
+  readonly #ending = busyController();
   #resolveClosed: (exit: WorkerExit) => void = () => {};
   #exit: WorkerExit | undefined;
 
@@ -171,6 +187,12 @@ class WorkerProcess implements RunningWorker {
     this.#results = new Results({ folder, http: this.#http, log, signal, found: parts.results });
     this.#bundles = new Bundles({ folder: join(dataDir, "bundles"), http: this.#http, signal });
     this.#executor = this.#createExecutor();
+    this.#health = new Health({
+      clock: systemClock,
+      executor: this.#executor,
+      log,
+      onChange: (ails) => this.agent.ails(ails),
+    });
     this.#sessions = new Sessions({
       masters,
       token,
@@ -178,6 +200,12 @@ class WorkerProcess implements RunningWorker {
       identity: parts.identity,
       clock: systemClock,
       onMessages: (session, messages) => this.#receive(session, messages),
+      onOlderCopy: (reason) => {
+        if (this.agent.leader !== undefined) return false;
+        this.beginsAnew = true;
+        this.#end({ code: 0, reason });
+        return true;
+      },
       onClosed: (session) => {
         this.agent.closed(session);
         this.#logs.closed(session);
@@ -199,6 +227,8 @@ class WorkerProcess implements RunningWorker {
     this.#logPush = new LogPush(token);
     this.#shipper = this.#createShipper();
     this.agent = this.#createAgent();
+    parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
+    warnWithoutInit(this.#o.log);
     this.#executor.killLeftovers();
     this.#removeBundles();
     void this.#shipper.start();
@@ -213,7 +243,9 @@ class WorkerProcess implements RunningWorker {
       workerId: id,
       log,
       bundlePath: (hash) => this.#bundles.path(hash),
-      storeResult: (source) => this.#results.store(source),
+      fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
+      storeResult: (source, _encoding, wishes) => this.#results.store(source, wishes),
+      onUnstored: (at, why) => this.#unstored.set(at, why),
       forgetResults: (hashes) => this.#results.forget(hashes),
       isLeaving: () => this.agent.draining,
     });
@@ -244,12 +276,12 @@ class WorkerProcess implements RunningWorker {
 
   #createAgent(): Agent {
     const { log, slotsMax = slotsMaxDefault } = this.#o;
-    const { found, spool } = this.#parts;
+    const { found, seen, spool } = this.#parts;
     return new Agent(
       { info: this.info, slotsMax, predecessor: found.reports },
       {
         clock: systemClock,
-        executor: this.#executor,
+        executor: this.#health,
         spool,
         results: this.#results,
         resolveInput: new Inputs(this.#http, log).resolve,
@@ -257,10 +289,22 @@ class WorkerProcess implements RunningWorker {
         send: (session, messages) => this.#sessions.send(session, messages),
         close: (session, reason) => this.#sessions.close(session, reason),
         defer: (fire) => void setImmediate(fire),
-        machine: () => this.#machine.free(),
+        position: () => seen.position,
+        machine: () => this.#condition(),
         onExit: (reason) => this.#end({ code: 0, reason }),
       },
     );
+  }
+
+  /** Of the machine, and what here waits in vain. */
+  #condition(): ReturnType<AgentPorts["machine"]> {
+    const { ailing } = this.#health;
+    const unstored = this.#unstored.first();
+    return {
+      ...this.#machine.free(),
+      ...(ailing === undefined ? {} : { ailing }),
+      ...(unstored.length === 0 ? {} : { unstored }),
+    };
   }
 
   #receive(session: SessionNumber, messages: readonly MasterMessage[]): void {
@@ -269,6 +313,7 @@ class WorkerProcess implements RunningWorker {
         this.#logs.receive(session, message);
       }
     }
+    if (session === this.agent.leader) this.#parts.seen.follow(this.agent.term, messages);
     this.agent.receive(session, messages);
   }
 
@@ -291,9 +336,12 @@ class WorkerProcess implements RunningWorker {
 
   async #close(exit: WorkerExit): Promise<void> {
     const { log } = this.#o;
-    log[exit.code === 0 ? "info" : "error"]("the worker ends", { reason: exit.reason });
+    const { reason } = exit;
+    if (this.beginsAnew) log.warn("this worker ends what it runs, and begins anew", { reason });
+    else log[exit.code === 0 ? "info" : "error"]("the worker ends", { reason });
     this.#ending.abort(new Error("the worker ends"));
     this.#machine.stop();
+    this.#health.stop();
     try {
       await this.#executor.close();
       await this.#shipper.close(lastOutputMs);
@@ -335,7 +383,7 @@ function infoOf(options: WorkerOptions, incarnation: string, address: string): W
     address,
     network: networkId(),
     amounts: detectAmounts(options.amounts),
-    labels: options.labels ?? {},
+    labels: { ...options.labels, [commandsLabel.name]: commandsLabel.value },
     pool: options.pool ?? "default",
     namespace: options.namespace ?? "default",
     by: options.by ?? "worker",

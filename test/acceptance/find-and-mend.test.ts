@@ -101,7 +101,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       const page = await dashboard.page();
       const query = encodeURIComponent('label.team="night shift"');
       await page.goto(`${dashboard.cluster.url}/jobs?filter=${query}`);
-      await page.getByRole("checkbox", { name: `Choose sh ${ids[0]?.slice(0, 8)}` }).check();
+      await page.getByRole("checkbox", { name: ids[0]?.slice(0, 8) ?? "" }).check();
       await page.getByRole("button", { name: "Choose all 2" }).click();
       await page.getByRole("button", { name: "Cancel all" }).click();
       await page.getByText("Cancel 2 jobs?").waitFor();
@@ -121,7 +121,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     });
   });
 
-  test("an address of what is not there says what is missing (issue 4, faults)", async () => {
+  test("an address of what is not there says what is missing", async () => {
     const page = await dashboard.page();
     for (const [path, missing] of [
       ["/jobs/ffffffff", "ffffffff"],

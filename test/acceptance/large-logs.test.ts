@@ -1,4 +1,4 @@
-// Issue 4, faults: logs of 100 MB, lines of 1 MB, output that is no text, of a worker that is dead. All of it can be read, and
+// Logs of 100 MB, lines of 1 MB, output that is no text, of a worker that is dead. All of it can be read, and
 // nothing stalls: not the master, and not the browser.
 
 import { createHash } from "node:crypto";

@@ -1,4 +1,4 @@
-// Issue 4, done when: someone who follows the README sees a running job in the dashboard within a minute.
+// Someone who follows the README sees a running job in the dashboard within a minute.
 
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { spawn } from "node:child_process";

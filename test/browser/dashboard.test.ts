@@ -98,7 +98,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["task", `/jobs/${failed}/0`, "Input and result"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "What it is"],
-    ["queues", "/queues", "asks for"],
+    ["queues", "/queues", "weight"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
   ];
@@ -186,7 +186,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.goto(at("/jobs?filter=state:waiting"));
     for (const id of ids) {
-      await page.getByRole("checkbox", { name: `Choose sh ${id.slice(0, 8)}` }).check();
+      await page.getByRole("checkbox", { name: id.slice(0, 8) }).check();
     }
     await page.getByText("3 jobs chosen").waitFor();
     await page.getByRole("button", { name: "Cancel (3)" }).click();
@@ -376,7 +376,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       await route.continue();
     });
     await page.goto(at("/jobs?filter=state:failed"));
-    await page.getByRole("checkbox", { name: `Choose sh ${failed.slice(0, 8)}` }).check();
+    await page.getByRole("checkbox", { name: failed.slice(0, 8) }).check();
     await page.getByRole("button", { name: "Retry failed (1)" }).click();
     await page.getByRole("button", { name: "Retry failed 1 job" }).click();
     await page.getByRole("button", { name: "Working …" }).waitFor();

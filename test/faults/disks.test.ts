@@ -53,9 +53,9 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     disk?.fill();
     const job = await skein.map(square, [1, 2, 3, 4]);
     const held = run(cluster, "run", "--", "sh", "-c", "echo held; exit 5");
-    // Slots were tried, and tried again.
-    await until(() => (cluster.stderr.match(/ended before it ran anything/g)?.length ?? 0) >= 6);
-    expect((await job.view()).state).toBe("running");
+    const said = "Worker w1 can start nothing now: its disk is full";
+    await until(async () => (await skein.client.status()).verdict.includes(said));
+    expect((await job.view()).counts).toMatchObject({ ready: 4, failed: 0 });
     disk?.free();
     expect(await job.results()).toEqual([1, 4, 9, 16]);
     const { child, stdout } = await held;
@@ -162,7 +162,7 @@ describe("a master that is started on", () => {
 
   test("a token that is too short says so", async () => {
     const { code, stderr } = await startOn(() => writeFileSync(join(copy, "token"), "short\n"));
-    expect(stderr).toMatch(/fewer than 32 characters[^]*Delete the file/);
+    expect(stderr).toMatch(/fewer than 32 characters[^]*delete the file/);
     expect(code).toBe(2);
   });
 });

@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { cli, until } from "../processes/process-cluster.ts";
+import { cli, descendantsOf, describeProcess, until } from "../processes/process-cluster.ts";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
 
-/** A process of the CLI, with what it has said so far. */
+/** A process of the CLI, or of another program, with what it has said so far. */
 export class Said {
   readonly child: ChildProcess;
   stdout = "";
@@ -19,9 +19,14 @@ export class Said {
     args: readonly string[],
     env: Readonly<Record<string, string>> = {},
     stdin: "ignore" | "pipe" = "ignore",
+    /** Starts the program that follows it, as `nsenter` does. */
+    launcher: readonly string[] = [],
+    /** What Node runs. */
+    script: readonly string[] = [cli],
   ) {
     const { SKEIN_DATA: _, SKEIN_URL: __, SKEIN_TOKEN: ___, ...rest } = process.env;
-    this.child = spawn(process.execPath, [cli, ...args], {
+    const [program = "", ...words] = [...launcher, process.execPath, ...script, ...args];
+    this.child = spawn(program, words, {
       stdio: [stdin, "pipe", "pipe"],
       env: { ...rest, ...env },
     });
@@ -39,6 +44,13 @@ export class Said {
     }
     clearTimeout(late);
     return this.child.exitCode;
+  }
+
+  /** Signals the CLI itself, also behind a launcher, which would keep the signal. */
+  signal(name: NodeJS.Signals): void {
+    const launched = descendantsOf(this.child.pid ?? 0);
+    const own = launched.find((pid) => describeProcess(pid).includes(cli));
+    if (own !== undefined) process.kill(own, name);
   }
 
   async says(pattern: RegExp): Promise<void> {

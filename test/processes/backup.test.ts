@@ -1,6 +1,7 @@
 import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { backUp } from "../../src/master/backup/backup.ts";
 import { Said } from "../faults/tools.ts";
 import { gated, large, resultOf, work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
@@ -59,6 +60,23 @@ test("a cluster is packed while it works, and goes on elsewhere under a new jour
   writeFileSync(`${gate}.2`, "");
   expect(await again.job(waits.id).results()).toEqual([expect.stringMatching(/^attempt/)]);
   expect(await again.run(work, { n: 5, ms: 0, ledger })).toBe(resultOf({ n: 5, ms: 0 }));
+});
+
+test("a backup is taken from a master that lives, whichever was named first", async () => {
+  await using cluster = await ProcessCluster.start({ workers: 0, masters: 2 });
+  const leader = await cluster.leader();
+  const [standby] = await cluster.standbys();
+  const dead = leader.url;
+  const other = standby?.url;
+  await leader.kill();
+  const file = join(cluster.dir, "after.backup");
+  const at = { SKEIN_URL: `${dead},${other}`, SKEIN_TOKEN: cluster.token };
+  expect(await ends(["backup", file], at)).toMatchObject({ code: 0 });
+  const options = { file, token: cluster.token, journalId: "any" };
+  await expect(backUp({ ...options, addresses: [dead] })).rejects.toMatchObject({
+    code: "unreachable",
+    hint: expect.stringContaining("skein master list") as string,
+  });
 });
 
 test("a backup with one wrong byte, or cut, is refused, and nothing is left of it", async () => {

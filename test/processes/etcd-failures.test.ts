@@ -105,6 +105,10 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
       const { bytes, bytesMax } = await journal.usage();
       return bytes >= bytesMax;
     }, 10_000);
+    // A master that starts now must get as far as its trims.
+    expect((await open(etcd.url("/skein"))).journalId).toBe(journal.journalId);
+    const another = openEtcdJournal({ url: etcd.url("/another") });
+    await expect(another).rejects.toThrow(/its quota is used up/);
 
     await journal.trim(head.index);
     expect(await journal.trimmed()).toBe(head.index - 1);

@@ -41,6 +41,8 @@ export interface ProcessClusterOptions {
   readonly spawned?: (name: string, child: ChildProcess) => void;
   /** CPUs that each worker offers; 1 unless set. */
   readonly cpus?: number;
+  /** The Node that runs the master or worker of this name, at this start; the one that runs the tests unless set. */
+  readonly node?: (name: string) => string;
   /** Added to the processes' environment. */
   readonly env?: (dir: string) => Readonly<Record<string, string>>;
 }
@@ -227,8 +229,10 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   /** A process of the CLI with this cluster's token. */
-  spawn(args: readonly string[]): ChildProcess {
-    const child = spawn(process.execPath, [cli, ...args], {
+  spawn(args: readonly string[], given?: string): ChildProcess {
+    const name = args[args.indexOf("--id") + 1];
+    const node = given ?? this.#options.node?.(name ?? "") ?? process.execPath;
+    const child = spawn(node, [cli, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         ...process.env,
@@ -238,7 +242,6 @@ export class ProcessCluster implements AsyncDisposable {
         SKEIN_TOKEN: existsSync(join(this.dir, "token")) ? this.token : "",
       },
     });
-    const name = args[args.indexOf("--id") + 1];
     if (name !== undefined) this.#options.spawned?.(name, child);
     child.stdout?.resume();
     if (child.stderr) {

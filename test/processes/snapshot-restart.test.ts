@@ -1,8 +1,10 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { Skein } from "skein";
+import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
+import { OwnHistory } from "../../src/master/replica/own-history.ts";
+import { readLedger, startsByTask } from "./ledger.ts";
 import { resultOf, work } from "./ledger-tasks.ts";
 import type { Work } from "./ledger-tasks.ts";
 import { wrongInAny } from "./outcomes.ts";
@@ -78,20 +80,45 @@ test("a journal with a byte that was not written halts the master, which says so
   expect(said).toContain("restore this journal");
 });
 
-test("a journal that has lost its end halts the master, for the archive knows more (J5)", async () => {
+test("a journal that has lost its end gets it back from the master's history: all acknowledged jobs and results are there", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
-  await runJobs(cluster, skein, new Map(), 50);
-  // Whatever is written is in the write-ahead log, until it is copied into the file.
-  await until(async () => {
-    const { journal, archive } = await skein.client.status();
-    return archive.watermark >= journal.index - 1;
-  });
-  await cluster.killMaster();
-  rmSync(join(cluster.dir, "journal.db-wal"));
-  const { code, said } = await refusedStart(cluster);
-  expect(code).toBeGreaterThan(0);
-  expect(said).toMatch(/the journal ends at batch \d+, the archive/);
+  const jobs: Jobs = new Map();
+  await runJobs(cluster, skein, jobs, 50);
+  await cluster.killWorker("w1");
+  const ledger = join(cluster.dir, "ledger");
+  const waiting = { n: 51, ms: 0, ledger };
+  const { id } = await skein.submit(work, waiting);
+  jobs.set(id, [waiting]);
+  await untilInHistory(cluster, skein);
+  await loseJournalsEnd(cluster);
+  await cluster.startMaster();
+  expect(cluster.stderr).toContain("the journal had lost batches that this master has");
+  // The job that nobody had begun was acknowledged as well.
+  cluster.startWorker("w2");
+  await skein.job(id).wait();
+  await readAll(skein, jobs);
+  const starts = startsByTask(readLedger(ledger));
+  expect(starts.size).toBe(jobs.size);
+  expect([...starts].filter(([, count]) => count !== 1)).toEqual([]);
+});
+
+test("where the history is gone too, new jobs have their own results, and who asks for a lost one is told", async () => {
+  await using cluster = await ProcessCluster.start({ workers: 1 });
+  await using skein = await cluster.connect();
+  const lost: Jobs = new Map();
+  await runJobs(cluster, skein, lost, 50);
+  await loseJournalsEnd(cluster);
+  rmSync(join(cluster.dir, "masters", "m1", "history"), { recursive: true });
+  await cluster.startMaster();
+  expect(cluster.stderr).toContain("it goes on from the last batch that both have");
+  const fresh: Jobs = new Map();
+  // As many as before: they get the numbers that the lost ones had.
+  await runJobs(cluster, skein, fresh, 50);
+  await readAll(skein, fresh);
+  const answers = [...lost.keys()].map((id) => skein.client.job(id));
+  const codes = (await Promise.allSettled(answers)).map(codeOf);
+  expect(new Set(codes)).toEqual(new Set(["older_copy"]));
 });
 
 test("a master whose archive is gone says what it lacks, and works on", async () => {
@@ -146,6 +173,25 @@ async function untilTrimmed(cluster: ProcessCluster, skein: Skein): Promise<Jobs
 async function readAll(skein: Skein, jobs: Jobs): Promise<void> {
   expect(await wrongInAny(skein, jobs)).toEqual([]);
   expect((await skein.client.jobs()).total).toBe(jobs.size);
+}
+
+/** A history is written soon after the journal: then it has all that was acknowledged. */
+async function untilInHistory(cluster: ProcessCluster, skein: Skein): Promise<void> {
+  const folder = join(cluster.dir, "masters", "m1", "history");
+  await until(async () => {
+    const { journal } = await skein.client.status();
+    return (await OwnHistory.open(folder)).last >= journal.index;
+  });
+}
+
+/** What was written last is in the write-ahead log, until it is copied into the file. */
+async function loseJournalsEnd(cluster: ProcessCluster): Promise<void> {
+  await cluster.killMaster();
+  rmSync(join(cluster.dir, "journal.db-wal"));
+}
+
+function codeOf(settled: PromiseSettledResult<unknown>): string {
+  return settled.status === "fulfilled" ? "known" : (settled.reason as SkeinError).code;
 }
 
 /** What the last master that started said of where its state came from. */

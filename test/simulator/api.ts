@@ -65,7 +65,8 @@ export class SimApi {
       dead: () => boolean,
     ) => void,
   ): void {
-    const { timeline, random, knobs, network } = this.#world;
+    const { timeline, random, knobs, network, store } = this.#world;
+    const { era } = store;
     const wire = network.between(this.node, master.node);
     let over = false;
     const fail = () => {
@@ -80,7 +81,7 @@ export class SimApi {
     timeline.after(giveUpMs, "client gives up", fail);
     timeline.after(wire.delay(this.node), "request", () => {
       const { life, listening } = master;
-      if (master.machineDown) return;
+      if (master.machineDown || store.era !== era) return;
       if (!life || !listening) {
         return void timeline.after(wire.delay(master.node), "refused", fail);
       }
@@ -89,6 +90,7 @@ export class SimApi {
         const answer = (arrives: () => void) => {
           if (random.clients.chance(this.#world.calm ? 0 : knobs.lostAnswers)) return;
           timeline.after(wire.delay(master.node), "answer", () => {
+            if (store.era !== era) return;
             arrives();
             over = true;
           });

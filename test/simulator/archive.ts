@@ -60,6 +60,18 @@ export class SimArchive implements Pick<Archive, "add"> {
     this.lacks = other.lacks;
   }
 
+  /** What is on the disk now; the answer puts that back. */
+  copied(): () => void {
+    const { watermark, lacks } = this;
+    const log = this.#log.filter(({ index }) => index <= watermark);
+    return () => {
+      this.#life++;
+      this.#log = [...log];
+      this.added = this.watermark = watermark;
+      this.lacks = lacks;
+    };
+  }
+
   /** The master died: what was not fsynced is gone. */
   crash(): void {
     this.#life++;

@@ -13,6 +13,7 @@ import type { Effect } from "../../src/core/effect.ts";
 import type { Assigned, AttemptFailed, Entry, RequestKey } from "../../src/core/entry.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import { runningOf } from "../../src/core/placement/filters.ts";
+import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import { createState } from "../../src/core/state.ts";
 import type { Job, State } from "../../src/core/state.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
@@ -22,7 +23,9 @@ import { endReason, endReasons, taskState } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { SlotAttempt } from "../../src/worker/executor.ts";
 import { assertState } from "./check-state.ts";
+import { resultOf } from "./executor.ts";
 import type { SimInput } from "./executor.ts";
+import { backTo } from "./replicas.ts";
 import type { World } from "./world.ts";
 
 /** More attempts of one task than this are no bad luck: somebody and somebody else disagree. */
@@ -41,7 +44,7 @@ interface JobMemory {
 }
 
 export class Checker {
-  readonly shadow: State;
+  shadow: State;
   readonly jobs = new Map<number, JobMemory>();
   readonly numbers = new Map<string, number>();
   readonly keys = new Map<string, number>();
@@ -53,7 +56,9 @@ export class Checker {
   newsIndex = 0;
   /** Of the last election. */
   #term = 0;
-  readonly #digests = createDigestMemory();
+  #digests = createDigestMemory();
+  /** An older copy was put back: slots may still run attempts of the lost time, whose names are given out again. */
+  #isRewound = false;
   readonly #world: World;
   readonly #dispatched = new Map<string, Dispatched>();
   readonly #lastAttempt = new Map<string, { attempt: number; fence: number }>();
@@ -65,6 +70,37 @@ export class Checker {
   constructor(world: World) {
     this.#world = world;
     this.shadow = createState(world.store.journalId);
+  }
+
+  /** What it knows now; the answer puts that back. */
+  copy(): () => void {
+    const state = encodeState(this.shadow);
+    const { ackedMax, newsIndex } = this;
+    const term = this.#term;
+    const jobs = [...this.jobs].map(([number, memory]) => {
+      return [number, { ...memory, outcomes: new Map(memory.outcomes) }] as const;
+    });
+    const refused = [...this.refusedKeys];
+    const back = [
+      backTo(this.numbers),
+      backTo(this.keys),
+      backTo(this.#dispatched),
+      backTo(this.#lastAttempt),
+      backTo(this.#sent),
+      backTo(this.#failures),
+    ];
+    return () => {
+      this.shadow = decodeState(state);
+      this.#digests = createDigestMemory();
+      Object.assign(this, { ackedMax, newsIndex });
+      this.#term = term;
+      this.jobs.clear();
+      for (const [number, memory] of jobs) this.jobs.set(number, memory);
+      this.refusedKeys.clear();
+      for (const key of refused) this.refusedKeys.add(key);
+      for (const restore of back) restore();
+      this.#isRewound = true;
+    };
   }
 
   // ── the journal ────────────────────────────────────────────────────────────────────────
@@ -217,10 +253,20 @@ export class Checker {
     else if (effect.kind === "outcomes") {
       const columns = decodeOutcomes(effect.block);
       for (let i = 0; i < columns.count; i++) {
-        const { task, attempt, code } = outcomeItem(columns, i);
+        const { task, attempt, code, value } = outcomeItem(columns, i);
         this.#outcome(effect.job, { task, attempt, code: code & ~storedBit }, effect.worker);
+        if (code === 0) this.#result(effect.job, task, value);
       }
     }
+  }
+
+  /** P2: it is the result of this very task. */
+  #result(number: number, task: number, value: Uint8Array): void {
+    const id = this.jobs.get(number)?.id ?? "";
+    const input = this.#world.inputs.get(`${id}/${task}`);
+    if (!input) return this.#world.fail(`P2: task ${number}/${task} has a result and no input`);
+    const [found, expected] = [new TextDecoder().decode(value), resultOf(id, task, input)];
+    this.#check(found === expected, `P2: task ${number}/${task} gets ${found}, not ${expected}`);
   }
 
   #outcome(
@@ -239,7 +285,7 @@ export class Checker {
       this.#dispatched.has(`${key}#${attempt}`),
       `I7: ${key}#${attempt} was not assigned`,
     );
-    const real = this.#codes.get(`${key}#${attempt}`);
+    const real = this.#isRewound ? code : this.#codes.get(`${key}#${attempt}`);
     if (code === 0) this.#check(real === 0, `I7: ${key}#${attempt} succeeded only in a report`);
     if (spec?.fenced && code === 0) {
       const latest = this.#lastAttempt.get(key)?.attempt;
@@ -259,6 +305,7 @@ export class Checker {
 
   /** P1, W6: what is not recorded is still with its worker. */
   #noReportIsForgotten(): void {
+    if (this.#isRewound) return;
     for (const { life, plan } of this.#world.workers) {
       const known = this.shadow.workers.get(this.shadow.workerNumbers.get(plan.id) ?? 0);
       if (!life || known?.info.incarnation !== life.incarnation) continue;
@@ -326,6 +373,7 @@ export class Checker {
   // ── workers ────────────────────────────────────────────────────────────────────────────
 
   began(worker: string, job: JobDescriptor, given: SlotAttempt, input: SimInput): void {
+    if (this.#isRewound) return;
     const key = `${job.number}/${given.task}#${given.attempt}`;
     const before = this.#begun.get(key);
     this.#check(before === undefined, `I9: ${key} starts on ${worker}, started on ${before}`);
@@ -337,6 +385,7 @@ export class Checker {
   }
 
   ended(job: number, task: number, attempt: number, code: number): void {
+    if (this.#isRewound) return;
     const key = `${job}/${task}#${attempt}`;
     this.#check(!this.#codes.has(key), `${key} ends twice in its slot`);
     this.#codes.set(key, code);

@@ -20,11 +20,13 @@ export interface AckedJob {
   readonly plan: JobPlan;
   /** Parts that were acknowledged. */
   parts: number;
+  /** The cluster lost it with an older copy of its data. */
+  isLost: boolean;
 }
 
 export class SimClient {
   readonly name: string;
-  readonly acked: AckedJob[] = [];
+  acked: AckedJob[] = [];
   readonly api: SimApi;
   #left: number;
   #busy = 0;
@@ -43,6 +45,16 @@ export class SimClient {
   /** Nothing more will be submitted, and nothing waits for an answer. */
   get finished(): boolean {
     return this.#left === 0 && this.#busy === 0;
+  }
+
+  /** An older copy of the cluster's data was put back: what it lacks was promised by what is gone. */
+  forgotten(): void {
+    const { jobs, shadow } = this.#world.checker;
+    for (const job of this.acked) {
+      job.isLost = jobs.get(job.number)?.id !== job.id;
+      job.parts = Math.min(job.parts, shadow.jobs.get(job.number)?.parts.length ?? job.parts);
+    }
+    this.acked = this.acked.filter(({ isLost }) => !isLost);
   }
 
   #next(): void {
@@ -102,7 +114,7 @@ export class SimClient {
     const id = this.#world.checker.jobs.get(number)?.id ?? "";
     if (!again) {
       const parts = plan.open ? 0 : plan.parts.length;
-      this.acked.push({ number, id, plan, parts });
+      this.acked.push({ number, id, plan, parts, isLost: false });
     }
     const job = this.acked.find((one) => one.number === number);
     if (plan.open && !again && job) this.#sendPart(job, 0);
@@ -121,7 +133,7 @@ export class SimClient {
     this.api.insist(
       ({ watch }) => {
         watch.touch(job.number);
-        return { kind: "part", job: job.number, part, input: partInput(inputs) };
+        return { kind: "part", job: numberOf(job), part, input: partInput(inputs) };
       },
       (answer) => {
         if (answer.ok) checker.partAcked(job.number, part);
@@ -141,7 +153,7 @@ export class SimClient {
 
   #close(job: AckedJob): void {
     this.api.insist(
-      () => ({ kind: "close", job: job.number, parts: job.plan.parts.length }),
+      () => ({ kind: "close", job: numberOf(job), parts: job.plan.parts.length }),
       () => {},
       () => {
         this.#busy--;
@@ -163,6 +175,11 @@ export class SimClient {
       () => {},
     );
   }
+}
+
+/** Requests name a job by its id; nobody has the number 0. */
+function numberOf({ isLost, number }: AckedJob): number {
+  return isLost ? 0 : number;
 }
 
 function submitRequest(

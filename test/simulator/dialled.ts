@@ -2,7 +2,7 @@
 
 import { limits } from "../../src/protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages.ts";
-import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
+import type { MasterMessage, WorkerHello, WorkerMessage } from "../../src/protocol/messages.ts";
 import { decodeFrame, encodeFrame } from "../../src/worker/frames.ts";
 import type { SimMaster } from "./master.ts";
 import { checkMs, dial, dialMs, pingMs } from "./network.ts";
@@ -13,12 +13,15 @@ import type { World } from "./world.ts";
 /** The life of a worker that dials. */
 export interface Dialler extends Place {
   readonly incarnation: string;
+  /** What it says of the journal in its hello. */
+  readonly seen: Pick<WorkerHello, "position" | "term">;
 }
 
 export interface DialledEvents {
   readonly onWelcome: () => void;
   readonly onMessages: (messages: readonly MasterMessage[]) => void;
-  readonly onEnd: (reason: string, final: boolean) => void;
+  /** `refusal`: its code, if the master will not have this worker. */
+  readonly onEnd: (reason: string, refusal?: string) => void;
 }
 
 export class Dialled {
@@ -63,7 +66,8 @@ export class Dialled {
     const protocol = [protocolVersionMin, protocolVersion] as const;
     const { node: id, incarnation } = life;
     const { journalId } = this.#world.store;
-    this.send([{ kind: "hello", protocol, version: "0.0.0", id, incarnation, journalId }]);
+    const hello = { protocol, version: "0.0.0", id, incarnation, journalId, ...life.seen };
+    this.send([{ kind: "hello", ...hello }]);
   }
 
   send(messages: readonly WorkerMessage[]): void {
@@ -78,7 +82,7 @@ export class Dialled {
     this.#world.check(n === ++this.#received, `frame ${n} after ${this.#received - 1}`);
     this.#heardAt = this.#process.clock.now();
     const refusal = messages.find((message) => message.kind === "refuse");
-    if (refusal) return this.end(refusal.message, true);
+    if (refusal) return this.end(refusal.message, refusal.code);
     let rest = messages;
     if (!this.#welcomed && messages[0]?.kind === "welcome") {
       this.#welcomed = true;
@@ -99,11 +103,11 @@ export class Dialled {
     if (this.#welcomed && now - this.#spokeAt > pingMs - checkMs) this.send([]);
   }
 
-  end(reason: string, final = false): void {
+  end(reason: string, refusal?: string): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#abort("drop");
-    this.#events.onEnd(reason, final);
+    this.#events.onEnd(reason, refusal);
   }
 
   /** The process is dead. */

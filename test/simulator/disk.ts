@@ -49,6 +49,16 @@ export class SimDisk {
     this.snapshots = other.snapshots.filter(({ index }) => index <= other.archive.watermark);
   }
 
+  /** What it has now; the answer puts that back. */
+  copied(): () => void {
+    const { snapshots } = this;
+    const archive = this.archive.copied();
+    return () => {
+      this.snapshots = snapshots;
+      archive();
+    };
+  }
+
   /** Folds one, checks it as it is written, and keeps it; undefined when there is nothing to fold. */
   makeSnapshot(): SnapshotFile | undefined {
     const { random, store, calm } = this.#world;

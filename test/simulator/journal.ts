@@ -74,7 +74,10 @@ export class SimJournal {
       const late = result instanceof EngineUnavailable;
       done(late ? { kind: "unknown", cause: result } : result);
     };
+    const { store } = this.#world;
+    const { era } = store;
     const store_ = (): AppendResult => {
+      if (store.era !== era) return lost();
       const result = this.#link.view.append(batch, this.#by);
       if (result.kind === "appended") this.#seen = batch.index;
       return result;
@@ -208,7 +211,8 @@ export class SimJournal {
 
   /** `work` is done at the engine, once, late or never; `done` is called once unless the process dies. */
   #ask<T>(label: string, work: () => T, done: Done<T>, moreMs = 0): void {
-    const { timeline, random, knobs } = this.#world;
+    const { timeline, random, knobs, store } = this.#world;
+    const { era } = store;
     const name = `journal ${label}`;
     const began = timeline.now;
     let over = false;
@@ -239,7 +243,9 @@ export class SimJournal {
       this.#at(blockedUntil, name, tells);
     };
     this.#at(openAt, name, () => {
-      timeline.after(requestMs, name, () => answer(attempt(work)));
+      timeline.after(requestMs, name, () => {
+        if (store.era === era) answer(attempt(work));
+      });
     });
   }
 }

@@ -35,7 +35,8 @@ export class MasterLife {
     const incarnation = random.ids.hex(16);
     const by = `${id} ${incarnation}`;
     this.journal = new SimJournal(world, master.engine, this.process, by);
-    this.identity = { id, incarnation, addresses: [address], levels: [1, 1] };
+    const named = processOf(master.boots, life);
+    this.identity = { id, incarnation, addresses: [address], levels: [1, 1], ...named };
     timeline.trace(`${name} starts`);
   }
 
@@ -145,4 +146,13 @@ class WorkerEnd implements Connection {
     this.#cancelPing();
     this.#parts.sessions.closed(this, reason);
   }
+}
+
+/**
+ * What the kernel says of this process: after a reboot another boot, and the same pid again; some systems say nothing. It
+ * proves nothing about earlier lives, and no master may rest on it.
+ */
+function processOf(boots: number, life: number): Pick<LoopIdentity, "process"> {
+  if (life % 3 === 0) return {};
+  return { process: { pid: 7, started: String(life), machine: `boot ${boots}` } };
 }

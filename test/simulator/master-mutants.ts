@@ -18,6 +18,13 @@ export const masterMutants: readonly Mutant[] = [
     19,
   ),
   one(
+    "a master halts because nobody proves that its earlier life has ended",
+    "src/master/leading/leadership.ts",
+    'if (answers) return this.#giveWay(leader, "answers there");',
+    'return this.#giveWay(leader, "answers there");',
+    2,
+  ),
+  one(
     "an election does not raise the term",
     "src/master/replica/replica.ts",
     "const term = this.#state.term + 1;",
@@ -145,14 +152,14 @@ export const masterMutants: readonly Mutant[] = [
   one(
     "a standby tells workers that it leads",
     "src/master/workers/sessions.ts",
-    'if (loop.leads) session.connection.send([{ kind: "lead", term: this.#term }]);',
-    'session.connection.send([{ kind: "lead", term: loop.peek((state) => state.term) }]);',
+    "if (loop.leads) this.#strangers.lead(session, this.#term);",
+    "this.#strangers.lead(session, loop.peek((state) => state.term));",
     6,
   ),
   one(
     "a new leader does not announce its term",
     "src/master/workers/sessions.ts",
-    '      session.connection.send([{ kind: "lead", term }]);\n',
+    "      this.#strangers.lead(session, term);\n",
     "",
     115,
   ),

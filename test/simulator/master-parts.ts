@@ -12,6 +12,8 @@ export interface MasterMachine {
   readonly id: string;
   readonly address: string;
   readonly clockRate: number;
+  /** How often the machine has started. */
+  readonly boots: number;
   readonly engine: EngineLink;
   readonly disk: SimDisk;
   /** Ends the life that runs here. */

@@ -21,6 +21,9 @@ import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
 import type { World } from "./world.ts";
 
+/** Some addresses refuse at once; others never answer, and this long they are waited for. */
+const namesakeMs = 500;
+
 export function wireMaster(world: World, life: MasterLife, grounded: Grounded): Parts {
   const { process, identity, master } = life;
   const { clock } = process;
@@ -39,12 +42,16 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     headAt: () => tail.headAt,
     live: () => peers.live(),
     leaderCutMs: () => peers.leaderCutMs(),
-    // A machine runs one life of a master at a time.
-    hasEnded: ({ incarnation }) => incarnation !== identity.incarnation,
+    // A machine runs one life of a master at a time: at the address of an earlier one only this life answers.
+    askNamesake: (_leader, done) => {
+      const ms = life.master.boots % 2 === 0 ? namesakeMs : 1;
+      process.later(ms, "nobody else answers", () => done(false));
+    },
     halt: (why) => master.halt(why),
     standing: () => {},
     survivesStopped: () => true,
   });
+  const headTerm = headTermFor(life);
   const sessions: Sessions = new Sessions({
     clock,
     log,
@@ -52,6 +59,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     journalId: world.store.journalId,
     version: "0.0.0",
     identity,
+    headTerm,
     dial: ({ address }, done) => world.dialWorker({ node: master.id, process }, address, done),
     onBraked: (silent) => handOverIfCutOff(parts, silent),
     onLogChunk: () => {},
@@ -62,7 +70,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
   const gate = new ReadGate({
     clock,
     loop,
-    headTerm: (done) => life.journal.head((head) => done(head instanceof Error ? head : head.term)),
+    headTerm,
   });
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
@@ -70,9 +78,8 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     leadership.start();
     loop.peek((state) => adopted(parts, state));
   };
-  const { kept, copies, hub } = whatIsKept(life);
   const parts: Parts = {
-    kept,
+    ...whatIsKept(life),
     loop,
     tail,
     leadership,
@@ -81,11 +88,14 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     watch,
     gate,
     begin,
-    copies,
-    hub,
     log,
   };
   return parts;
+}
+
+function headTermFor({ journal }: MasterLife) {
+  return (done: (term: number | Error) => void) =>
+    journal.head((head) => done(head instanceof Error ? head : head.term));
 }
 
 function createTail(life: MasterLife, loop: Loop, log: Log): Tail {

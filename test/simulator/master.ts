@@ -24,6 +24,7 @@ export class SimMaster implements Listener, MasterMachine {
   disk: SimDisk;
   life: MasterLife | null = null;
   lives = 0;
+  boots = 1;
   machineDown = false;
   lostDiskAt = -Infinity;
   /** A damaged journal made it stop, for good. */
@@ -65,6 +66,7 @@ export class SimMaster implements Listener, MasterMachine {
     if (!life) return;
     this.#world.timeline.trace(`${life.process.name} is killed (${how})`);
     this.machineDown = how === "machine";
+    if (how === "machine") this.boots++;
     this.#end(life, how === "machine" ? "vanish" : "drop");
   }
 

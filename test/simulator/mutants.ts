@@ -212,4 +212,11 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  one(
+    "a journal takes for its own what another one, put back from a copy, has told a worker",
+    "src/core/elections.ts",
+    "  if (position.index > index || position.term > state.term) return false;\n",
+    "  if (position.index > 0) return true;\n",
+    98,
+  ),
 ];

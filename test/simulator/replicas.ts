@@ -44,6 +44,23 @@ export class Replicas {
     this.#world = world;
   }
 
+  /** What it knows now; the answer puts that back. */
+  copy(): () => void {
+    const back = [
+      backTo(this.#stood),
+      backTo(this.#leaders),
+      backTo(this.#resigned),
+      backTo(this.#madeBy),
+    ];
+    const jobs = this.#jobs;
+    const known = this.#known;
+    return () => {
+      for (const restore of back) restore();
+      this.#jobs = jobs;
+      this.#known = known;
+    };
+  }
+
   /** After each batch that the store takes. */
   committed(shadow: State, batch: StoredBatch): void {
     const jobs = shadow.nextJob - 1;
@@ -159,4 +176,13 @@ export class Replicas {
     const same = stored !== undefined && Buffer.compare(stored, bytes) === 0;
     this.#world.check(same, `I3: ${what} has another batch ${index}`);
   }
+}
+
+/** Puts back what a map has now. */
+export function backTo<K, T>(map: Map<K, T>): () => void {
+  const entries = [...map];
+  return () => {
+    map.clear();
+    for (const [key, value] of entries) map.set(key, value);
+  };
 }

@@ -22,6 +22,8 @@ export class SimStore implements View {
   trimmed = 0;
   /** Nothing is done for anybody until then. */
   stalledUntil = 0;
+  /** Older copies that were put back: what was on its way before reaches nobody. */
+  era = 0;
   readonly #batches = new Map<number, Uint8Array>();
   readonly #storedAt: number[] = [0];
   readonly #followers = new Set<() => void>();
@@ -62,6 +64,20 @@ export class SimStore implements View {
   follow(ring: () => void): () => void {
     this.#followers.add(ring);
     return () => void this.#followers.delete(ring);
+  }
+
+  /** What it has now; the answer puts that back. */
+  copy(): () => void {
+    const { head, trimmed } = this;
+    const batches = [...this.#batches];
+    return () => {
+      this.head = head;
+      this.trimmed = trimmed;
+      this.#batches.clear();
+      for (const [index, bytes] of batches) this.#batches.set(index, bytes);
+      this.#storedAt.length = head.index + 1;
+      this.era++;
+    };
   }
 
   /** Index of the last batch that was stored `ms` ago. */

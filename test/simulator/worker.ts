@@ -3,10 +3,11 @@
 
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { MasterMessage, WorkerReport } from "../../src/protocol/messages.ts";
-import type { WorkerInfo } from "../../src/protocol/model.ts";
+import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent.ts";
 import type { Spool } from "../../src/worker/reports.ts";
 import type { ResultKeeper } from "../../src/worker/results.ts";
+import { Seen } from "../../src/worker/seen.ts";
 import { SimExecutor } from "./executor.ts";
 import { Dialled } from "./dialled.ts";
 import type { SimMaster } from "./master.ts";
@@ -25,6 +26,8 @@ export class SimWorker {
   readonly clockRate: number;
   /** What is on its disk. */
   spool: WorkerReport[] = [];
+  /** What it had seen when it wrote the last of them. */
+  reached: JournalPosition | null = null;
   readonly #world: World;
 
   constructor(world: World, plan: WorkerPlan) {
@@ -84,6 +87,7 @@ export class WorkerLife {
   /** It was told to leave, which nobody takes back. */
   leaves = false;
   readonly spool: Spool & { problem: string | undefined };
+  readonly #seen: Seen;
 
   constructor(world: World, worker: SimWorker, life: number) {
     this.#world = world;
@@ -95,6 +99,7 @@ export class WorkerLife {
     this.executor = new SimExecutor(world, this.process, worker.plan);
     const predecessor = worker.spool.map((report, i) => ({ ...report, n: i + 1 }));
     worker.spool = [...predecessor];
+    this.#seen = new Seen(predecessor.length > 0 ? worker.reached : null);
     const info = infoOf(worker, life, this.incarnation);
     world.timeline.trace(`${name} starts, ${predecessor.length} reports in its spool`);
     this.spool = {
@@ -117,6 +122,7 @@ export class WorkerLife {
         close: (session, reason) => this.#sessions.get(session)?.end(reason),
         defer: (fire) => this.process.later(0, "agent turn", fire),
         machine: () => ({ memoryFreeMiB: 1_000, diskFreeBytes: 10 ** 9 }),
+        position: () => this.#seen.position,
         onExit: (reason) => this.#exited(reason),
       },
     );
@@ -125,6 +131,10 @@ export class WorkerLife {
 
   get node(): string {
     return this.#worker.node;
+  }
+
+  get seen() {
+    return { position: this.#seen.position, term: this.agent.term };
   }
 
   /** The master whose orders it takes. */
@@ -149,11 +159,22 @@ export class WorkerLife {
     });
   }
 
+  /** What lives.ts does. */
+  #beginAnew(): void {
+    const worker = this.#worker;
+    if (worker.life !== this) return;
+    this.#world.timeline.trace(`${this.process.name} begins anew: it has seen more`);
+    worker.crash("process");
+    worker.spool = [];
+    worker.start();
+  }
+
   #spool(reports: readonly WorkerReport[]): void {
     const ms = this.#world.random.disk.float() * 20;
     this.#world.timeline.after(ms, "spool write", () => {
       if (!this.process.alive) return;
       this.#worker.spool.push(...reports);
+      this.#worker.reached = this.#seen.position;
     });
   }
 
@@ -170,10 +191,12 @@ export class WorkerLife {
         this.#sessions.set(session, dialled);
       },
       onMessages: (messages) => this.#receive(session, messages),
-      onEnd: (reason, final) => {
+      onEnd: (reason, refusal) => {
         this.#dials.delete(dialled);
         if (this.#sessions.delete(session)) this.agent.closed(session);
-        if (final) return this.#exited(`refused: ${reason}`);
+        if (refusal === "older_copy" && this.agent.leader === undefined) return this.#beginAnew();
+        if (refusal !== undefined && refusal !== "older_copy")
+          return this.#exited(`refused: ${reason}`);
         const ceiling = Math.min(2_000, 100 * 2 ** Math.min(tries, 10));
         const wait = Math.ceil(this.#world.random.network.float() * ceiling);
         process.clock.after(wait, () => this.#dial(master, welcomed ? 0 : tries + 1));
@@ -183,6 +206,7 @@ export class WorkerLife {
   }
 
   #receive(session: number, messages: readonly MasterMessage[]): void {
+    if (session === this.agent.leader) this.#seen.follow(this.agent.term, messages);
     this.#world.obedience.receive(this, messages, () => this.agent.receive(session, messages));
   }
 }

@@ -20,6 +20,7 @@ import { SimMaster } from "./master.ts";
 import { Network } from "./network.ts";
 import type { Place } from "./network.ts";
 import { Obedience } from "./obedience.ts";
+import { planOlderCopy } from "./older-copy.ts";
 import { Operator } from "./operator.ts";
 import type { JobPlan } from "./plans.ts";
 import { Random } from "./random.ts";
@@ -51,6 +52,7 @@ const streams = [
   "clients",
   "operator",
   "faults",
+  "copies",
 ] as const;
 
 export class World {
@@ -104,6 +106,7 @@ export class World {
     beginFaults(this);
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
+    planOlderCopy(this);
     this.#snapshots();
     this.#supervise();
     void new Watchdog(this);

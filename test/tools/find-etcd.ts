@@ -1,5 +1,6 @@
-// The etcd for tests: see find-tool.ts for where it comes from.
+// The etcd for tests: the one that SKEIN_TEST_ETCD names, to try another version; else see find-tool.ts.
 
+import { existsSync } from "node:fs";
 import { findTool, howToGet } from "./find-tool.ts";
 
 const etcd = { name: "etcd", debian: "etcd-server" };
@@ -8,5 +9,8 @@ const etcd = { name: "etcd", debian: "etcd-server" };
 export const howToGetEtcd = howToGet(etcd);
 
 export function findEtcd(): string | undefined {
-  return findTool(etcd);
+  const named = process.env["SKEIN_TEST_ETCD"];
+  if (named === undefined || named === "") return findTool(etcd);
+  if (!existsSync(named)) throw new Error(`SKEIN_TEST_ETCD names ${named}, which is not there`);
+  return named;
 }

@@ -106,13 +106,29 @@ const columns: readonly Column<TaskView>[] = [
     cell: ({ runMs }) => (runMs === null ? <span className="dim">–</span> : duration(runMs)),
   },
   {
+    id: "input",
+    from: 640,
+    head: "Input",
+    width: "minmax(110px, 2fr)",
+    cell: ({ inputText }) =>
+      inputText === undefined ? (
+        <span className="dim">–</span>
+      ) : (
+        <bdi dir="auto" title={inputText}>
+          {inputText}
+        </bdi>
+      ),
+  },
+  {
     id: "says",
     from: 560,
     head: "What it says",
     width: "minmax(120px, 3fr)",
-    cell: ({ progress, reason }) =>
+    cell: ({ progress, message, reason }) =>
       progress === null ? (
-        (reason ?? "")
+        <bdi dir="auto" title={message ?? ""}>
+          {message?.split("\n", 1)[0] ?? reason ?? ""}
+        </bdi>
       ) : (
         <bdi dir="auto">
           {percent(progress.percent / 100)} {progress.message ?? ""}

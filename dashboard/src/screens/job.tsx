@@ -4,6 +4,7 @@ import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router"
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
+import { commandLine } from "../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { client, untilDone } from "../api/client.ts";
 import { useLiveJob } from "../api/live.ts";
@@ -12,7 +13,7 @@ import { etaOf, tookMs } from "../api/eta.ts";
 import { useCli } from "../shell/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { count, duration, percent, plural, rate, shortId } from "../ui/format.ts";
-import { Ago, Fact, Id, Labels, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
+import { Ago, Command, Fact, Id, Labels, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State, StateBar, StateLegend } from "../ui/states.tsx";
 import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
@@ -153,6 +154,7 @@ function JobHead({ job }: { readonly job: JobView }) {
         <span className="grow" />
         <Actions job={job} />
       </div>
+      {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
       <StateBar counts={job.counts} thick />
       <StateLegend counts={job.counts} />
       <dl className="facts">
@@ -168,7 +170,7 @@ function JobHead({ job }: { readonly job: JobView }) {
         <Fact name="Started">
           <Ago at={job.started} />
         </Fact>
-        <Fact name="CPU time">{duration(job.runMs)}</Fact>
+        <Fact name="Run time, all attempts">{duration(job.runMs)}</Fact>
         <Fact name="Attempts">
           {count(job.attempts)}
           {job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost` : ""}
@@ -178,6 +180,16 @@ function JobHead({ job }: { readonly job: JobView }) {
             <Labels labels={job.labels} />
           </Fact>
         ) : null}
+        {job.cwd === undefined ? null : (
+          <Fact name="Folder">
+            <Name text={job.cwd} />
+          </Fact>
+        )}
+        {job.env === undefined || job.env.length === 0 ? null : (
+          <Fact name="Adds to its environment">
+            <Name text={job.env.join(", ")} />
+          </Fact>
+        )}
         {job.retryOf === null ? null : (
           <Fact name="Retry of">
             <Link to="/jobs/$job" params={{ job: job.retryOf }}>

@@ -4,6 +4,7 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
+import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";
 import { usePages } from "../api/pages.ts";
@@ -89,7 +90,7 @@ function JobRows(props: {
           columns={columns}
           rows={rows}
           keyOf={idOf}
-          nameOf={(job) => `${job.task} ${shortId(job.id)}`}
+          nameOf={(job) => `${jobTitle(job)} ${shortId(job.id)}`}
           onOpen={(job) => void navigate({ to: "/jobs/$job", params: { job: job.id } })}
           more={more}
           total={total}
@@ -134,10 +135,10 @@ const columns: readonly Column<JobView>[] = [
   {
     id: "task",
     head: "Task",
-    width: "minmax(120px, 1.4fr)",
+    width: "minmax(110px, 1.4fr)",
     cell: (job) => (
       <Link to="/jobs/$job" params={{ job: job.id }}>
-        <Name text={job.task} />
+        <Name text={jobTitle(job)} />
       </Link>
     ),
   },

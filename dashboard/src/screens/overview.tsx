@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
+import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../shell/cli.tsx";
 import { count, duration, percent, rate, shortId } from "../ui/format.ts";
@@ -147,7 +148,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
       />
       <Spark
         {...common}
-        title="CPU in use"
+        title="CPU reserved"
         value={total === 0 ? "none" : percent(used / total)}
         note={`${used} of ${total}`}
         points={series.used.map((one, at) => share(one, series.total[at]))}
@@ -191,7 +192,7 @@ function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
         return (
           <li key={job.id}>
             <Link to="/jobs/$job" params={{ job: job.id }}>
-              <Name text={job.task} /> <code>{shortId(job.id)}</code>
+              <Name text={jobTitle(job)} /> <code>{shortId(job.id)}</code>
             </Link>
             <StateBar counts={job.counts} />
             <span className="num">
@@ -211,7 +212,7 @@ const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
 const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
 
 function AttentionList({ items }: { readonly items: OverviewView["attention"] }) {
-  if (items.length === 0) return <Empty why="Nothing: no worker is silent, no master is away." />;
+  if (items.length === 0) return <Empty why="Nothing keeps work from running." />;
   return (
     <ul className="attention">
       {items.map((item) => (

@@ -9,7 +9,7 @@ import { client } from "../api/client.ts";
 import { useQueues } from "../api/queries.ts";
 import { useCli } from "../shell/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
-import { count, percent } from "../ui/format.ts";
+import { count, wholePercents } from "../ui/format.ts";
 import { Command, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
@@ -23,7 +23,9 @@ export function Queues() {
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
   const { items } = queues.data;
-  const [assigned, weights] = [total(items, "assigned"), total(items, "weight")];
+  // Only who has something to run gets a share.
+  const fair = wholePercents(items.map((queue) => (isBusy(queue) ? queue.weight : 0)));
+  const now = wholePercents(items.map(({ assigned }) => assigned));
   return (
     <div className="page">
       <h1>Queues</h1>
@@ -33,8 +35,8 @@ export function Queues() {
         </Empty>
       ) : (
         <ul className="cards">
-          {items.map((queue) => (
-            <QueueCard key={queue.name} queue={queue} assigned={assigned} weights={weights} />
+          {items.map((queue, at) => (
+            <QueueCard key={queue.name} queue={queue} fair={fair[at] ?? 0} now={now[at] ?? 0} />
           ))}
         </ul>
       )}
@@ -42,17 +44,16 @@ export function Queues() {
   );
 }
 
-const total = (queues: readonly QueueView[], key: "assigned" | "weight"): number =>
-  queues.reduce((sum, one) => sum + one[key], 0);
+const isBusy = ({ waiting, assigned, paused }: QueueView): boolean =>
+  assigned > 0 || (waiting > 0 && !paused);
 
 function QueueCard(props: {
   readonly queue: QueueView;
-  readonly assigned: number;
-  readonly weights: number;
+  /** Percents: by its weight among the queues with work, and of all tasks that run. */
+  readonly fair: number;
+  readonly now: number;
 }) {
-  const { queue, assigned, weights } = props;
-  const asked = weights === 0 ? 0 : queue.weight / weights;
-  const got = assigned === 0 ? 0 : queue.assigned / assigned;
+  const { queue, fair, now } = props;
   return (
     <li className="card">
       <header>
@@ -78,8 +79,14 @@ function QueueCard(props: {
         </Fact>
         <Fact name="Jobs">{count(queue.jobs)}</Fact>
       </dl>
-      <Share name="asks for" share={asked} tone="idle" />
-      <Share name="has now" share={got} tone="run" />
+      {isBusy(queue) ? (
+        <>
+          <Share name="fair share" percent={fair} tone="idle" />
+          <Share name="has now" percent={now} tone="run" />
+        </>
+      ) : (
+        <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>
+      )}
       <p className="note">
         weight {queue.weight / 1_000}
         {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
@@ -90,20 +97,20 @@ function QueueCard(props: {
 
 function Share({
   name,
-  share,
+  percent,
   tone,
 }: {
   readonly name: string;
-  readonly share: number;
+  readonly percent: number;
   readonly tone: string;
 }) {
   return (
     <p className="share-line">
       <span className="dim">{name}</span>
       <span className="share" aria-hidden="true">
-        <span className={`bg-${tone}`} style={{ width: `${share * 100}%` }} />
+        <span className={`bg-${tone}`} style={{ width: `${percent}%` }} />
       </span>
-      <span className="num">{percent(share)}</span>
+      <span className="num">{percent} %</span>
     </p>
   );
 }

@@ -126,6 +126,7 @@ function Head(props: {
         )}
       </div>
       {why ? <p className="sentence small">{why.verdict}</p> : null}
+      {task.command === undefined ? null : <Command text={task.command} />}
       {progress === null ? null : (
         <p className="progress">
           <progress max={100} value={progress.percent} aria-label="Progress" />{" "}

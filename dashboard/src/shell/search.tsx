@@ -3,6 +3,7 @@
 import { useRouter } from "@tanstack/react-router";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { client } from "../api/client.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
@@ -110,7 +111,7 @@ function useHits(text: string): Hit[] {
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
       kind: `job, ${job.state}`,
-      text: `${job.task} ${shortId(job.id)}`,
+      text: `${jobTitle(job)} ${shortId(job.id)}`,
     })),
     ...workers.map((one) => ({
       to: `/workers/${one.id}`,

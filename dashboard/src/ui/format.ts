@@ -48,6 +48,23 @@ export function bytes(n: number): string {
 export const percent = (share: number): string =>
   `${share > 0 && share < 0.01 ? "<1" : Math.round(share * 100)} %`;
 
+/** Parts of one whole as whole percents that add up to 100; all 0 where there is nothing. */
+export function wholePercents(parts: readonly number[]): number[] {
+  const sum = parts.reduce((a, b) => a + b, 0);
+  if (sum === 0) return parts.map(() => 0);
+  const exact = parts.map((part) => (part / sum) * 100);
+  const whole = exact.map(Math.floor);
+  let left = 100 - whole.reduce((a, b) => a + b, 0);
+  const byRest = exact
+    .map((share, at) => ({ at, rest: share - Math.floor(share) }))
+    .toSorted((a, b) => b.rest - a.rest);
+  for (const { at } of byRest) {
+    if (left-- <= 0) break;
+    whole[at] = (whole[at] ?? 0) + 1;
+  }
+  return whole;
+}
+
 /** An amount as thousandths: cpu 1500 is one and a half; memory counts MiB. */
 export function amount(name: string, thousandths: number): string {
   if (name === "memory") return bytes((thousandths / 1_000) * 2 ** 20);

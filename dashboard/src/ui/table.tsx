@@ -5,6 +5,7 @@ import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useReducer, useRef } from "react";
 import type { KeyboardEvent, ReactNode } from "react";
 import { useWidth } from "./canvas.ts";
+import { fitting } from "./columns.ts";
 import { count } from "./format.ts";
 import { holdBack } from "./held.ts";
 
@@ -14,7 +15,7 @@ export interface Column<Row> {
   /** Of CSS grid. */
   readonly width: string;
   readonly end?: boolean;
-  /** Left out where the table is narrower than this many pixels. */
+  /** See columns.ts. */
   readonly from?: number;
   readonly cell: (row: Row) => ReactNode;
 }
@@ -35,10 +36,12 @@ export interface TableProps<Row> {
 }
 
 const rowPx = 28;
+/** The box to choose a row by, and the gap behind it. */
+const choicePx = 42;
 export function Table<Row>(props: TableProps<Row>) {
   const scroller = useRef<HTMLDivElement>(null);
   const { ref: frame, width } = useWidth();
-  const columns = props.columns.filter(({ from = 0 }) => from <= width);
+  const columns = fitting(props.columns, width, props.chosen ? choicePx : 0);
   const { rows, held, show } = useHeld(props, scroller);
   const template = [props.chosen ? "28px" : "", ...columns.map(({ width }) => width)].join(" ");
   const virtual = useVirtualizer({

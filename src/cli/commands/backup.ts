@@ -19,12 +19,14 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const { journal } = await client.status({ signal: cli.io.signal });
       const { masters, token } = await findCluster(options, cli.io.env);
       const { items } = await client.masters({ signal: cli.io.signal });
-      const known = items.filter(({ state }) => state !== "away").map(({ address }) => address);
+      const away = items.filter(({ state }) => state === "away").map(({ address }) => address);
+      const known = items.map(({ address }) => address).filter((one) => !away.includes(one));
+      const living = masters.filter((one) => !away.includes(one));
       const { backUp } = await import("../../master/backup/backup.ts");
       const file = resolve(path);
       const made = await backUp({
         file,
-        addresses: [...new Set([...masters, ...known])],
+        addresses: [...new Set([...living, ...known, ...masters])],
         token,
         journalId: journal.id,
         onStep: (what) => cli.progress(`backup: ${what}`),

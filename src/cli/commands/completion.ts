@@ -17,7 +17,9 @@ import { httpTransport } from "../http-transport.ts";
 export function defineCompletion(completion: Command, cli: Cli): void {
   described(
     completion,
-    "Commands, options and ids at the TAB key: a script for your shell's start-up file.",
+    "Commands, options and ids at the TAB key: a script for your shell's start-up file.\n" +
+      "It completes skein, not npx skein. If you have only npx, put this before it:\n" +
+      '  skein() { npx --no -- skein "$@"; }    in bash and zsh',
     [
       'eval "$(skein completion bash)"        in ~/.bashrc',
       'eval "$(skein completion zsh)"         in ~/.zshrc, after compinit',

@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
+import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { parseDuration } from "../../sdk/units.ts";
-import { changeFitting, checkWhich } from "../bulk-jobs.ts";
 import type { BulkOptions } from "../bulk-jobs.ts";
 import { forEach, idsFrom } from "../bulk.ts";
 import type { Cli } from "../cli.ts";
@@ -90,7 +90,7 @@ function jobTable(jobs: readonly JobView[], cli: Cli): string {
     [
       { title: "JOB", cell: (job) => shortId(job.id) },
       { title: "STATE", cell: (job) => state(job.state, style) },
-      { title: "TASK", cell: (job) => job.task, shrinks: true },
+      { title: "TASK", cell: jobTitle, shrinks: true },
       { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
       {
         title: "DONE",
@@ -159,6 +159,9 @@ function jobPage(job: JobView, cli: Cli): string {
       ["job", job.id],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
       ["task", `${job.task} (${job.kind})`],
+      ["command", job.argv && commandLine(job.argv), "verbatim"],
+      ["env", job.env?.join(", ")],
+      ["folder", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${countsText(job.counts, style)}`],
       ["attempts", `${count(job.attempts)}${lost}`],
@@ -180,7 +183,10 @@ function jobPage(job: JobView, cli: Cli): string {
 
 function steps(job: JobView): readonly Step[] {
   const id = shortId(job.id);
-  if (job.state === "succeeded") return [["results", `skein results ${id}`]];
+  if (job.state === "succeeded") {
+    const whole: Step = ["with those before", `skein results ${id} --whole`];
+    return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
+  }
   const why: Step = ["why", `skein why ${id}`];
   return hasEnded(job) ? [why, ...failedSteps(job)] : [why, ["cancel", `skein job cancel ${id}`]];
 }
@@ -206,6 +212,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: CancelOptions) => {
+    const { changeFitting, checkWhich } = await import("../bulk-jobs.ts");
     checkWhich(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -269,6 +276,7 @@ function defineRetry(retry: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: RetryOptions) => {
+    const { changeFitting, checkWhich } = await import("../bulk-jobs.ts");
     checkWhich(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -289,9 +297,16 @@ function defineRetry(retry: Command, cli: Cli): void {
       const job = await client.retryJob(old.id, { signal });
       const { ok } = cli.err.symbols;
       const text = `${ok} Job ${shortId(job.id)} retries ${again} of ${shortId(old.id)}.`;
-      if (!options.json) cli.sayNext(text, ["watch", `skein watch ${shortId(job.id)}`]);
+      if (!options.json) cli.sayNext(text, ...retriedSteps(old, job));
       return job;
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: jobs });
   });
+}
+
+/** Where something succeeded before, people want its results and those of the retry together. */
+function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
+  const watch: Step = ["watch", `skein watch ${shortId(id)}`];
+  const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];
+  return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
 }

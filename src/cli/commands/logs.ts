@@ -123,7 +123,7 @@ async function showOne(
   if (await show(client, address, options, cli)) return;
   const { grep, tail, since } = options;
   const searches = grep !== undefined || tail !== undefined || since !== undefined;
-  const what = searches ? "no line fits" : "printed nothing";
   const name = `${shortId(address.job)}/${address.task}`;
-  cli.say(cli.err.dim(searches ? `${name}: ${what}.` : `${name} ${what}.`));
+  if (searches) return cli.say(cli.err.dim(`${name}: no line fits.`));
+  cli.say(cli.err.dim(`${name} printed nothing.`));
 }

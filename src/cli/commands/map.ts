@@ -1,69 +1,158 @@
 // skein map FILE[#export] --input …: a task once for each input, results in order on stdout.
+// skein map --input … -- COMMAND…: a command once for each, and what it prints.
 
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import type { Task } from "../../sdk/define-task.ts";
-import type { JobHandle } from "../../sdk/job-handle.ts";
 import { loadTasks } from "../../sdk/load-tasks.ts";
 import { Skein } from "../../sdk/skein.ts";
-import { delay } from "../../lib/abort.ts";
-import { defer } from "../../sdk/deferred.ts";
 import type { Cli } from "../cli.ts";
+import { commandFlags, commandTask, olderMaster } from "../command-options.ts";
+import type { CommandFlags } from "../command-options.ts";
 import type { ClusterOptions } from "../connection.ts";
-import { Quit, usageError } from "../errors.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { count, duration, plural, shortId } from "../format.ts";
-import { readInputs } from "../inputs.ts";
+import { usageError } from "../errors.ts";
+import { plural } from "../format.ts";
+import { allOf, readInputs, readRows } from "../inputs.ts";
 import type { Inputs } from "../inputs.ts";
-import { onInterrupts } from "../interrupts.ts";
-import { jobOptions, toSubmitOptions } from "../job-options.ts";
-import type { JobOptions } from "../job-options.ts";
-import { MapWatch } from "../map-watch.ts";
+import { jobOptions } from "../job-options.ts";
+import { MapRun } from "../map-run.ts";
+import type { MapRunOptions } from "../map-run.ts";
 import { clusterOptions, collected, described, jsonOption } from "../options.ts";
-import { failedSteps } from "../views.ts";
-import { stepsText } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+import { fillCommand } from "../placeholders.ts";
 
-interface MapOptions extends ClusterOptions, JobOptions {
-  readonly input: readonly string[];
+interface MapOptions extends ClusterOptions, MapRunOptions, CommandFlags {
+  readonly input?: readonly string[];
+  readonly rows?: readonly string[];
   readonly text?: boolean;
-  readonly detach?: boolean;
-  readonly stop?: boolean;
+  readonly null?: boolean;
+  readonly encoding?: string;
+  readonly separator?: string;
+  readonly header: boolean;
 }
 
-/** After the first Ctrl-C, so long is a second one waited for. */
-const secondMs = 3_000;
+interface Mapped {
+  readonly task: Task<unknown, unknown>;
+  readonly inputs: Inputs;
+  readonly shows: "results" | "output";
+}
+
+const about = `Run a TypeScript task, or a command, once for each input.
+
+Results of a task are printed as lines of JSON, of a command what it prints: both in the order of the inputs.
+
+In a command these stand for parts of its input; without any, the input comes last. No shell is involved.
+  {}      the input           {.}   without its extension   {#}   its number
+  {/}     its file's name     {/.}  both                    {//}  its folder
+  {name}  a column of --rows, also by its number: {2}`;
 
 export function defineMap(map: Command, cli: Cli): void {
-  described(map, "Run a TypeScript task once for each input; results as lines of JSON, in order.", [
+  described(map, about, [
     "skein map ./square.ts --input 1..1000",
     "skein map ./thumb.ts#small --input 'photos/*.jpg' --attempts 3",
-    "skein map ./count.ts --input words.ndjson > counts.ndjson",
-    "ls | skein map ./size.ts --input - --text",
+    "skein map --input 'photos/*.png' -- convert {} -resize 50% {.}.jpg",
+    "skein map --rows people.csv -- echo 'Dear {name},'",
+    "find . -name '*.log' -print0 | skein map -0 --input - --cwd . -- gzip",
   ]);
   map
-    .argument("<file[#export]>", "module that defines the task, and which of its tasks")
-    .requiredOption(
+    .summary("Run a TypeScript task, or a command, once for each input.")
+    .argument("[file[#export]]", "module that defines the task, and which of its tasks")
+    .argument("[command...]", "after --: a program and its arguments")
+    .option(
       "--input <what>",
       "1..1000, file.ndjson, 'pattern*', - for stdin; may be repeated",
       collected,
     )
+    .option("--rows <file>", "each row of a CSV, TSV, JSON or NDJSON file; - for stdin", collected)
     .option("--text", "lines are texts, not JSON")
+    .option("-0, --null", "texts end with a zero byte: find -print0")
+    .option("--encoding <name>", "of a text that is neither UTF-8 nor UTF-16")
+    .option("--separator <mark>", "between the cells of --rows, where that is not clear")
+    .option("--no-header", "the first of --rows has no names: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel those that have not ended")
     .option("-d, --detach", "do not wait: print the job's id");
-  clusterOptions(jobOptions(jsonOption(map, "with --detach: print one JSON document"))).action(
-    async (file: string, options: MapOptions) => {
-      const task = await loadTask(file);
-      const { stdin } = cli.io;
-      const text = options.text ?? false;
-      const inputs = await readInputs(options.input, { stdin, cwd: process.cwd(), text });
-      const connection = await cli.connect(options);
-      await new MapRun(cli, new Skein(connection.client, async () => {}), options).run(
-        task,
-        inputs,
-      );
-    },
+  const all = clusterOptions(
+    jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
   );
+  all.action(async (first: string | undefined, more: readonly string[], options: MapOptions) => {
+    const words = first === undefined ? [] : [first, ...more];
+    const { task, inputs, shows } = await mapped(words, options, cli);
+    const connection = await cli.connect(options);
+    const skein = new Skein(connection.client, async () => {});
+    await new MapRun(cli, skein, options, shows).run(task, inputs).catch(olderMaster);
+  });
+}
+
+async function mapped(words: readonly string[], options: MapOptions, cli: Cli): Promise<Mapped> {
+  const behind = cli.flags.behindDashes?.length ?? 0;
+  const before = words.slice(0, words.length - behind);
+  const command = words.slice(words.length - behind);
+  // A module may stand behind the dashes as well.
+  const isModule = command.length === 1 && /\.[cm]?[jt]s(#|$)/.test(command[0] ?? "");
+  const [file, ...rest] = isModule ? words : before;
+  if (rest.length > 0 || (file !== undefined && command.length > 0 && !isModule)) {
+    throw tooMany(options.input?.at(-1), file, [file ?? "", ...rest]);
+  }
+  if (file !== undefined) {
+    const task = await loadTask(file);
+    return { task, inputs: await inputsOf(options, false, cli), shows: "results" };
+  }
+  const [program, ...args] = command;
+  if (program === undefined) {
+    const hint = "skein map ./square.ts --input 1..9, or skein map --input 1..9 -- echo {}";
+    throw usageError("A module with a task is missing, or a command behind --.", hint);
+  }
+  const inputs = await inputsOf(options, true, cli);
+  const { argv, fill, items, unknown } = await fillCommand([program, ...args], inputs.items);
+  if (unknown.length > 0) {
+    const named = unknown.map((name) => `{${name}}`).join(", ");
+    cli.say(`${named} stays as it is: the rows have no column of that name.`);
+  }
+  return {
+    task: commandTask(argv, options, { fill }),
+    inputs: { items, size: inputs.size },
+    shows: "output",
+  };
+}
+
+/** A shell puts the names of files in the place of a pattern that is not quoted. */
+function tooMany(input: string | undefined, file = "", words: readonly string[] = []) {
+  if (input !== undefined && words.some((word) => existsSync(word))) {
+    return usageError(
+      `The shell gave ${plural(words.length + 1, "name")} where --input takes one pattern.`,
+      "Quote the pattern: --input 'photos/*.jpg'",
+    );
+  }
+  return usageError(
+    `"${file}" stands where only a module with a task may stand, and something else does, too.`,
+    "A command stands behind --: skein map --input 1..9 -- echo {}",
+  );
+}
+
+async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Promise<Inputs> {
+  const { input = [], rows = [], encoding, separator, header } = options;
+  if (input.length + rows.length === 0) {
+    throw usageError(
+      "Inputs are missing.",
+      "Say --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
+    );
+  }
+  const { stdin } = cli.io;
+  const cwd = process.cwd();
+  const text = options.text ?? options.null ?? false;
+  const lines = { text, textOnStdin: isCommand, null: options.null, encoding, onPlainFile };
+  const parts = [
+    ...(input.length > 0 ? [await readInputs(input, { stdin, cwd, ...lines })] : []),
+    ...(rows.length > 0 ? [await readRows(rows, { stdin, cwd, encoding, separator, header })] : []),
+  ];
+  return allOf(parts);
+
+  function onPlainFile(word: string): void {
+    const isTable = /\.(csv|tsv|tab|json)$/i.test(word);
+    // A command takes files, mostly; one of lines may have been meant as such.
+    if (isCommand && !isTable && !/\.(txt|li?st)$/i.test(word)) return;
+    const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
+    cli.say(`1 input: the path of ${word}. ${how}`);
+  }
 }
 
 /** "file.ts#name": that export. "file.ts": the only task, or the one named like the file. */
@@ -85,135 +174,4 @@ async function loadTask(text: string): Promise<Task<unknown, unknown>> {
   if (task) return task;
   const names = [...tasks.keys()].join(", ");
   throw usageError(`${file} exports no task "${name}".`, `It exports ${names}.`);
-}
-
-class MapRun {
-  readonly #cli: Cli;
-  readonly #skein: Skein;
-  readonly #options: MapOptions;
-  /** Aborted by the first Ctrl-C while inputs are on their way: the job is then cancelled. */
-  readonly #feeding = new AbortController();
-  /** Aborted by the first Ctrl-C afterwards: the job goes on. */
-  readonly #watching = new AbortController();
-  readonly #second = new AbortController();
-  #fed = false;
-
-  constructor(cli: Cli, skein: Skein, options: MapOptions) {
-    this.#cli = cli;
-    this.#skein = skein;
-    this.#options = options;
-  }
-
-  async run(task: Task<unknown, unknown>, inputs: Inputs): Promise<void> {
-    const cli = this.#cli;
-    const begin = performance.now();
-    using _interrupts = onInterrupts(
-      cli.io,
-      () => this.#interrupted(),
-      () => this.#second.abort(new Quit(exitCodes.interrupted)),
-    );
-    const watch = new MapWatch(cli, inputs.size);
-    const signal = AbortSignal.any([this.#watching.signal, this.#feeding.signal, cli.io.signal]);
-    const watched = defer<void>();
-    // It may end while inputs are still being sent, when nobody waits for it yet.
-    watched.promise.catch(() => {});
-    let started = false;
-    const onJob = (handle: JobHandle<unknown>) => {
-      started = true;
-      if (this.#options.detach) return watched.resolve();
-      watch.follow(handle, signal).then(watched.resolve, watched.reject);
-    };
-    try {
-      const job = await this.#submit(task, inputs, onJob);
-      this.#fed = true;
-      if (this.#options.detach) return this.#detached(job.id);
-      await watched.promise;
-      this.#conclude(job, watch, performance.now() - begin);
-    } catch (error) {
-      if (started) await watched.promise.catch(() => {});
-      if (this.#watching.signal.aborted) await this.#left(watch);
-      throw error;
-    }
-  }
-
-  async #submit(
-    task: Task<unknown, unknown>,
-    inputs: Inputs,
-    onJob: (job: JobHandle<unknown>) => void,
-  ): Promise<JobHandle<unknown>> {
-    const { stop } = this.#options;
-    const job = await this.#skein.map(task, inputs.items, {
-      ...toSubmitOptions(this.#options),
-      ...(stop ? { onFailure: "stop" } : {}),
-      signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
-      onJob: (handle) => {
-        this.#job = handle;
-        onJob(handle);
-      },
-    });
-    return job;
-  }
-
-  #job: JobHandle<unknown> | undefined;
-
-  #interrupted(): void {
-    if (this.#fed) return this.#watching.abort(new Quit(exitCodes.interrupted));
-    this.#cli.say("\nNot all inputs were sent: the job is cancelled.");
-    this.#feeding.abort(new Quit(exitCodes.interrupted));
-  }
-
-  /** After the first Ctrl-C: the job goes on, unless a second one comes soon. */
-  async #left(watch: MapWatch): Promise<void> {
-    const cli = this.#cli;
-    const job = this.#job;
-    if (!job) return;
-    const id = shortId(job.id);
-    const soon = `Ctrl-C again within ${secondMs / 1_000} s cancels it.`;
-    const asks = cli.io.stderr.isTTY;
-    const state = `${count(watch.done)} of ${count(watch.total)} done`;
-    cli.say(`\nNo longer watching: job ${id} goes on (${state}). ${asks ? soon : ""}`.trimEnd());
-    const steps: readonly Step[] = [
-      ["results", `skein results ${id} -f`],
-      ["cancel", `skein job cancel ${id}`],
-    ];
-    cli.raw(stepsText(steps, cli.err));
-    if (!asks) return;
-    await delay(secondMs, this.#second.signal).catch(() => {});
-    if (!this.#second.signal.aborted) return;
-    await job.cancel("cancelled with Ctrl-C", { signal: cli.io.signal });
-    cli.say(`${cli.err.symbols.ok} Job ${id} is cancelled.`);
-  }
-
-  #detached(id: string): void {
-    const cli = this.#cli;
-    if (this.#options.json) return cli.json({ job: id });
-    cli.print(`${id}\n`);
-    const short = shortId(id);
-    const steps: readonly Step[] = [
-      ["results", `skein results ${short} -f`],
-      ["state", `skein job get ${short}`],
-    ];
-    cli.raw(stepsText(steps, cli.err));
-  }
-
-  #conclude(job: JobHandle<unknown>, watch: MapWatch, spentMs: number): void {
-    const cli = this.#cli;
-    const { failed, cancelled } = watch.tally;
-    const { dim, symbols } = cli.err;
-    const id = shortId(job.id);
-    const rate = count(Math.round(watch.done / (spentMs / 1_000)));
-    const took = `in ${duration(spentMs)} (${rate}/s)   job ${id}`;
-    if (failed + cancelled === 0) {
-      if (!cli.io.stderr.isTTY) return;
-      return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
-    }
-    cli.exitCode = exitCodes.failed;
-    const parts = [
-      failed && `${count(failed)} failed`,
-      cancelled && `${count(cancelled)} cancelled`,
-    ];
-    const bad = parts.filter(Boolean).join(", ");
-    const steps = failedSteps({ id: job.id, tasks: watch.done, counts: watch.tally });
-    cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
-  }
 }

@@ -66,6 +66,8 @@ export function defineMaster(master: Command, cli: Cli): void {
 }
 
 async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
+  // Inputs and secrets are in all that a master writes, wherever its journal stands.
+  process.umask(0o077);
   const dataDir = options.data ?? defaultDataDir(cli.io.env);
   const log = makeLog(options, cli);
   const people = isForPeople(options, cli);
@@ -78,10 +80,20 @@ async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
   // Asked once more, it does not finish what it has begun: the journal is safe at any moment.
   void told.insisted.then(() => process.exit(exitCodes.interrupted));
   const token = cli.io.env["SKEIN_TOKEN"] || undefined;
-  const starting = startMaster({ dataDir, token, log, ...settings });
+  // It may wait for the journal's engine, and for as long as that is away.
+  const patience = new AbortController();
+  let isStarting = true;
+  void told.asked.then(() => {
+    if (isStarting) patience.abort();
+  });
+  const { signal } = patience;
+  const starting = startMaster({ dataDir, token, log, signal, ...settings });
   await using master = await starting.catch((error: unknown) => {
+    if (error === signal.reason) return undefined;
     throw haltError(error);
   });
+  isStarting = false;
+  if (!master) return;
   const { url } = master;
   const id = idOf(options);
   if (options.json) cli.jsonLine({ ready: true, id, url, pid: process.pid });
@@ -125,10 +137,6 @@ function idOf({ id, journal }: MasterOptions): string {
 /** A journal that must not be used is no bug of this program: its error says itself what to do. */
 function haltError(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
-  if (error.name === "EngineUnavailable") {
-    const hint = "Start the engine, or correct --journal; nothing was changed.";
-    return new SkeinError("stalled", error.message, { hint, cause: error });
-  }
   if (error.name !== "JournalHalt") return error;
   return new SkeinError("data_unusable", error.message, { cause: error });
 }

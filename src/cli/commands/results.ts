@@ -1,34 +1,49 @@
 // skein results JOB: results in the order of tasks, a line of JSON each.
 
 import type { Command } from "commander";
+import { lineageOf } from "../../sdk/lineage.ts";
 import type { Cli } from "../cli.ts";
 import type { ClusterOptions } from "../connection.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { plural, shortId } from "../format.ts";
 import { clusterOptions, described, jobArgument, wholeNumber } from "../options.ts";
 import { failedSteps, hasEnded, lostTasks } from "../views.ts";
+import { wholeLines } from "../whole-lines.ts";
 
 interface ResultsOptions extends ClusterOptions {
   readonly follow?: boolean;
   readonly from: number;
+  readonly whole?: boolean;
 }
 
 export function defineResults(results: Command, cli: Cli): void {
   const text =
     "Results of a job, in the order of its tasks, a line of JSON each.\n" +
     "A task without a result gives null, so that line n is always of task n.";
-  described(results, text, ["skein results 4f2a | jq .", "skein results 4f2a -f > results.ndjson"]);
+  described(results, text, [
+    "skein results 4f2a | jq .",
+    "skein results 4f2a -f > results.ndjson",
+    "skein results 77aa --whole             77aa is a retry",
+  ]);
   clusterOptions(
     results
       .argument("<job>", "id, or the first digits of one", jobArgument)
       .option("-f, --follow", "wait for each result in turn, until the job has ended")
-      .option("--from <n>", "begin with this task", wholeNumber(0), 0),
+      .option("--from <n>", "begin with this task", wholeNumber(0), 0)
+      .option("--whole", "with the results of the jobs that it retries, in their order"),
   ).action(async (id: string, options: ResultsOptions) => {
     const client = await cli.client(options);
     const { signal } = cli.io;
-    const { follow = false, from } = options;
+    const { follow = false, from, whole = false } = options;
     const { id: full } = await client.job(id, { signal });
-    for await (const line of client.results(full, { signal, from, follow })) {
+    const lines = whole
+      ? wholeLines(await lineageOf(client, full, { signal }), (job) =>
+          client.results(job, { signal, follow }),
+        )
+      : client.results(full, { signal, from, follow });
+    let skip = whole ? from : 0;
+    for await (const line of lines) {
+      if (skip-- > 0) continue;
       if (!cli.print(`${jsonOf(line)}\n`)) await cli.io.stdout.drained();
     }
     const job = await client.job(full, { signal });
@@ -36,7 +51,7 @@ export function defineResults(results: Command, cli: Cli): void {
     if (!hasEnded(job)) {
       const left = job.tasks - job.counts.succeeded - lostTasks(job);
       const text = `Job ${short} is ${job.state}: ${plural(left, "result")} to come.`;
-      cli.sayNext(text, ["all of them", `skein results ${short} -f`]);
+      cli.sayNext(text, ["all of them", `skein results ${short} -f${whole ? " --whole" : ""}`]);
     } else if (lostTasks(job) > 0) {
       cli.exitCode = exitCodes.failed;
       const lost = plural(lostTasks(job), "task");

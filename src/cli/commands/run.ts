@@ -2,15 +2,15 @@
 // is ours.
 
 import { constants } from "node:os";
-import { basename } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { TaskError } from "../../protocol/model.ts";
-import { defineCommand } from "../../sdk/define-task.ts";
 import type { TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../cli.ts";
+import { commandFlags, commandTask, olderMaster } from "../command-options.ts";
+import type { CommandFlags } from "../command-options.ts";
 import type { ClusterOptions } from "../connection.ts";
 import { Quit } from "../errors.ts";
 import { exitCodes } from "../exit-codes.ts";
@@ -19,41 +19,49 @@ import { duration, shortId } from "../format.ts";
 import { onInterrupts } from "../interrupts.ts";
 import { jobOptions, toSubmitOptions } from "../job-options.ts";
 import type { JobOptions } from "../job-options.ts";
-import { clusterOptions, described, jsonOption, variable } from "../options.ts";
+import { clusterOptions, described, jsonOption } from "../options.ts";
+import { sendStdin } from "../send-stdin.ts";
 import { errorText, isOwnExit } from "../task-error.ts";
 import { failedSteps } from "../views.ts";
+import { warnIfStuck } from "../warn-stuck.ts";
 import { stepsText } from "../wrap.ts";
 import type { Step } from "../wrap.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
 
-interface RunOptions extends ClusterOptions, JobOptions {
-  readonly name?: string;
-  readonly env?: Readonly<Record<string, string>>;
+interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly detach?: boolean;
+  readonly stdin?: boolean;
 }
 
+const about = `Run a command on the cluster: its output here, its exit code ours.
+
+It runs in an empty folder of its own on a worker: give absolute paths, or the folder with --cwd.
+It reads what is piped into this one, each attempt from the beginning.`;
+
 export function defineRun(run: Command, cli: Cli): void {
-  described(run, "Run a command on the cluster: its output here, its exit code ours.", [
+  described(run, about, [
     "skein run -- echo hi",
-    "skein run --needs cpu=2,memory=4GiB -- ffmpeg -i in.mov out.mp4",
-    "skein run --attempts 3 --timeout 10m -- sh -c 'make && make check'",
-    "skein run --detach -- ./nightly.sh",
+    "skein run --cwd . --attempts 3 --timeout 10m -- sh -c 'make && make check'",
+    "skein run --needs cpu=2,memory=4GiB -- ffmpeg -i $PWD/in.mov $PWD/out.mp4",
+    "tar c photos | skein run -- sh -c 'tar x && ls photos'",
+    "skein run --detach --cwd . -- ./nightly.sh",
   ]);
   run
+    .summary("Run a command on the cluster: its output here, its exit code ours.")
     .passThroughOptions()
     .argument("<command...>", "the program and its arguments; no shell is involved")
     .option("-d, --detach", "do not wait: print the job's id")
-    .option("--name <name>", "name of the task; the program's unless set")
-    .option("--env <name=value>", "added to its clean environment; may be repeated", variable);
-  clusterOptions(jobOptions(jsonOption(run, "with --detach: print one JSON document"))).action(
-    async (argv: readonly string[], options: RunOptions) => {
-      const connection = await cli.connect(options);
-      // The connection is closed with the CLI.
-      const skein = new Skein(connection.client, async () => {});
-      await runCommand(skein, argv, options, cli);
-    },
-  );
+    .option("--stdin", "send stdin, however long it takes to come")
+    .option("-n, --no-stdin", "send none: in a loop that reads it, as with ssh");
+  clusterOptions(
+    jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
+  ).action(async (argv: readonly string[], options: RunOptions) => {
+    const connection = await cli.connect(options);
+    // The connection is closed with the CLI.
+    const skein = new Skein(connection.client, async () => {});
+    await runCommand(skein, argv, options, cli);
+  });
 }
 
 async function runCommand(
@@ -70,16 +78,16 @@ async function runCommand(
     () => leave.abort(new Quit(exitCodes.interrupted)),
   );
   const [program = "", ...args] = argv;
-  const task = defineCommand({
-    name: options.name ?? taskNameOf(program),
-    argv: [program, ...args],
-    env: options.env,
-  });
-  const handle = await skein.submit(task, null, {
-    ...toSubmitOptions(options),
-    signal: AbortSignal.any([stop.signal, cli.io.signal]),
-  });
-  if (options.detach) return detached(handle.id, options, cli);
+  const starting = AbortSignal.any([stop.signal, cli.io.signal]);
+  const { stdin } = options;
+  const pieces = await sendStdin(cli, skein.client, { stdin, signal: starting });
+  const task = commandTask([program, ...args], options, { pieces });
+  const submitted = { ...toSubmitOptions(options), signal: starting };
+  const handle = await skein.submit(task, undefined, submitted).catch(olderMaster);
+  if (options.detach) {
+    detached(handle.id, options, cli);
+    return warnIfStuck(skein.client, handle.id, cli);
+  }
   stop.signal.addEventListener("abort", () => {
     cli.say(
       `\nCancelling job ${shortId(handle.id)}, waiting for its end; Ctrl-C again leaves at once.`,
@@ -93,11 +101,6 @@ async function runCommand(
     // A cancellation under way reaches the cluster before this process ends.
     if (!leave.signal.aborted) await skein.close();
   }
-}
-
-function taskNameOf(program: string): string {
-  const name = basename(program).replace(/[^A-Za-z0-9_.:@#-]/g, "_");
-  return /^[A-Za-z0-9_]/.test(name) ? name.slice(0, 128) : `command${name}`.slice(0, 128);
 }
 
 function detached(id: string, options: RunOptions, cli: Cli): void {
@@ -134,7 +137,9 @@ async function conclude(
     return cli.say(cli.err.dim(text));
   }
   const { error, attempt } = outcome;
-  const own = isOwnExit(outcome.reason) ? commandExit(error) : exitCodes.failed;
+  // One that could not be started has the code that a shell gives: 127, or 126.
+  const started = isOwnExit(outcome.reason) || error.exitCode !== undefined;
+  const own = started ? commandExit(error) : exitCodes.failed;
   cli.exitCode = interrupted ? exitCodes.interrupted : own;
   const head = `${symbols.fail} job ${id} ${outcome.state}`;
   const why = whyText(outcome);

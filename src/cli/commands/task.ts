@@ -80,7 +80,11 @@ function taskTable(tasks: readonly TaskView[], cli: Cli): string {
         cell: ({ runMs }) => (runMs === null ? "" : duration(runMs)),
         align: "right",
       },
-      { title: "REASON", cell: (task) => task.reason ?? "", shrinks: true },
+      {
+        title: "REASON",
+        cell: ({ reason, message }) => message?.split("\n", 1)[0] ?? reason ?? "",
+        shrinks: true,
+      },
       { title: "PROGRESS", cell: progress, shrinks: true },
     ],
     tasks,
@@ -143,6 +147,7 @@ function taskPage(task: TaskDetailView, cli: Cli): string {
     [
       ["task", name],
       ["state", state(task.state, style) + (task.reason === null ? "" : ` (${task.reason})`)],
+      ["command", task.command, "verbatim"],
       ["worker", task.worker ?? undefined],
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", value(task.input, cli), "verbatim"],

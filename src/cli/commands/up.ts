@@ -7,15 +7,17 @@ import { Option } from "commander";
 import type { Command } from "commander";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { ChildFailed } from "../children.ts";
-import type { Child } from "../children.ts";
+import type { Child, Exit } from "../children.ts";
 import type { Cli } from "../cli.ts";
 import { levelOption, ownedOption, untilToldToEnd } from "../daemon.ts";
 import type { Told } from "../daemon.ts";
 import { Quit } from "../errors.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { homePath, plural } from "../format.ts";
+import { duration, homePath, plural } from "../format.ts";
 import { drainMs, LaptopCluster } from "../laptop-cluster.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../options.ts";
+import { failuresMax, Revival } from "../revival.ts";
+import type { Post } from "../revival.ts";
 import { idOfHost, offer } from "../worker-offer.ts";
 
 interface UpOptions {
@@ -27,6 +29,7 @@ interface UpOptions {
   readonly json?: boolean;
   readonly exitWithStdin?: boolean;
   readonly removeData?: boolean;
+  readonly restart: boolean;
 }
 
 export function defineUp(up: Command, cli: Cli): void {
@@ -45,6 +48,7 @@ export function defineUp(up: Command, cli: Cli): void {
       1,
     )
     .option("--workers <n>", "worker processes, each with its share", wholeNumber(0, 64), 1)
+    .option("--no-restart", "leave what dies dead, and say how to start it again")
     // For an owner that may die before it can do so.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
@@ -57,7 +61,8 @@ class Up {
   readonly #options: UpOptions;
   readonly #dataDir: string;
   readonly #cluster: LaptopCluster;
-  #ending = false;
+  readonly #ending = new AbortController();
+  readonly #revival: Revival;
 
   constructor(cli: Cli, options: UpOptions) {
     this.#cli = cli;
@@ -76,10 +81,11 @@ class Up {
       env: cli.io.env,
       onLine: (child, line) => {
         // While all of it ends, nobody need hear how one misses the other.
-        if (this.#ending && / warn /.test(line)) return;
+        if (this.#ending.signal.aborted && / warn /.test(line)) return;
         cli.say(`${cli.err.dim(`${child} |`)} ${line}`);
       },
     });
+    this.#revival = this.#createRevival();
   }
 
   async run(): Promise<void> {
@@ -88,12 +94,13 @@ class Up {
     try {
       const started = this.#start();
       const first = await Promise.race([started.then(() => "ready" as const), told.asked]);
-      if (first === "ready") await Promise.race([told.asked, this.#allDead()]);
       // What was still starting is ended with the rest.
-      else started.catch(() => {});
+      if (first !== "ready") started.catch(() => {});
+      const lost = first === "ready" ? await this.#untilOver(told) : undefined;
       await this.#end(told);
+      if (lost) throw new Quit(lost.code || exitCodes.failed);
     } catch (error) {
-      this.#ending = true;
+      this.#ending.abort();
       await cluster.endNow();
       // It has said itself what is wrong.
       if (error instanceof ChildFailed) throw new Quit(error.exit.code || exitCodes.failed);
@@ -111,9 +118,10 @@ class Up {
     const { symbols } = this.#cli.err;
     cluster.startWorkers();
     const ready = await cluster.workersReady();
-    for (const [i, { id, child }] of cluster.workers.entries()) {
+    for (const [i, post] of cluster.workers.entries()) {
+      const { id } = post;
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {})}`);
-      this.#watch(child, [
+      this.#watch(post, [
         "Its tasks start elsewhere. Start it again:",
         `skein worker --data ${this.#dataDir} --id ${id}`,
       ]);
@@ -126,14 +134,15 @@ class Up {
     const { symbols } = this.#cli.err;
     const place = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
     const room = Math.max(...masters.map(({ url }) => url.length));
-    for (const [i, { id, url, child }] of masters.entries()) {
+    for (const [i, post] of masters.entries()) {
+      const { id, url } = post;
       const several = masters.length > 1;
       const name = several ? `master ${id} ready  ${url.padEnd(room)}` : `master ready  ${url}`;
       const role = several ? `   ${id === leader ? "leads" : "stands by"}` : "";
       const where = i === 0 ? `   ${place}` : "";
       this.#note(`${symbols.ok} ${name}${role}${where}`);
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;
-      this.#watch(child, [
+      this.#watch(post, [
         several
           ? "Another one leads, or will at once. Start it again:"
           : "Workers go on with what they have. Start it again:",
@@ -158,26 +167,60 @@ class Up {
     this.#cli.jsonLine(ready);
   }
 
-  /** Nothing is started again silently: who dies is named, and how to start it again. */
-  #watch(child: Child, advice: readonly string[]): void {
-    void child.exited.then(({ how }) => {
-      if (this.#ending) return;
-      const { symbols } = this.#cli.err;
-      this.#cli.say(`${symbols.fail} The ${child.name} (pid ${child.pid}) ended: ${how}.`);
+  /** Nothing is started again silently: who dies is named. With --no-restart it is said how to start it by hand. */
+  #watch(post: Post, advice: readonly string[]): void {
+    if (this.#options.restart) return this.#revival.watch(post);
+    const { child } = post;
+    void child.exited.then((exit) => {
+      if (this.#ending.signal.aborted) return;
+      this.#sayEnd(child, exit);
       this.#cli.say(`  ${advice.join("  ")}`);
     });
   }
 
-  async #allDead(): Promise<void> {
+  #createRevival(): Revival {
+    const { symbols } = this.#cli.err;
+    return new Revival({
+      posts: () => this.#cluster.posts,
+      signal: this.#ending.signal,
+      onEnd: (child, exit, waitMs) => {
+        this.#sayEnd(child, exit);
+        if (waitMs !== undefined) this.#cli.say(`  It starts again in ${duration(waitMs)}.`);
+      },
+      onLeave: ({ name }) => this.#cli.say(`The ${name} was drained and has left.`),
+      onBack: ({ child }) =>
+        this.#cli.say(`${symbols.ok} The ${child.name} works again (pid ${child.pid}).`),
+    });
+  }
+
+  #sayEnd({ name, pid }: Child, { how }: Exit): void {
+    this.#cli.say(`${this.#cli.err.symbols.fail} The ${name} (pid ${pid}) ended: ${how}.`);
+  }
+
+  /** Undefined when it was told to end; else how the last process ended that could not be brought back. */
+  #untilOver(told: Told): Promise<Exit | undefined> {
+    const over = this.#options.restart ? this.#lost() : this.#allDead();
+    return Promise.race([told.asked.then(() => undefined), over]);
+  }
+
+  async #lost(): Promise<Exit> {
+    const { kind, exit } = await this.#revival.lost;
+    const often = `${failuresMax} times in a row`;
+    this.#cli.say(`No ${kind} can be kept running: it ended ${often}. This cluster ends.`);
+    return exit;
+  }
+
+  async #allDead(): Promise<undefined> {
     await Promise.all(this.#cluster.children.map(({ exited }) => exited));
-    if (this.#ending) return;
+    if (this.#ending.signal.aborted) return;
     this.#cli.say("Nothing of the cluster is left.");
     throw new Quit(exitCodes.failed);
   }
 
   async #end(told: Told): Promise<void> {
-    this.#ending = true;
+    this.#ending.abort();
     const cluster = this.#cluster;
+    cluster.announceEnd();
     if (this.#options.exitWithStdin) return cluster.endNow();
     let forced = false;
     const force = told.insisted.then(async () => {

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { createClient, SkeinError } from "../../client/index.ts";
-import type { Client } from "../../client/index.ts";
+import type { Client, JobView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../cli.ts";
 import { findCluster } from "../connection.ts";
@@ -19,7 +19,7 @@ import { httpTransport } from "../http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =
-    "The cluster, or one job, as it is now, once a second until Ctrl-C or the job's end.\n" +
+    "The cluster, or one job, as it is now, once a second until q, Ctrl-C or the job's end.\n" +
     "Into a pipe or file: a line for every change.";
   described(watch, text, [
     "skein watch",
@@ -45,6 +45,7 @@ const everyMs = 1_000;
 /** A master that falls silent is told of after this. */
 const askMs = 2_000;
 const seriesEvery = 10;
+const waitingEvery = 2;
 const pictureEvery = 2;
 const errorsEvery = 5;
 const secondsKept = 120;
@@ -75,6 +76,7 @@ async function follow(
   const stops = [io.onInterrupt(quit), io.onTerminate(quit)];
   const signal = AbortSignal.any([stop.signal, io.signal]);
   const live = io.stdout.isTTY && io.env["TERM"] !== "dumb" && !json;
+  if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
   const show = (seen: Seen, trouble: string | undefined) => {
     if (live) {
@@ -134,18 +136,24 @@ const passes: ReadonlySet<string> = new Set([
 function ofCluster(client: Client, cli: Cli): Source {
   let asks = 0;
   let series: Awaited<ReturnType<Client["series"]>> | undefined;
+  let waiting: readonly JobView[] = [];
   return {
     ask: async (signal) => {
-      const wanted = asks++ % seriesEvery === 0;
+      const turn = asks++;
       const [view, newer] = await Promise.all([
         client.overview({ signal }),
-        wanted ? client.series({ span: "15m" }, { signal }) : series,
+        turn % seriesEvery === 0 ? client.series({ span: "15m" }, { signal }) : series,
       ]);
       series = newer;
+      if (view.jobs.unfinished <= view.running.length) waiting = [];
+      else if (cli.io.stdout.isTTY && turn % waitingEvery === 0) {
+        const limit = sizeOf(cli.io.stdout).rows;
+        waiting = (await client.jobs({ filter: "state:waiting", limit }, { signal })).items;
+      }
       return {
         line: clusterLine(view),
         document: { overview: view },
-        frame: (size) => clusterFrame(view, series, size, cli.out),
+        frame: (size) => clusterFrame(view, { series, waiting }, size, cli.out),
       };
     },
   };

@@ -7,7 +7,7 @@ import type { ClusterOptions } from "../connection.ts";
 import { count, shortId } from "../format.ts";
 import { clusterOptions, described, jsonOption, taskArgument } from "../options.ts";
 import { tellingTask } from "../pick-task.ts";
-import { state, table } from "../render.ts";
+import { cut, state, table } from "../render.ts";
 import { widthOf } from "../style.ts";
 import type { Style } from "../style.ts";
 import { countsText } from "../views.ts";
@@ -58,6 +58,7 @@ export function whyPage(why: WhyView, cli: Cli): string {
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
   const verdict = linesOf(`task ${name}, ${state(why.state, style)}: ${why.verdict}`, style);
+  const command = why.command === undefined ? "" : `${cut(why.command, style.width, style)}\n`;
   // One reason that says the same again is none.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Step[] = [
@@ -65,7 +66,13 @@ export function whyPage(why: WhyView, cli: Cli): string {
     ["retry", `skein job retry ${shortId(job)}`],
   ];
   const next = why.state === "failed" ? stepsText(steps, style) : "";
-  return [verdict, alone ? "" : reasons(why, cli), attempts(why, cli), ahead(why, cli), next]
+  return [
+    verdict + command,
+    alone ? "" : reasons(why, cli),
+    attempts(why, cli),
+    ahead(why, cli),
+    next,
+  ]
     .filter((part) => part !== "")
     .join("\n");
 }

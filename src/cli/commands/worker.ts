@@ -6,6 +6,7 @@ import type { WorkerView } from "../../client/index.ts";
 import { parseDuration, parseMemoryMiB } from "../../sdk/units.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { delay } from "../../lib/abort.ts";
+import { makePrivateDir } from "../../lib/private-files.ts";
 import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { workerStates } from "../../protocol/model.ts";
@@ -35,6 +36,7 @@ import {
 import { state, table } from "../render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
+import { passEnvName } from "../../worker/slots/kept-environment.ts";
 import { idOfHost, offer } from "../worker-offer.ts";
 
 /** Told to end by a signal, running tasks get this long. */
@@ -49,6 +51,7 @@ interface WorkerOptions extends ClusterOptions, LogOptions {
   readonly label?: Readonly<Record<string, string>>;
   readonly amount?: Readonly<Record<string, string>>;
   readonly pool: string;
+  readonly passEnv?: readonly string[];
   readonly exitWithStdin?: boolean;
 }
 
@@ -68,6 +71,11 @@ export function defineWorker(worker: Command, cli: Cli): void {
         .option("--memory <size>", "memory it offers: 8GiB; 80 % unless set")
         .option("--label <k=v...>", "labels that tasks may ask for", pairs)
         .option("--amount <name=n...>", "amounts of your own naming: license=2", pairs)
+        .option(
+          "--pass-env <name>",
+          "a variable of its environment that commands are to see; may be repeated",
+          collected,
+        )
         .option("--pool <name>", "group of like workers", "default"),
     ),
   );
@@ -88,19 +96,25 @@ async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   const root = options.data ?? defaultDataDir(cli.io.env);
   // Loaded here: `worker list` is for people who wait.
   const { startWorker } = await import("../../worker/worker.ts");
+  const { deliverLeftBehind } = await import("../../worker/left-behind.ts");
   const log = makeLog(options, cli);
+  // Nobody else may put a worker's folder in place of this one.
+  makePrivateDir(join(root, "workers"));
+  // Its slots read it from their environment.
+  if (options.passEnv) process.env[passEnvName] = options.passEnv.join(",");
   // Its slots send traces, and cannot say what they lack.
   canExport(log);
+  const workersDir = join(root, "workers");
+  const common = { masters, token, version, pool: options.pool, log };
+  const start = (other: string, dataDir: string) =>
+    startWorker({ id: other, dataDir, labels: {}, ...common });
+  await deliverLeftBehind({ workersDir, own: id, log, start });
   const worker = await startWorker({
     id,
-    dataDir: join(root, "workers", id),
-    masters,
-    token,
-    version,
+    dataDir: join(workersDir, id),
     amounts: amountsOf(options),
     labels: options.label ?? {},
-    pool: options.pool,
-    log,
+    ...common,
   });
   const { amounts } = worker.info;
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts });
@@ -109,8 +123,12 @@ async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   using told = untilToldToEnd(cli, options.exitWithStdin ?? false);
   void told.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
   void told.insisted.then(() => worker.stop());
+  let wasTold = false;
+  void told.asked.then(() => (wasTold = true));
   const { code, reason } = await worker.closed;
   cli.exitCode = code;
+  // Drained by the cluster's order: `skein up` must not start it again.
+  if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
   if (code !== 0 && people) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
 }
 

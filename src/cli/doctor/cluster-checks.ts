@@ -2,6 +2,7 @@
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { count, duration, plural } from "../format.ts";
+import type { FoundBackup } from "./backups.ts";
 import { bad, ok, unknown, warn } from "./finding.ts";
 import type { Finding } from "./finding.ts";
 
@@ -164,15 +165,23 @@ export function checkArchive({
   return behind >= behindBad ? bad("archive", what, why, todo) : warn("archive", what, why, todo);
 }
 
-/** Newest backup in ms of age; undefined: none was named. */
-export function checkBackup(ageMs: number | "none" | undefined): Finding {
+/** The newest backup; undefined: no place of backups was named. */
+export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   const make = "skein backup FILE";
-  if (ageMs === undefined) {
+  if (found === undefined) {
     const what = "its age is unknown: the cluster keeps no list of them";
     return unknown("backup", what, "skein doctor --backup FILE-OR-FOLDER looks at yours.");
   }
   const why = "What a broken disk takes is what came after the last one.";
-  if (ageMs === "none") return bad("backup", "there is none where you said", why, make);
+  if (found === "none") return bad("backup", "there is none where you said", why, make);
+  const { ageMs, trouble, soundAgeMs } = found;
+  if (trouble !== undefined) {
+    const older =
+      soundAgeMs === undefined
+        ? ""
+        : `\nThe newest that can be restored is ${duration(soundAgeMs)} old.`;
+    return bad("backup", "the newest cannot be restored", trouble + older, make);
+  }
   const what = `the newest is ${duration(ageMs)} old`;
   const day = 86_400_000;
   if (ageMs > 30 * day) return bad("backup", what, why, make);

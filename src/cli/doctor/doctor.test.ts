@@ -9,6 +9,7 @@ import type { FakeRoutes } from "../fakes.fixture.ts";
 import { plainText } from "../style.ts";
 import * as cluster from "./cluster-checks.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixture.ts";
+import { newestBackup } from "./backups.ts";
 import { worstOf } from "./finding.ts";
 import type { Finding, Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
@@ -19,11 +20,12 @@ const place = {
   dir: "/data",
   exists: true,
   writable: true,
-  fileSystem: 0xef53,
+  fileSystem: { kind: "disk" } as const,
   freeBytes: 50 * gib,
   totalBytes: 100 * gib,
 };
 const token = { path: "/data/token", mode: 0o100600, inEnvironment: false };
+const backup = (ageMs: number) => ({ file: "/backups/a", ageMs });
 const wide = {
   cpus: 8,
   memoryBytes: 16 * gib,
@@ -59,9 +61,15 @@ const rows: readonly Row[] = [
   ["a local directory", local.checkDataDir(place), "ok", "/data"],
   [
     "a directory on NFS",
-    local.checkDataDir({ ...place, fileSystem: 0x6969 }),
+    local.checkDataDir({ ...place, fileSystem: { kind: "shared", name: "NFS" } }),
     "bad",
     "/data is on NFS",
+  ],
+  [
+    "a directory in memory",
+    local.checkDataDir({ ...place, fileSystem: { kind: "memory", name: "tmpfs" } }),
+    "warn",
+    "/data is in memory (tmpfs)",
   ],
   [
     "a directory of someone else",
@@ -111,15 +119,28 @@ const rows: readonly Row[] = [
   [
     "a cgroup with less memory than a worker offers",
     local.checkMemory({ ...wide, cgroupMemoryBytes: 2 * gib }),
-    "warn",
-    "a worker would offer 13 GiB, its cgroup allows 2.0 GiB",
+    "ok",
+    "2.0 GiB of the machine's 16 GiB are allowed here, a worker offers 1.6 GiB",
   ],
   ["cpus without a limit", local.checkCpu(wide), "ok", "8 cpus"],
   [
     "a cgroup with fewer cpus",
     local.checkCpu({ ...wide, cgroupCpus: 1.5 }),
+    "ok",
+    "1.5 of the machine's 8 cpus are allowed here, a worker offers them",
+  ],
+  [
+    "a cgroup with less than a cpu",
+    local.checkCpu({ ...wide, cgroupCpus: 0.5 }),
     "warn",
-    "a worker would offer 8 cpus, its cgroup allows 1.5",
+    "0.5 of the machine's 8 cpus are allowed here, a worker offers 1",
+  ],
+  ["a system with an init", local.checkInit("systemd"), "ok", "process 1 is systemd"],
+  [
+    "a container without an init",
+    local.checkInit("node"),
+    "warn",
+    "process 1 is node, which collects no ended processes",
   ],
   [
     "names that resolve",
@@ -263,9 +284,20 @@ const rows: readonly Row[] = [
     "bad",
     "2,000,000 batches behind",
   ],
-  ["a fresh backup", cluster.checkBackup(3_600_000), "ok", "the newest is 1h old"],
-  ["an old backup", cluster.checkBackup(10 * 86_400_000), "warn", "the newest is 10d old"],
-  ["a very old backup", cluster.checkBackup(90 * 86_400_000), "bad", "the newest is 90d old"],
+  ["a fresh backup", cluster.checkBackup(backup(3_600_000)), "ok", "the newest is 1h old"],
+  ["an old backup", cluster.checkBackup(backup(10 * 86_400_000)), "warn", "the newest is 10d old"],
+  [
+    "a very old backup",
+    cluster.checkBackup(backup(90 * 86_400_000)),
+    "bad",
+    "the newest is 90d old",
+  ],
+  [
+    "a backup that is damaged",
+    cluster.checkBackup({ ...backup(0), trouble: "It ends too early." }),
+    "bad",
+    "the newest cannot be restored",
+  ],
   [
     "a backup that is not there",
     cluster.checkBackup("none"),
@@ -304,17 +336,6 @@ describe("a check", () => {
     // What is not well is told with what to do.
     expect(made.todo !== undefined || level === "ok" || level === "unknown").toBe(true);
   });
-
-  test("of a cgroup reads its files as the kernel writes them", () => {
-    expect([machine.parseMemoryMax("max\n"), machine.parseMemoryMax("1048576\n")]).toEqual([
-      undefined,
-      1_048_576,
-    ]);
-    expect([machine.parseCpuMax("max 100000\n"), machine.parseCpuMax("150000 100000\n")]).toEqual([
-      undefined,
-      1.5,
-    ]);
-  });
 });
 
 describe("this machine", () => {
@@ -331,7 +352,7 @@ describe("this machine", () => {
     expect(found.freeBytes).toBeGreaterThan(0);
     expect(await machine.syncTime(dir)).toBeGreaterThanOrEqual(0);
     expect(await machine.syncTime(far)).toBeUndefined();
-    expect(await machine.backupAge(dir, Date.now())).toBe("none");
+    expect(await newestBackup(dir, Date.now())).toBe("none");
     expect(await machine.loopbackTrouble()).toBeUndefined();
   });
 

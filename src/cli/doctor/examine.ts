@@ -10,6 +10,7 @@ import { findCluster } from "../connection.ts";
 import type { Cluster, ClusterOptions } from "../connection.ts";
 import type { Io } from "../io.ts";
 import { networkReason } from "../network-reason.ts";
+import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { bad } from "./finding.ts";
@@ -41,6 +42,9 @@ export async function examine(options: DoctorOptions, io: Io): Promise<Examined>
   });
   const known = found instanceof SkeinError ? undefined : found;
   const here = await examineHere(options, known?.masters ?? [], io);
+  // Also without a cluster: that is when one wants to restore it.
+  const { backup } = options;
+  if (backup !== undefined) here.push(cluster.checkBackup(await newestBackup(backup, io.now())));
   if (found instanceof SkeinError) {
     const none = found.code === "unreachable";
     const findings = none ? here : [...here, bad("masters", found.message, "", found.hint)];
@@ -58,15 +62,15 @@ async function examineHere(
   { env, machine = ownMachine }: Io,
 ): Promise<Finding[]> {
   const dir = options.data ?? defaultDataDir(env);
-  const [place, token, files, capacity, names, loopback, owner] = await Promise.all([
+  const [place, token, files, names, loopback, owner] = await Promise.all([
     machine.placeOf(dir),
     machine.tokenFile(dir, env),
     machine.openFilesLimit(),
-    machine.capacity(),
     machine.lookups(masters.map(local.hostOf).filter((host) => host !== "")),
     machine.loopbackTrouble(),
     portOwner(machine),
   ]);
+  const capacity = machine.capacity();
   const syncMs = place.writable ? await machine.syncTime(place.there) : undefined;
   return [
     local.checkNode(process.version),
@@ -77,6 +81,7 @@ async function examineHere(
     local.checkOpenFiles(files),
     local.checkMemory(capacity),
     local.checkCpu(capacity),
+    local.checkInit(machine.firstProgram()),
     local.checkNames(names),
     local.checkLoopback(loopback),
     local.checkPort(portDefault, owner),
@@ -138,7 +143,6 @@ async function examineCluster(
   const rest = view.items.map(({ address }) => address).filter((one) => !masters.includes(one));
   const reached = [...first, ...(await Promise.all(rest.map((one) => reach(one, token, io))))];
   const own = { version, protocol: protocolVersion };
-  const age = backup === undefined ? undefined : await machine.backupAge(backup, io.now());
   const findings = [
     cluster.checkReach(reached),
     cluster.checkLeader(status),
@@ -149,7 +153,7 @@ async function examineCluster(
     cluster.checkWorkers(workers, status),
     cluster.checkWorkerReach(workers, await refusedBy(workers, machine)),
     cluster.checkArchive(status),
-    cluster.checkBackup(age),
+    ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     cluster.checkAttention(overview),
   ];
   return { findings, localOnly: undefined };

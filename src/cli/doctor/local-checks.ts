@@ -1,6 +1,7 @@
 // Checks of this machine: pure functions of what was measured (machine.ts), so that each can be shown a bad one.
 
-import { sharedFileSystem } from "../../lib/shared-file-systems.ts";
+import { type Capacity, usable } from "../../lib/capacity.ts";
+import type { FileSystem } from "../../lib/file-systems.ts";
 import { bytes, duration, plural } from "../format.ts";
 import { bad, ok, unknown, warn } from "./finding.ts";
 import type { Finding } from "./finding.ts";
@@ -19,18 +20,16 @@ export interface Place {
   readonly dir: string;
   readonly exists: boolean;
   readonly writable: boolean;
-  /** Of statfs(2). */
-  readonly fileSystem: number;
+  readonly fileSystem: FileSystem;
   readonly freeBytes: number;
   readonly totalBytes: number;
 }
 
 export function checkDataDir({ dir, exists, writable, fileSystem }: Place): Finding {
-  const shared = sharedFileSystem(fileSystem);
-  if (shared !== undefined) {
+  if (fileSystem.kind === "shared") {
     return bad(
       "data directory",
-      `${dir} is on ${shared}`,
+      `${dir} is on ${fileSystem.name}`,
       "Locks of a network file system do not hold: two masters could write one journal.",
       "Name a directory on a local disk with --data or SKEIN_DATA; for several machines use etcd.",
     );
@@ -39,6 +38,14 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: Place): Find
     const what = exists ? `${dir} cannot be written` : `${dir} cannot be made`;
     const why = "A master keeps its journal there.";
     return bad("data directory", what, why, "Own it, or name another with --data or SKEIN_DATA.");
+  }
+  if (fileSystem.kind === "memory") {
+    return warn(
+      "data directory",
+      `${dir} is in memory (${fileSystem.name})`,
+      "All that a master keeps there is lost at a reboot.",
+      "Name a directory on a disk with --data or SKEIN_DATA.",
+    );
   }
   return ok("data directory", exists ? dir : `${dir}, which is not there yet`);
 }
@@ -111,39 +118,41 @@ export function checkOpenFiles(limit: number | undefined): Finding {
     : warn("open files", what, why, todo);
 }
 
-export interface Capacity {
-  readonly cpus: number;
-  readonly memoryBytes: number;
-  /** What the cgroup allows; undefined: no limit. */
-  readonly cgroupCpus: number | undefined;
-  readonly cgroupMemoryBytes: number | undefined;
-}
-
 /** A worker offers this part of the memory unless it is told. */
 const offeredShare = 0.8;
 
-export function checkMemory({ memoryBytes, cgroupMemoryBytes: limit }: Capacity): Finding {
-  const offered = memoryBytes * offeredShare;
-  if (limit === undefined || limit >= offered) {
-    return ok("memory", `${bytes(memoryBytes)}, a worker offers ${bytes(offered)}`);
-  }
-  const mib = Math.floor((limit * offeredShare) / 2 ** 20);
+export function checkMemory(capacity: Capacity): Finding {
+  const { memoryBytes } = usable(capacity);
+  const offers = `a worker offers ${bytes(memoryBytes * offeredShare)}`;
+  const limited = capacity.cgroupMemoryBytes !== undefined;
+  const what = limited
+    ? `${bytes(memoryBytes)} of the machine's ${bytes(capacity.memoryBytes)} are allowed here`
+    : bytes(memoryBytes);
+  return ok("memory", `${what}, ${offers}`);
+}
+
+export function checkCpu(capacity: Capacity): Finding {
+  const { cpus, cgroupCpus: limit } = capacity;
+  if (limit === undefined || limit >= cpus) return ok("cpu", plural(cpus, "cpu"));
+  const what = `${limit} of the machine's ${plural(cpus, "cpu")} are allowed here`;
+  if (limit >= 1) return ok("cpu", `${what}, a worker offers them`);
   return warn(
-    "memory",
-    `a worker would offer ${bytes(offered)}, its cgroup allows ${bytes(limit)}`,
-    "Tasks that use what is offered would be killed by the kernel.",
-    `Start the worker with --memory ${mib}MiB, or raise the limit (memory.max).`,
+    "cpu",
+    `${what}, a worker offers 1`,
+    "A task needs one cpu unless it says otherwise, and is slower here.",
+    "Raise the quota of this container or service.",
   );
 }
 
-export function checkCpu({ cpus, cgroupCpus: limit }: Capacity): Finding {
-  if (limit === undefined || limit >= cpus) return ok("cpu", plural(cpus, "cpu"));
-  const whole = Math.max(1, Math.floor(limit));
+/** `name` is that of process 1, who inherits all that others leave behind. */
+export function checkInit(name: string | undefined): Finding {
+  if (name === undefined) return unknown("init", "this system does not say what process 1 is");
+  if (name !== "node") return ok("init", `process 1 is ${name}`);
   return warn(
-    "cpu",
-    `a worker would offer ${plural(cpus, "cpu")}, its cgroup allows ${limit}`,
-    "Tasks would slow each other down.",
-    `Start the worker with --cpus ${whole}, or raise the quota (cpu.max).`,
+    "init",
+    "process 1 is node, which collects no ended processes",
+    "Those that commands leave behind pile up, until none can be started.",
+    "Start the container with an init: docker run --init.",
   );
 }
 

@@ -2,13 +2,18 @@
 
 import { lookup } from "node:dns/promises";
 import { constants as fsConstants } from "node:fs";
-import { access, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { access, open, readFile, rm, stat, statfs } from "node:fs/promises";
 import { createConnection, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
-import { availableParallelism, hostname, totalmem } from "node:os";
+import { hostname } from "node:os";
 import { dirname, join } from "node:path";
+import { capacity } from "../../lib/capacity.ts";
+import { fileSystemOf } from "../../lib/file-systems.ts";
+import { firstProgram } from "../../lib/proc.ts";
 import { networkReason } from "../network-reason.ts";
-import type { Capacity, Lookup, Place, TokenFile } from "./local-checks.ts";
+import type { Lookup, Place, TokenFile } from "./local-checks.ts";
+
+export { capacity, firstProgram };
 
 /** All that is asked of a machine: for tests another one. */
 export interface Machine {
@@ -17,10 +22,10 @@ export interface Machine {
   readonly tokenFile: typeof tokenFile;
   readonly openFilesLimit: typeof openFilesLimit;
   readonly capacity: typeof capacity;
+  readonly firstProgram: typeof firstProgram;
   readonly lookups: typeof lookups;
   readonly dial: typeof dial;
   readonly loopbackTrouble: typeof loopbackTrouble;
-  readonly backupAge: typeof backupAge;
 }
 
 const syncs = 9;
@@ -33,13 +38,13 @@ export async function placeOf(dir: string): Promise<Place & { readonly there: st
   const exists = await isThere(dir);
   let there = dir;
   while (!(await isThere(there)) && dirname(there) !== there) there = dirname(there);
-  const { type, bavail, blocks, bsize } = await statfs(there);
+  const { bavail, blocks, bsize } = await statfs(there);
   const writable = await access(there, fsConstants.W_OK | fsConstants.X_OK).then(
     () => true,
     () => false,
   );
   const size = { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-  return { dir, there, exists, writable, fileSystem: type, ...size };
+  return { dir, there, exists, writable, fileSystem: fileSystemOf(there), ...size };
 }
 
 async function isThere(path: string): Promise<boolean> {
@@ -87,44 +92,6 @@ export async function openFilesLimit(): Promise<number | undefined> {
   const soft = /^Max open files\s+(\S+)/m.exec(text)?.[1];
   if (soft === undefined) return undefined;
   return soft === "unlimited" ? Infinity : Number(soft);
-}
-
-export async function capacity(): Promise<Capacity> {
-  const own = /^0::(\/.*)$/m.exec(await textOf("/proc/self/cgroup"))?.[1];
-  const limits = own === undefined ? [] : await Promise.all(groupsAbove(own).map(limitsOf));
-  const least = (values: readonly (number | undefined)[]) => {
-    const known = values.filter((value) => value !== undefined);
-    return known.length === 0 ? undefined : Math.min(...known);
-  };
-  return {
-    cpus: availableParallelism(),
-    memoryBytes: totalmem(),
-    cgroupCpus: least(limits.map(({ cpus }) => cpus)),
-    cgroupMemoryBytes: least(limits.map(({ memory }) => memory)),
-  };
-}
-
-/** A group and those above it: the least limit of all holds. In a container its own is the root. */
-function groupsAbove(group: string): string[] {
-  const parts = group.split("/").filter((part) => part !== "");
-  return parts.map((_, i) => `/${parts.slice(0, i + 1).join("/")}`).concat("");
-}
-
-async function limitsOf(group: string) {
-  const dir = `/sys/fs/cgroup${group}`;
-  const [memory, cpu] = await Promise.all([textOf(`${dir}/memory.max`), textOf(`${dir}/cpu.max`)]);
-  return { memory: parseMemoryMax(memory), cpus: parseCpuMax(cpu) };
-}
-
-/** "max" or bytes. */
-export function parseMemoryMax(text: string): number | undefined {
-  return /^\d+$/.test(text.trim()) ? Number(text) : undefined;
-}
-
-/** "max 100000" or "50000 100000": of so many microseconds, so many. */
-export function parseCpuMax(text: string): number | undefined {
-  const [quota = "", period = ""] = text.trim().split(" ");
-  return /^\d+$/.test(quota) && Number(period) > 0 ? Number(quota) / Number(period) : undefined;
 }
 
 async function textOf(file: string): Promise<string> {
@@ -176,17 +143,4 @@ export async function loopbackTrouble(): Promise<string | undefined> {
   } finally {
     server.close();
   }
-}
-
-/** Age in ms of a backup, or of the newest file in a folder of them. */
-export async function backupAge(path: string, now: number): Promise<number | "none"> {
-  const found = await stat(path).catch(() => undefined);
-  if (!found) return "none";
-  if (found.isFile()) return Math.max(0, now - found.mtimeMs);
-  const files = await readdir(path).catch(() => []);
-  const stats = await Promise.all(
-    files.map((file) => stat(join(path, file)).catch(() => undefined)),
-  );
-  const times = stats.flatMap((one) => (one?.isFile() ? [one.mtimeMs] : []));
-  return times.length === 0 ? "none" : Math.max(0, now - Math.max(...times));
 }

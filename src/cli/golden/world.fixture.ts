@@ -49,6 +49,9 @@ const encode = fakeJob({
   state: "failed",
   task: "ffmpeg",
   kind: "command",
+  command: "ffmpeg -i in.mov out.mp4",
+  argv: ["ffmpeg", "-i", "in.mov", "out.mp4"],
+  env: ["TOKEN"],
   tasks: 1,
   counts: counts({ failed: 1 }),
   attempts: 1,
@@ -73,7 +76,15 @@ const mapped = fakeJob({
   tasks: 3,
   counts: counts({ succeeded: 2, failed: 1 }),
 });
-const ran = fakeJob({ ...encode, id: "0ddba11d33334444", state: "succeeded", task: "true" });
+const ran = fakeJob({
+  ...encode,
+  id: "0ddba11d33334444",
+  state: "succeeded",
+  task: "true",
+  command: "true",
+  argv: ["true"],
+  env: [],
+});
 
 type Attempt = TaskDetailView["attempts"][number];
 const attempt = (more: Partial<Attempt>): Attempt => ({
@@ -113,6 +124,7 @@ const tasks: Readonly<Record<string, TaskDetailView>> = {
   "9b03d5aa11223344/0": {
     ...fakeTask({ job: encode.id, task: 0, name: `${encode.id}/0`, reason: "exit", attempt: 1 }),
     attempts: [attempt({ state: "failed", reason: "exit", error: exit3 })],
+    command: "ffmpeg -i in.mov out.mp4",
     error: exit3,
   },
   "0ddba11d33334444/0": {
@@ -167,6 +179,7 @@ const whys: Readonly<Record<string, WhyView>> = {
     task: "9b03d5aa11223344/0",
     state: "failed",
     verdict: "It has ended: its command exited with a code other than 0: exit code 3.",
+    command: "ffmpeg -i in.mov out.mp4",
     ...noReasons,
     attempts: [
       {
@@ -427,17 +440,18 @@ export function worldRoutes(url: () => string): FakeRoutes {
 export const machine: Machine = {
   placeOf: async (dir) => {
     const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };
-    return { dir, there: dir, exists: true, writable: true, fileSystem: 0xef53, ...size };
+    const fileSystem = { kind: "disk" } as const;
+    return { dir, there: dir, exists: true, writable: true, fileSystem, ...size };
   },
   syncTime: async () => 0.4,
   tokenFile: async () => ({ path: "~/token", mode: 0o100600, inEnvironment: true }),
   openFilesLimit: async () => 1_024,
-  capacity: async () => {
+  capacity: () => {
     const cgroup = { cgroupCpus: undefined, cgroupMemoryBytes: undefined };
     return { cpus: 8, memoryBytes: 16 * 2 ** 30, ...cgroup };
   },
+  firstProgram: () => "systemd",
   lookups: async () => [{ name: "localhost", addresses: ["127.0.0.1"] }],
   dial: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
   loopbackTrouble: async () => undefined,
-  backupAge: async () => 3_600_000,
 };

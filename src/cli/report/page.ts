@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import type { ErrorGroupsView, JobView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
+import { commandLine } from "../../protocol/command-line.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { between, count, duration, plural, shortId } from "../format.ts";
 import { attemptsOf, percentile, slowest, verdictOf, workerShares } from "./facts.ts";
@@ -337,6 +338,9 @@ function workers({ stream }: Facts): Html {
 function spec(job: JobView): Html {
   const pairs: readonly (readonly [string, Html | string | undefined])[] = [
     ["Task", markup`${named(job.task)} (${job.kind})`],
+    ["Command", job.argv && markup`<code>${commandLine(job.argv)}</code>`],
+    ["Added to its environment", job.env?.join(", ")],
+    ["Folder", job.cwd],
     ["Queue", markup`${named(job.queue)}${job.priority === 0 ? "" : `, priority ${job.priority}`}`],
     ["Labels", labels(job)],
     ["Submitted by", markup`${named(job.by)}`],

@@ -7,6 +7,7 @@ import type {
   OverviewView,
   SeriesView,
 } from "../../client/index.ts";
+import { jobTitle } from "../../protocol/command-line.ts";
 import { between, count, duration, plural, shortId } from "../format.ts";
 import { bar, cut, state } from "../render.ts";
 import { visible } from "../report/html.ts";
@@ -50,21 +51,29 @@ function verdictLine(level: OverviewView["level"], verdict: string, style: Style
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
+/** What is asked at its own pace, beside the overview. */
+export interface ClusterMore {
+  readonly series?: SeriesView | undefined;
+  /** The newest jobs that wait. They are shown where the screen has room. */
+  readonly waiting?: readonly JobView[] | undefined;
+}
+
 export function clusterFrame(
   view: OverviewView,
-  series: SeriesView | undefined,
+  { series, waiting = [] }: ClusterMore,
   { columns, rows }: Size,
   style: Style,
 ): string[] {
-  const room = Math.min(sparkMax, columns - labelColumns - 32);
+  const sparkRoom = Math.min(sparkMax, columns - labelColumns - 32);
   const lines = [
     verdictLine(view.level, view.verdict, style),
     style.dim(`  ${view.master} answers, term ${view.term}, batch ${count(view.index)}`),
     "",
-    ...sparks(view, series, room, style),
+    ...sparks(view, series, sparkRoom, style),
     ...attentionLines(view, style),
-    ...runningLines(view, columns, style),
   ];
+  const room = Math.max(jobsMax, Math.floor((rows - lines.length) / 2));
+  lines.push(...jobsLines(view, waiting, { columns, room }, style));
   return [...lines, ...workerLines(view, rows - 1 - lines.length, columns, style)];
 }
 
@@ -103,16 +112,21 @@ function attentionLines({ attention }: OverviewView, style: Style): string[] {
   return ["", ...shown, ...(more > 0 ? [style.dim(`  and ${more} more: skein status`)] : [])];
 }
 
-function runningLines({ running, jobs }: OverviewView, columns: number, style: Style): string[] {
+function jobsLines(
+  { running, jobs }: OverviewView,
+  waiting: readonly JobView[],
+  { columns, room }: { readonly columns: number; readonly room: number },
+  style: Style,
+): string[] {
   const head = ["", style.dim(`JOBS      ${count(jobs.unfinished)} unfinished`)];
-  if (running.length === 0) return [...head, style.dim("  none runs")];
+  if (running.length === 0) head.push(style.dim("  none runs"));
   const barWidth = columns >= 100 ? 24 : 12;
-  const rows = running.slice(0, jobsMax).map((job) => {
+  const rows = running.slice(0, room).map((job) => {
     const done = doneTasks(job);
     const failed = lostTasks(job);
     const parts = [
       shortId(job.id),
-      cut(visible(job.task), 16, style).padEnd(16),
+      cut(visible(jobTitle(job)), 16, style).padEnd(16),
       bar(done / Math.max(1, job.tasks), barWidth, style),
       `${count(done)}/${count(job.tasks)}`,
       failed > 0 ? style.red(`failed ${count(failed)}`) : "",
@@ -120,6 +134,16 @@ function runningLines({ running, jobs }: OverviewView, columns: number, style: S
     ];
     return parts.filter((part) => part !== "").join("  ");
   });
+  const seen = new Set(running.map(({ id }) => id));
+  // One of them may have begun since they were asked for.
+  const still = waiting.filter((job) => job.state === "waiting" && !seen.has(job.id));
+  const others = still.slice(0, room - rows.length);
+  for (const { id, task, state: word } of others) {
+    const name = cut(visible(task), 16, style).padEnd(16);
+    rows.push(
+      [shortId(id), name, state(word, style), style.dim(`skein why ${shortId(id)}`)].join("  "),
+    );
+  }
   const more = Math.max(0, jobs.unfinished - rows.length);
   return [
     ...head,
@@ -211,7 +235,7 @@ export function jobFrame(
   const text = numbers.join("  ");
   const wide = Math.max(10, columns - text.length - 2);
   const lines = [
-    `${style.bold(visible(job.task))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${visible(job.queue)}`)}`,
+    `${style.bold(visible(jobTitle(job)))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${visible(job.queue)}`)}`,
     `${bar(done / Math.max(1, job.tasks), wide, style)}  ${text}`,
     "",
     `${style.dim("tasks".padEnd(labelColumns))}${countsText(job.counts, style)}`,
@@ -226,7 +250,7 @@ export function jobFrame(
 function stepsOf(job: JobView): string {
   const id = shortId(job.id);
   if (hasEnded(job)) return `report: skein job report ${id} job.html`;
-  return `Ctrl-C ends the watch, not the job.   cancel: skein job cancel ${id}`;
+  return `q ends the watch, not the job.   cancel: skein job cancel ${id}`;
 }
 
 function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: Style): string[] {

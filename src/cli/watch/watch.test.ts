@@ -86,7 +86,7 @@ const text = (lines: readonly string[], size: typeof small) =>
 
 describe("the picture of a cluster", () => {
   test("says first what is wrong, and fits 80 columns and 24 lines", () => {
-    const lines = fitted(clusterFrame(busy, series, small, plain), small, plain);
+    const lines = fitted(clusterFrame(busy, { series }, small, plain), small, plain);
     expect(Math.max(...lines.map(widthOf))).toBeLessThanOrEqual(80);
     expect(lines.length).toBeLessThanOrEqual(23);
     expect(text(lines, small)).toMatchInlineSnapshot(`
@@ -117,8 +117,24 @@ describe("the picture of a cluster", () => {
     `);
   });
 
+  test("names jobs that wait below those that run, as far as there is room", () => {
+    const waits = Array.from({ length: 30 }, (_, i) =>
+      fakeJob({ id: `${10 + i}aaaaaaaaaaaaaa`, state: "waiting", task: "encode", ended: null }),
+    );
+    const tall = { columns: 80, rows: 60 };
+    const shown = text(
+      clusterFrame(busy, { series, waiting: waits.slice(0, 3) }, tall, plain),
+      tall,
+    );
+    expect(shown).toMatch(
+      /4f2a91c0 .*\n10aaaaaa {2}encode +waiting {2}skein why 10aaaaaa\n11aaaaaa/,
+    );
+    const full = text(clusterFrame(busy, { series, waiting: waits }, small, plain), small);
+    expect(full).toContain("WORKERS");
+  });
+
   test("has a form of plain characters", () => {
-    const shown = text(clusterFrame(fakeOverview(), series, small, ascii), small);
+    const shown = text(clusterFrame(fakeOverview(), { series }, small, ascii), small);
     expect(shown).toMatch(/^[\n\u0020-\u007e]*$/);
     expect(shown).toMatchInlineSnapshot(`
       "ok Healthy: 1 worker, nothing waits.
@@ -130,6 +146,7 @@ describe("the picture of a cluster", () => {
 
       JOBS      1 unfinished
         none runs
+        and 1 more: skein job list
 
       WORKERS   1
       laptop  active    #####.......  3 of 8 cpu  3 running
@@ -139,7 +156,7 @@ describe("the picture of a cluster", () => {
 
   test("is drawn before the first point of its series is there, on the smallest terminal too", () => {
     const tiny = { columns: 20, rows: 6 };
-    expect(fitted(clusterFrame(busy, undefined, tiny, plain), tiny, plain)).toHaveLength(5);
+    expect(fitted(clusterFrame(busy, {}, tiny, plain), tiny, plain)).toHaveLength(5);
   });
 });
 
@@ -160,7 +177,7 @@ describe("the picture of a job", () => {
       ████████████████████████████████████████████████████████████✖▶▶▶▶···············
       ····················
 
-      Ctrl-C ends the watch, not the job.   cancel: skein job cancel 4f2a91c0
+      q ends the watch, not the job.   cancel: skein job cancel 4f2a91c0
       "
     `);
   });
@@ -219,6 +236,7 @@ describe("skein watch", () => {
       "GET /v1/overview": () =>
         fakeOverview({ index: ++asked, tasks: { waiting: 30, assigned: asked > 2 ? 2 : 3 } }),
       "GET /v1/series": () => series,
+      "GET /v1/jobs": () => ({ items: [], next: null, total: 0 }),
       ...more,
     });
   }
@@ -233,6 +251,15 @@ describe("skein watch", () => {
     expect(io.text.stdout).toContain("\u001b[?25h\u001b[?1049l");
     expect(io.text.stderr).toBe("");
     expect(io.text.stdout).not.toBe(plainText(io.text.stdout));
+  });
+
+  test("ends with the key q, as other programs of its kind", async () => {
+    await using fake = await cluster();
+    const { io, ended } = start(fake, "watch", { columns: 80 });
+    await expect.poll(() => io.text.stdout, { timeout: 10_000 }).toContain("batch 1");
+    io.press("x");
+    io.press("q");
+    expect(await ended).toBe(0);
   });
 
   test("has no colours with NO_COLOR, and plain characters with --ascii", async () => {

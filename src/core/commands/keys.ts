@@ -10,11 +10,10 @@ import { addTimer } from "../timers.ts";
 
 /** The job a key stands for; null when it is new. */
 export function findKey(state: State, key: RequestKey): Answer<{ job: number }> | null {
-  const reused = refuse("key_reused", "This idempotency key was used with another body.");
   if (key.kind === "user") {
     const found = state.userKeys.get(key.key);
     if (found && found.expires > state.time) {
-      return found.fingerprint === key.fingerprint ? { ok: true, job: found.job } : reused;
+      return sameJob(found, key);
     }
     if (!found && state.userKeys.size >= limits.userKeysMax) {
       return refuse("overloaded", `${limits.userKeysMax} keys are in use.`, { retryAfter: 60 });
@@ -24,7 +23,7 @@ export function findKey(state: State, key: RequestKey): Answer<{ job: number }> 
   const client = state.clients.get(key.client);
   if (!client) return null;
   const found = client.recent.get(key.n);
-  if (found) return found.fingerprint === key.fingerprint ? { ok: true, job: found.job } : reused;
+  if (found) return sameJob(found, key);
   if (key.n <= client.highest - limits.clientWindow) {
     return refuse(
       "key_expired",
@@ -32,6 +31,15 @@ export function findKey(state: State, key: RequestKey): Answer<{ job: number }> 
     );
   }
   return null;
+}
+
+function sameJob(
+  found: { readonly job: number; readonly fingerprint: string },
+  { fingerprint }: RequestKey,
+): Answer<{ job: number }> {
+  const { job } = found;
+  if (found.fingerprint === fingerprint) return { ok: true, job };
+  return refuse("key_reused", "This idempotency key was used with another body.", { job });
 }
 
 export function rememberKey(state: State, key: RequestKey, job: number): void {

@@ -11,6 +11,7 @@ import type {
   SnapshotTaken,
   Trimmed,
 } from "../entry.ts";
+import { noteElection } from "../elections.ts";
 import { unreachable } from "../invariants.ts";
 import { refuse } from "../refusal.ts";
 import type { Answer } from "../refusal.ts";
@@ -62,6 +63,8 @@ function applyElected(state: State, entry: Elected, effects: Effect[]): void {
     electedWall: state.wall,
     process: entry.process ?? null,
   };
+  const { term, incarnation } = entry;
+  noteElection(state.elections, { term, index: state.index, incarnation });
   effects.push({ kind: "elected" });
   const note = { about: "master.elected", master: entry.id, term: entry.term } as const;
   effects.push({ kind: "note", note });

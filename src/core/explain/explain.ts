@@ -25,24 +25,39 @@ export interface Reason {
   readonly workers: readonly string[];
 }
 
-/** `started`: whether its worker says that the attempt runs, where the caller knows; the journal does not. */
+/** What workers say and no journal has; left out where the caller does not know. */
+export interface Said {
+  /** Whether the attempt runs. */
+  readonly started?: boolean;
+  /** Workers that can start nothing, by number, and why. */
+  readonly ailing?: ReadonlyMap<number, string>;
+  /** The attempt ran: why its result cannot be stored yet. */
+  readonly unstored?: string | undefined;
+}
+
 export function explain(
   state: State,
   job: Job,
   task: number,
   time: number,
-  started?: boolean,
+  said: Said = {},
 ): Explanation {
   const byte = stateOf(job.tasks, task);
   const name = present(taskStates[byte], `state ${byte}`);
   const reasons =
     byte === taskState.assigned
-      ? assigned(state, job, task, started)
-      : reasonsFor(state, job, task, time);
+      ? assigned(state, job, task, said)
+      : reasonsFor(state, job, task, time, said);
   return { state: name, verdict: verdictOf(name, reasons), reasons };
 }
 
-function reasonsFor(state: State, job: Job, task: number, time: number): Reason[] {
+function reasonsFor(
+  state: State,
+  job: Job,
+  task: number,
+  time: number,
+  { ailing }: Said,
+): Reason[] {
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
   if (job.stopping !== null) {
@@ -50,7 +65,7 @@ function reasonsFor(state: State, job: Job, task: number, time: number): Reason[
   }
   if (byte === taskState.backoff) return [backoff(job, task, time)];
   if (byte === taskState.waiting) return waiting(state, job, task, time);
-  return ready(state, job);
+  return ready(state, job, ailing);
 }
 
 function reason(rule: string, text: string, workers: readonly string[] = []): Reason {
@@ -62,9 +77,19 @@ function ended(job: Job, task: number): Reason {
   return reason("ended", `It has ended: ${endReason(code).text}.`);
 }
 
-function assigned(state: State, job: Job, task: number, started?: boolean): Reason[] {
+function assigned(state: State, job: Job, task: number, said: Said): Reason[] {
+  const { started, unstored } = said;
   const worker = state.workers.get(workerOf(job.tasks, task));
   const id = worker?.info.id ?? "?";
+  if (unstored !== undefined) {
+    const text = `It ran on worker ${id}, and its result waits there: ${unstored}.`;
+    return [reason("result", text, [id])];
+  }
+  const ails = said.ailing?.get(worker?.number ?? 0);
+  if (ails !== undefined && started !== true) {
+    const text = `It is with worker ${id}, which can start nothing now and gives it back: ${ails}.`;
+    return [reason("ailing", text, [id])];
+  }
   const silent = worker?.state === "suspect";
   const where = silent
     ? `It is with worker ${id}, which has been silent for a few seconds.`
@@ -147,7 +172,7 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
   return reasons;
 }
 
-function ready(state: State, job: Job): Reason[] {
+function ready(state: State, job: Job, ailing: Said["ailing"]): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const reasons: Reason[] = [];
   if (queue.paused) {
@@ -168,11 +193,11 @@ function ready(state: State, job: Job): Reason[] {
       ),
     );
   }
-  return [...reasons, ...byWorkers(state, job)];
+  return [...reasons, ...byWorkers(state, job, ailing)];
 }
 
 /** Which filter refused which workers; or that it is next. */
-function byWorkers(state: State, job: Job): Reason[] {
+function byWorkers(state: State, job: Job, ailing: Said["ailing"] = new Map()): Reason[] {
   const workers = [...state.workers.values()].filter((worker) => worker.state !== "gone");
   if (workers.length === 0) {
     return [reason("workers", "No worker has joined. Start one: skein worker")];
@@ -182,13 +207,17 @@ function byWorkers(state: State, job: Job): Reason[] {
   let takers = 0;
   for (const worker of workers) {
     const filter = workerFilters.find((one) => one.refuses(state, job, own, worker) !== undefined);
-    const why = filter?.refuses(state, job, own, worker);
-    if (filter === undefined || why === undefined) {
+    const ails = ailing.get(worker.number);
+    const why =
+      filter?.refuses(state, job, own, worker) ??
+      (ails === undefined ? undefined : ailingText(ails));
+    if (why === undefined) {
       takers++;
       continue;
     }
-    const key = `${filter.name}\n${why}`;
-    const entry = refused.get(key) ?? { filter: filter.name, workers: [] };
+    const name = filter?.name ?? "ailing";
+    const key = `${name}\n${why}`;
+    const entry = refused.get(key) ?? { filter: name, workers: [] };
     entry.workers.push(worker.info.id);
     refused.set(key, entry);
   }
@@ -210,6 +239,11 @@ function byWorkers(state: State, job: Job): Reason[] {
   return reasons;
 }
 
+/** Without a reason where whoever asks has told it already. */
+function ailingText(why: string): string {
+  return why === "" ? "it can start nothing now" : `it can start nothing now: ${why}`;
+}
+
 /** The first ones, and how many there are besides. */
 export function listed(ids: readonly string[]): string {
   const shown = ids.slice(0, 5).join(", ");
@@ -219,7 +253,8 @@ export function listed(ids: readonly string[]): string {
 function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const [first] = reasons;
   if (!first) return "";
-  const isRefused = state === "ready" && workerFilters.some(({ name }) => name === first.rule);
+  const isFilter = first.rule === "ailing" || workerFilters.some(({ name }) => name === first.rule);
+  const isRefused = state === "ready" && isFilter;
   if (!isRefused) return first.text;
   const isLasting = reasons.every(({ rule }) => rule === "size" || rule === "labels");
   const none = isLasting ? "No worker can ever run it as things are" : "No worker takes it now";

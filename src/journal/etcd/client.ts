@@ -9,15 +9,19 @@
 //     make etcd close the connection.
 // K4  Every answer must come from the same etcd cluster, and one that came after another may not
 //     show an older revision: that would be a restored copy. Both are halts.
+// K5  etcd before 3.5.28 and 3.6.9 may answer a read with an old state after one of its processes was paused. So what
+//     a read shows is no proof of K4: a transaction that passes through etcd's log is asked, and then the read again.
+// K6  A user in the URL does no harm where users are switched off, now or later.
 
+import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdConnection, StreamOptions } from "./connection.ts";
 import { dial, foreignCluster, hiddenLeader, noLeader, type Dialled } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
-import { credentials, headerOf, methods, range, statusAnswer, tokenAnswer } from "./messages.ts";
-import type { Header, Status } from "./messages.ts";
+import { credentials, headerOf, methods, opPut, range, statusAnswer } from "./messages.ts";
+import { tokenAnswer, txn, valueIs, type Header, type Status } from "./messages.ts";
 import type { EtcdPlace } from "./url.ts";
 
 export interface ClientOptions {
@@ -28,14 +32,23 @@ export interface ClientOptions {
 
 export interface EtcdCallOptions {
   readonly limitMs?: number;
-  /** Whether the answer is linearizable, so that its revision can be compared (K4). */
-  readonly linear?: boolean;
+  /** Of answers that are linearizable: whether the call only reads, or passes through etcd's log (K4, K5). */
+  readonly linear?: "read" | "write";
+}
+
+interface Ask {
+  readonly method: string;
+  readonly message: Uint8Array;
+  readonly end: number;
 }
 
 const callMsDefault = 2_000;
 const dialMs = 1_000;
 const askMs = 250;
 const silentMs = 750;
+/** A read that shows an old state so often, though etcd's log does not, comes from a member that is no good. */
+const staleReadsMax = 5;
+const staleReadMs = 50;
 
 export class EtcdClient {
   readonly place: EtcdPlace;
@@ -50,7 +63,8 @@ export class EtcdClient {
   #revision = 0;
   /** The leader as it was known when the connection was chosen, or since. */
   #leader = noLeader;
-  #token: string | undefined;
+  /** K6. The token is undefined where etcd wants none; undefined as a whole before it was asked. */
+  #login: { readonly token: string | undefined } | undefined;
   #cancelAsk: CancelTimer = () => {};
   #stopped: JournalHalt | undefined;
 
@@ -72,14 +86,29 @@ export class EtcdClient {
   async call(
     method: string,
     message: Uint8Array,
-    { limitMs = this.#callMs, linear = false }: EtcdCallOptions = {},
+    { limitMs = this.#callMs, linear }: EtcdCallOptions = {},
   ): Promise<Buffer> {
     const end = this.#clock.now() + limitMs;
-    const seen = this.#revision;
-    const connection = await this.#connect(limitMs);
-    const answer = await this.#ask(connection, { method, message, end });
-    this.#check(connection, answer, linear ? seen : undefined);
-    return answer;
+    for (let tries = 1; ; tries++) {
+      const seen = this.#revision;
+      const connection = await this.#connect(this.#left(end));
+      const answer = await this.#ask(connection, { method, message, end });
+      const header = headerOf(answer);
+      this.#checkCluster(connection, header);
+      if (linear === undefined) return answer;
+      if (header.revision >= seen) {
+        this.#revision = Math.max(this.#revision, header.revision);
+        return answer;
+      }
+      if (linear === "write") throw revisionWentBack(header.revision, seen);
+      const isNewer = await this.#checkLog(connection, { seen, end });
+      if (tries === staleReadsMax) {
+        if (!isNewer) throw revisionWentBack(header.revision, seen);
+        this.#leave(connection);
+        throw new EngineUnavailable(`${connection.endpoint} answers with an old state`);
+      }
+      await delay(staleReadMs);
+    }
   }
 
   /** One question, many answers. Ends with an error at the latest when the connection does. */
@@ -90,7 +119,7 @@ export class EtcdClient {
       ...options,
       token,
       onEnd: (error) => {
-        if (error instanceof EtcdRefusal && error.kind === "token") this.#token = undefined;
+        if (error instanceof EtcdRefusal && error.kind === "token") this.#login = undefined;
         options.onEnd(error);
       },
     });
@@ -106,6 +135,16 @@ export class EtcdClient {
     return status;
   }
 
+  /** Of every member that answers, each over a connection of its own: for what differs between them. */
+  async statusOfAll(): Promise<readonly { readonly endpoint: string; readonly status: Status }[]> {
+    const { endpoints, tls } = this.place;
+    const [clock, clusterId] = [this.#clock, this.#clusterId];
+    const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
+    const found = await dial({ endpoints, tls, clock, clusterId, all: true, ask });
+    found.connection.destroy(new Error("all that was asked is answered"));
+    return found.answered.map(({ connection: { endpoint }, status }) => ({ endpoint, status }));
+  }
+
   /** Where the member that is talked to has its page of metrics. */
   get endpoint(): string | undefined {
     return this.#connection?.endpoint;
@@ -119,42 +158,73 @@ export class EtcdClient {
     for (const connection of this.#retired) connection.destroy(reason);
   }
 
-  async #ask(
-    connection: EtcdConnection,
-    { method, message, end }: { method: string; message: Uint8Array; end: number },
-  ): Promise<Buffer> {
+  async #ask(connection: EtcdConnection, ask: Ask): Promise<Buffer> {
+    try {
+      return await this.#askLoggedIn(connection, ask);
+    } catch (error) {
+      if (error instanceof EngineUnavailable) this.#leave(connection);
+      throw error;
+    }
+  }
+
+  async #askLoggedIn(connection: EtcdConnection, { method, message, end }: Ask): Promise<Buffer> {
     for (let tries = 1; ; tries++) {
       try {
         const token = await this.#tokenFor(connection, end);
         return await connection.call(method, message, { limitMs: this.#left(end), token });
       } catch (error) {
-        if (error instanceof EngineUnavailable) this.#leave(connection);
         const stale = error instanceof EtcdRefusal && error.kind === "token";
         if (!stale || !this.place.user || tries > 1) throw error;
-        this.#token = undefined; // K1: refused before it was looked at.
+        this.#login = undefined; // K1: refused before it was looked at.
       }
+    }
+  }
+
+  /** K5: halts if etcd's log has not come as far as what was seen of it. False if it does not tell. */
+  async #checkLog(
+    connection: EtcdConnection,
+    { seen, end }: { seen: number; end: number },
+  ): Promise<boolean> {
+    const key = `${this.place.prefix}journal`;
+    // It does nothing, since its condition never holds; but it could write, and so it passes through the log.
+    const message = txn({ compare: [valueIs(key, "<", "")], success: [opPut(key, "")] });
+    try {
+      const answer = await this.#ask(connection, { method: methods.txn, message, end });
+      const { revision } = headerOf(answer);
+      if (revision < seen) throw revisionWentBack(revision, seen);
+      return true;
+    } catch (error) {
+      // With its quota used up etcd refuses what could write: if all reads agree, they are believed.
+      if (!(error instanceof EtcdRefusal)) throw error;
+      return false;
     }
   }
 
   async #tokenFor(connection: EtcdConnection, end: number): Promise<string | undefined> {
     const { user } = this.place;
     if (!user) return undefined;
-    if (this.#token !== undefined) return this.#token;
+    if (this.#login) return this.#login.token;
     const message = credentials(user.name, user.password);
     const limitMs = this.#left(end);
-    this.#token = tokenAnswer(await connection.call(methods.authenticate, message, { limitMs }));
-    return this.#token;
+    try {
+      const answer = await connection.call(methods.authenticate, message, { limitMs });
+      this.#login = { token: tokenAnswer(answer) };
+    } catch (error) {
+      if (!(error instanceof EtcdRefusal) || error.kind !== "no_users") throw error;
+      this.#login = { token: undefined };
+    }
+    return this.#login.token;
   }
 
   /**
-   * With users switched on, newer etcds (3.6) tell their status to administrators only. A read that
-   * is linearizable shows as well that the member is alive and has a leader.
+   * With users switched on, some etcds (3.5.28 to 3.5.31 and their siblings) tell their status to administrators only.
+   * A read that is linearizable shows as well that the member is alive and has a leader.
    */
   async #statusOf(connection: EtcdConnection, limitMs: number): Promise<Status> {
     const end = this.#clock.now() + limitMs;
     try {
-      const options = { limitMs, token: this.#token };
-      return statusAnswer(await connection.call(methods.status, Buffer.alloc(0), options));
+      const ask = { method: methods.status, message: Buffer.alloc(0), end };
+      return statusAnswer(await this.#askLoggedIn(connection, ask));
     } catch (error) {
       if (!(error instanceof EtcdRefusal)) throw error;
       const message = range({ key: `${this.place.prefix}journal`, keysOnly: true });
@@ -246,14 +316,6 @@ export class EtcdClient {
   }
 
   /** K4. */
-  #check(connection: EtcdConnection, answer: Buffer, seen: number | undefined): void {
-    const header = headerOf(answer);
-    this.#checkCluster(connection, header);
-    if (seen === undefined) return;
-    if (header.revision < seen) throw revisionWentBack(header.revision, seen);
-    this.#revision = Math.max(this.#revision, header.revision);
-  }
-
   #checkCluster(connection: EtcdConnection, { clusterId }: Header): void {
     if (this.#clusterId === undefined || clusterId === this.#clusterId) return;
     const halt = foreignCluster(connection.endpoint, this.#clusterId, clusterId);

@@ -16,6 +16,8 @@ export type RefusalKind =
   | "forbidden"
   /** No token, an old one, or one from before users were changed. Nothing was stored. */
   | "token"
+  /** No login is needed: users are switched off. */
+  | "no_users"
   /** The revision is compacted already, or not there yet. */
   | "compacted"
   /** Any other. Nothing is known about it. */
@@ -53,6 +55,7 @@ function kindOf(code: number, message: string): RefusalKind {
   if (code === 16 || /invalid auth token|auth store is old|user name is empty/.test(message)) {
     return "token";
   }
+  if (/authentication is not enabled/.test(message)) return "no_users";
   if (code === 7 || /authentication failed/.test(message)) return "forbidden";
   return code === 11 ? "compacted" : "other";
 }

@@ -3,7 +3,7 @@
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import { systemClock } from "../../lib/clock.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
 import { EtcdClient } from "./client.ts";
 import { frame } from "./frames.ts";
@@ -14,7 +14,7 @@ export type Answer =
   | { readonly code: number; readonly message: string }
   | "silence"
   | "reset";
-type Stand = (method: string, call: number) => Answer;
+type Stand = (method: string, call: number, token: string | undefined) => Answer;
 
 export const header = (revision: number, cluster = 7) =>
   messageField(1, numberField(1, cluster), numberField(2, 1), numberField(3, revision));
@@ -29,8 +29,9 @@ export async function etcdLike(stand: Stand): Promise<{ port: number; calls: str
     calls.push(method);
     stream.on("error", () => {});
     stream.resume();
+    const token = headers["token"]?.toString();
     stream.on("end", () =>
-      reply(stream, stand(method, calls.filter((one) => one === method).length)),
+      reply(stream, stand(method, calls.filter((one) => one === method).length, token)),
     );
   });
   const port = await listening(server);
@@ -59,10 +60,21 @@ function listening(server: Http2Server): Promise<number> {
   });
 }
 
+/**
+ * A clock that runs slowly. The client's limits tell a silent member from one that answers; on a busy machine the
+ * stand-in answers late, and by this clock it is still in time.
+ */
+const slowness = 20;
+const slowClock: Clock = {
+  ...systemClock,
+  now: () => systemClock.now() / slowness,
+  after: (delayMs, fire) => systemClock.after(delayMs * slowness, fire),
+};
+
 export function clientOf(port: number, login?: { name: string; password: string }): EtcdClient {
   const endpoints = [`http://127.0.0.1:${port}`];
   const place = { endpoints, prefix: "/skein/", ...(login && { user: login }) };
-  const client = new EtcdClient({ place, clock: systemClock, callMs: 300 });
+  const client = new EtcdClient({ place, clock: slowClock });
   const closed = new JournalHalt("engine_failed", { what: "closed", why: "", todo: "" });
   onTestFinished(() => client.close(closed));
   return client;

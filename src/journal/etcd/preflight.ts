@@ -9,6 +9,7 @@ import { hiddenLeader, type Dialled, type Trouble } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
+import type { EtcdPlace } from "./url.ts";
 
 /** What was found when the journal was opened, to be logged. */
 export interface EtcdSettings {
@@ -39,9 +40,12 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
   const told = dialled.answered.map(({ status }) => status.version).filter((one) => one !== "");
   const versions = [...new Set(told)].sort(older);
   for (const version of versions) checkVersion(version);
-  await checkLogin(client);
+  await client.call(methods.range, range({ key: `${client.place.prefix}journal` }), {
+    linear: "read",
+  });
   await checkRequestSize(client, requestBytes);
   const [members, quota] = await Promise.all([countMembers(client), findQuota(client, dialled)]);
+  for (const version of versions) checkVersion(version, members);
   return {
     clusterId: client.clusterId,
     members,
@@ -49,7 +53,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
     quotaBytes: quota ?? quotaDefault,
     requestBytes,
     notes: [
-      ...versions.flatMap(versionNotes),
+      ...versions.flatMap((version) => versionNotes(version, members)),
       ...memberNotes(members),
       ...dialled.troubles.map(troubleNote),
       ...(quota === undefined ? ["etcd does not tell its quota: 2 GiB are assumed."] : []),
@@ -57,29 +61,64 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
   };
 }
 
-/** Throws for versions that lose or never had what a journal rests on. */
-export function checkVersion(version: string): void {
-  const [major = 0, minor = 0, patch = 0] = numbersOf(version);
-  const tooOld = major < 3 || (major === 3 && minor < 4);
-  const broken = major === 3 && minor === 5 && patch <= 2;
-  if (!tooOld && !broken) return;
+/** Throws for versions that lose or never had what a journal rests on. `members`: 0 if that is not known. */
+export function checkVersion(version: string, members = 0): void {
+  const why = whyNot(version, members);
+  if (why === undefined) return;
   throw new JournalHalt("preflight", {
     what: `etcd ${version} cannot hold a journal`,
-    why: broken
-      ? "3.5.0 to 3.5.2 can lose acknowledged writes when a member is killed"
-      : "this client is made for 3.4 and later",
-    todo: "Use 3.5.26, 3.6.5 or later",
+    why,
+    todo: `Use ${current} or later`,
   });
 }
 
+function whyNot(version: string, members: number): string | undefined {
+  if (isBefore(version, [3, 4, 0])) return "this client is made for 3.4 and later";
+  if (isIn(version, [3, 5, 0], [3, 5, 3])) {
+    return "3.5.0 to 3.5.2 can lose acknowledged writes when a member is killed";
+  }
+  return members === 1 && losesAlone(version)
+    ? "with one member it can lose acknowledged writes when the power fails (mended in 3.4.21 and 3.5.5)"
+    : undefined;
+}
+
+/** etcd's issue 14370: a single member answers before its log is on the disk. */
+const losesAlone = (version: string): boolean =>
+  isIn(version, [3, 4, 0], [3, 4, 21]) || isIn(version, [3, 5, 0], [3, 5, 5]);
+
 /** Advice about a version that may be used. */
-export function versionNotes(version: string): string[] {
-  const [major = 0, minor = 0, patch = 0] = numbersOf(version);
-  if (major !== 3 || minor > 6) return [];
-  const advice = "3.5.26, 3.6.5 or later is advised.";
-  if (minor < 5) return [`etcd ${version} gets no more fixes; ${advice}`];
-  const known = minor === 5 ? patch < 26 : patch < 5;
+export function versionNotes(version: string, members = 0): string[] {
+  const advice = `${current} or later is advised.`;
+  const notes: string[] = [];
+  if (members === 0 && losesAlone(version)) {
+    notes.push(`etcd ${version} can lose acknowledged writes if it has one member; ${advice}`);
+  }
+  if (isIn(version, [3, 4, 0], [3, 4, 20]) || isIn(version, [3, 5, 0], [3, 5, 7])) {
+    notes.push(
+      `etcd ${version} takes neither reads nor trims once its quota is used up, so that the cluster stands ` +
+        `still until somebody defragments it by hand; ${advice}`,
+    );
+  }
+  if (notes.length > 0) return notes;
+  if (isIn(version, [3, 4, 0], [3, 5, 0]))
+    return [`etcd ${version} is of an old series; ${advice}`];
+  // There stale reads after a pause were mended, and a race of reads with a change of the leader.
+  const known = isIn(version, [3, 5, 0], [3, 5, 28]) || isIn(version, [3, 6, 0], [3, 6, 9]);
   return known ? [`etcd ${version} has known bugs; ${advice}`] : [];
+}
+
+/** The newest of each series that is kept up, as of December 2026. */
+const current = "3.5.36, 3.6.16, 3.7.4";
+
+type Version = readonly [major: number, minor: number, patch: number];
+
+/** From the first on, and before the second. */
+function isIn(version: string, first: Version, end: Version): boolean {
+  return !isBefore(version, first) && isBefore(version, end);
+}
+
+function isBefore(version: string, [major, minor, patch]: Version): boolean {
+  return older(version, `${major}.${minor}.${patch}`) < 0;
 }
 
 function memberNotes(members: number): string[] {
@@ -96,6 +135,8 @@ function notEtcd(error: unknown): unknown {
   if (!(error instanceof EngineUnavailable)) return error;
   const all: readonly unknown[] = error.cause instanceof AggregateError ? error.cause.errors : [];
   if (all.length === 0 || all.map(asError).some(isNetworkTrouble)) return error;
+  const refusal = all.find((one) => one instanceof EtcdRefusal);
+  if (refusal) return refusal;
   return new JournalHalt("preflight", {
     what: "what answers at the endpoints of this journal cannot be talked to as etcd",
     why: error.message,
@@ -126,20 +167,28 @@ function isNetworkTrouble(error: Error): boolean {
   return !("code" in cause) || networkCodes.has(String(cause.code));
 }
 
-async function checkLogin(client: EtcdClient): Promise<void> {
-  try {
-    const ask = range({ key: `${client.place.prefix}journal` });
-    await client.call(methods.range, ask, { linear: true });
-  } catch (error) {
-    if (!(error instanceof EtcdRefusal)) throw error;
-    const { user } = client.place;
-    throw new JournalHalt("preflight", {
-      what: `etcd does not let ${user ? `user "${user.name}"` : "us"} read ${client.place.prefix}`,
-      why: error.message,
-      todo: "Name user and password in the URL, and grant them readwrite on this prefix",
-      cause: error,
+/** What a definite no means at a start: what passes by itself, or what a person has to mend. */
+export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPlace): Error {
+  // It has logged in just now: the member that was asked has not heard of its token yet.
+  if (refusal.kind === "token" && user) {
+    return new EngineUnavailable(`etcd does not know our token yet: ${refusal.message}`, {
+      cause: refusal,
     });
   }
+  if (refusal.kind === "no_space") {
+    return new JournalHalt("preflight", {
+      what: `no journal can be made below ${prefix} in etcd`,
+      why: "its quota is used up",
+      todo: "Make room (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
+      cause: refusal,
+    });
+  }
+  return new JournalHalt("preflight", {
+    what: `etcd does not let ${user ? `user "${user.name}"` : "us"} read ${prefix}`,
+    why: refusal.message,
+    todo: "Name user and password in the URL, and grant them readwrite on this prefix",
+    cause: refusal,
+  });
 }
 
 /** A transaction of that size that does nothing: its condition never holds. */
@@ -148,7 +197,7 @@ async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void
   const never = valueIs(key, "<", "");
   const ask = txn({ compare: [never], success: [opPut(key, Buffer.alloc(bytes))] });
   try {
-    await client.call(methods.txn, ask, { limitMs: largeMs });
+    await client.call(methods.txn, ask, { limitMs: largeMs, linear: "write" });
   } catch (error) {
     if (!(error instanceof EtcdRefusal)) throw error;
     if (error.kind === "no_space") return; // It holds what it holds; usage says so.
@@ -176,8 +225,12 @@ async function countMembers(client: EtcdClient): Promise<number> {
 /** How full etcd may be said to be: halts where it tells this user neither that nor its quota. */
 async function findQuota(client: EtcdClient, { status, connection }: Dialled) {
   if (status.quota > 0) return status.quota;
-  const metrics = await readMetrics(connection.endpoint, client.place);
-  if (status.leader === hiddenLeader && metrics?.bytesInUse === undefined) {
+  const isHidden = status.leader === hiddenLeader;
+  const metrics = await readMetrics(connection.endpoint, client.place).catch((error: unknown) => {
+    if (isHidden) throw error;
+    return undefined;
+  });
+  if (isHidden && metrics?.bytesInUse === undefined) {
     throw new JournalHalt("preflight", {
       what: "etcd does not tell this user how full it is",
       why: "submits must be refused before etcd's quota is used up (its status and /metrics are closed)",

@@ -158,12 +158,12 @@ export class EtcdStore {
   async #read(ops: readonly Buffer[]) {
     const seen = this.#seen;
     const ask = txn({ success: [...this.#preamble(), ...ops] });
-    const answer = await this.#client.call(methods.txn, ask, { linear: true });
+    const answer = await this.#client.call(methods.txn, ask, { linear: "read" });
     return this.#begin(txnAnswer(answer).ranges, seen);
   }
 
   async #write(ask: TxnAsk) {
-    return txnAnswer(await this.#client.call(methods.txn, txn(ask), { linear: true }));
+    return txnAnswer(await this.#client.call(methods.txn, txn(ask), { linear: "write" }));
   }
 
   /** `seen`: what was seen before the question was asked. */

@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { openJournal } from "../engines.ts";
 import { errorOf, EtcdRefusal } from "./errors.ts";
-import { checkVersion, versionNotes } from "./preflight.ts";
 import { parseEtcdUrl } from "./url.ts";
 
 describe("the URL of a journal in etcd", () => {
@@ -41,24 +40,6 @@ describe("the URL of a journal in etcd", () => {
   });
 });
 
-describe("the version of etcd", () => {
-  it("is refused where it loses what it acknowledged, or never had what is needed", () => {
-    for (const version of ["3.5.0", "3.5.2", "3.3.27", "2.3.8"]) {
-      expect(() => checkVersion(version)).toThrow(/cannot hold a journal/);
-    }
-    for (const version of ["3.4.23", "3.5.3", "3.5.30", "3.6.0-rc.1", "3.7.1", "4.0.0"]) {
-      checkVersion(version);
-    }
-  });
-
-  it("is noted where a later one is advised", () => {
-    for (const version of ["3.4.23", "3.5.25", "3.6.4"]) {
-      expect(versionNotes(version).join()).toContain(version);
-    }
-    for (const version of ["3.5.26", "3.6.5", "3.7.0"]) expect(versionNotes(version)).toEqual([]);
-  });
-});
-
 describe("what etcd answers", () => {
   const kindOf = (code: number, message: string) => {
     const error = errorOf(code, message);
@@ -72,6 +53,7 @@ describe("what etcd answers", () => {
     expect(kindOf(7, "etcdserver: permission denied")).toBe("forbidden");
     expect(kindOf(16, "etcdserver: invalid auth token")).toBe("token");
     expect(kindOf(3, "etcdserver: revision of auth store is old")).toBe("token");
+    expect(kindOf(9, "etcdserver: authentication is not enabled")).toBe("no_users");
     expect(kindOf(11, "etcdserver: mvcc: required revision has been compacted")).toBe("compacted");
   });
 

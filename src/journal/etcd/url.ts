@@ -3,7 +3,7 @@
 //     etcd://[user:password@]host:2379,host:2379/prefix         without TLS
 //     etcds://…  or  ?ca=file&cert=file&key=file                with TLS
 //
-// `ca` is whom to trust besides the system's own list; `cert` and `key` are for etcds that ask clients
+// `ca` is whom to trust, and then nobody else; without it, whom Node trusts (Mozilla's list). `cert` and `key` are for etcds that ask clients
 // for a certificate. User and password are percent-encoded where they hold `:`, `@` or `/`.
 
 import { readFileSync } from "node:fs";

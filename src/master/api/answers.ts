@@ -50,13 +50,16 @@ export function isUnchanged(
   const coding = isPacked(request.headers, text) ? "-gzip" : "";
   const tag = `"${hash("sha1", text, "base64url").slice(0, 22)}${coding}"`;
   reply.header("etag", tag);
-  const { "if-none-match": known } = request.headers;
-  if (known === undefined) return false;
-  // Weak comparison (RFC 9110, 13.1.2): what a proxy has made weak is the same text.
-  const tags = known.split(",").map((one) => one.trim().replace(/^W\//, ""));
-  if (!tags.includes(tag) && !tags.includes("*")) return false;
+  if (!hasAlready(request, tag)) return false;
   reply.code(304);
   return true;
+}
+
+/** Whether the client has what this ETag names, as `If-None-Match` says. */
+export function hasAlready({ headers }: FastifyRequest, tag: string): boolean {
+  // Weak comparison (RFC 9110, 13.1.2): what a proxy has made weak is the same text.
+  const known = headers["if-none-match"]?.split(",").map((one) => one.trim().replace(/^W\//, ""));
+  return known !== undefined && (known.includes(tag) || known.includes("*"));
 }
 
 /** `Prefer: wait=30` (RFC 7240) in milliseconds. */

@@ -92,6 +92,7 @@ async function handle(
   reply: FastifyReply,
 ): Promise<unknown> {
   const route: Route = routes[name];
+  await context.reads.checkSeen(request);
   if (route.method === "GET") {
     const wanted = parse(readQuery, request.query, "bad_request", "The query") as ReadQuery;
     await context.reads.ready(wanted);

@@ -3,6 +3,7 @@
 import type { JobSpec } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
 import type { JobRow } from "../archive/archive.ts";
+import { commandOf, wholeCommandOf } from "./views.ts";
 
 /** The view, and the spec beside it. */
 interface RowJson extends JobView {
@@ -10,8 +11,14 @@ interface RowJson extends JobView {
 }
 
 export function viewOfRow(row: JobRow): JobView {
-  const { spec: _, ...view } = JSON.parse(row.json) as RowJson;
-  return { ...view, reason: view.reason ?? null, retired: row.retired }; // older rows do not say
+  const { spec, ...view } = JSON.parse(row.json) as RowJson;
+  // Older rows do not say a reason.
+  const reason = view.reason ?? null;
+  return { ...view, ...commandOf(spec.code), reason, retired: row.retired };
+}
+
+export function wholeViewOfRow(row: JobRow): JobView {
+  return { ...viewOfRow(row), ...wholeCommandOf(specOfRow(row).code) };
 }
 
 export function specOfRow(row: JobRow): JobSpec {

@@ -5,10 +5,10 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { ask } from "../context.ts";
-import { jobView } from "./views.ts";
+import { jobView, wholeJobView } from "./views.ts";
 import type { Answer, ApiContext, Call } from "./handlers.ts";
 import { awaitEnd } from "./job-end.ts";
-import { viewOfRow } from "./job-rows.ts";
+import { viewOfRow, wholeViewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { toPart } from "./parts.ts";
 import { checkRoom, securePayloads } from "./submit.ts";
@@ -80,7 +80,7 @@ function leftTheState(context: ApiContext, job: number): Promise<JobView | undef
 export async function job(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);
   const ms = call.query.wait ?? 0;
-  const see = () => seeJob(context, number, jobView, viewOfRow);
+  const see = () => seeJob(context, number, wholeJobView, wholeViewOfRow);
   if (ms === 0) return see();
   // First listen, then look: an end in between is heard.
   let stop = () => {};

@@ -3,6 +3,8 @@
 //
 //   LT1  A position is sent once. A part that is missing is a record that says so, and where the log goes on.
 //   LT2  A log whose worker may still come, and have more, is cut and not ended: its reader asks again.
+//   LT3  A log that looks whole may have lost its end in a power cut, on every disk. The recorded end of the attempt says
+//        how much was printed.
 
 import type { SkeinError } from "../../protocol/errors.ts";
 import { encodeLogMissing, LogRecordReader } from "../../protocol/log-record.ts";
@@ -19,6 +21,8 @@ export interface Ran {
   readonly worker: string;
   /** It has not ended, as far as is known here. */
   readonly live: boolean;
+  /** So many bytes it printed, by its recorded end; 0 when that is not known. */
+  readonly printed: number;
 }
 
 export interface TrailOptions {
@@ -44,6 +48,9 @@ export class LogTrail {
   #first: LogBytes | null = null;
   /** Of what was sent. */
   readonly #records = new LogRecordReader();
+  /** Bytes that the attempt printed, of what was sent. */
+  #shown = 0;
+  #saidMissing = false;
   #away = false;
   /** Why the worker does not. */
   #why = "";
@@ -91,6 +98,21 @@ export class LogTrail {
   /** Resolves with true when the log is whole, or what is missing was said; else the reader is to be cut. */
   async copy(to: LogBody): Promise<boolean> {
     const body = this.#watched(to);
+    const isDone = await this.#copyAll(body);
+    if (isDone) await this.#sayLost(body);
+    return isDone;
+  }
+
+  /** LT3. A reader that comes for the rest alone has seen how much there was before. */
+  async #sayLost(body: LogBody): Promise<void> {
+    const { from, ran } = this.#o;
+    const lost = ran.printed - this.#shown;
+    if (from > 0 || this.#saidMissing || lost <= 0) return;
+    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a machine may have lost its power`;
+    await body.write(missing(this.#position, words));
+  }
+
+  async #copyAll(body: LogBody): Promise<boolean> {
     if (this.#pieces) {
       const problem = await this.#pieces.copy(body);
       this.#position = this.#pieces.next;
@@ -112,7 +134,10 @@ export class LogTrail {
       begin: () => body.begin(),
       onStop: (listener) => body.onStop(listener),
       write: (bytes) => {
-        this.#records.push(bytes);
+        for (const record of this.#records.push(bytes)) {
+          if (record.missing) this.#saidMissing = true;
+          else this.#shown += record.bytes.length;
+        }
         return body.write(bytes);
       },
     };

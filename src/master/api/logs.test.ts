@@ -6,10 +6,11 @@ import { ApiWorld, settled } from "./api-world.fixture.ts";
 
 let world: ApiWorld;
 let job: string;
+let worker: number;
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  const worker = await world.register();
+  worker = await world.register();
   job = await world.submit([1]);
   await settled();
   await world.work(worker, job);
@@ -69,6 +70,17 @@ describe("logs that workers have pushed", () => {
     );
     expect(found.end).toBe(a.length + b.length + c.length);
     expect((await read(`?from=${a.length}`)).header).toContain("9 bytes are missing");
+  });
+
+  test("say how much of what was printed is lost, though they look whole", async () => {
+    job = await world.submit([1]);
+    await settled();
+    await world.work(worker, job, () => ({ text: "1", logBytes: 10 }));
+    await push(stdout("one\n"), 0, pieceFlags.ends);
+    const words =
+      "[skein] 6 of the 10 bytes that it printed are lost: a machine may have lost its power\n";
+    expect(await read()).toMatchObject({ status: 200, text: "one\n", missing: words });
+    expect(await read("?grep=two")).toMatchObject({ text: "", missing: words });
   });
 
   test("are searched: a text, the last lines, one stream", async () => {

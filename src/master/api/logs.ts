@@ -97,23 +97,27 @@ async function whereItRan(
   task: number,
   wanted: number | undefined,
 ): Promise<Ran> {
-  const live = await seeJob<Ran>(
+  const latest = await seeJob<Ran>(
     context,
     job,
     (found, state) => {
       if (task >= found.tasks.count) throw noSuchTask(found.id, task);
       const worker = state.workers.get(workerOf(found.tasks, task))?.info.id ?? "";
       const live = stateOf(found.tasks, task) === taskState.assigned;
-      return { job: found.id, attempt: attemptOf(found.tasks, task), worker, live };
+      return { job: found.id, attempt: attemptOf(found.tasks, task), worker, live, printed: 0 };
     },
-    ({ id }) => ({ job: id, attempt: 0, worker: "", live: false }),
+    ({ id }) => ({ job: id, attempt: 0, worker: "", live: false, printed: 0 }),
   );
-  if (live.worker !== "" && (wanted ?? live.attempt) === live.attempt) return live;
+  const isLatest = latest.worker !== "" && (wanted ?? latest.attempt) === latest.attempt;
+  if (isLatest && latest.live) return latest;
   const { outcome, attempts } = await context.master.archive.task(job, task);
   const known = outcome ? [...attempts, outcome] : attempts;
   const ran = known.filter(({ worker }) => worker !== "").toSorted((a, b) => a.attempt - b.attempt);
-  const found = wanted === undefined ? ran.at(-1) : ran.find(({ attempt }) => attempt === wanted);
-  if (found) return { job: live.job, attempt: found.attempt, worker: found.worker, live: false };
+  const attempt = isLatest ? latest.attempt : wanted;
+  const found = attempt === undefined ? ran.at(-1) : ran.find((one) => one.attempt === attempt);
+  const printed = found?.logBytes ?? 0;
+  if (isLatest) return { ...latest, printed };
+  if (found) return { ...latest, attempt: found.attempt, worker: found.worker, printed };
   const what = wanted === undefined ? "It was not started" : `There is no attempt ${wanted}`;
-  throw new SkeinError("not_found", `${what}: task ${live.job}/${task} has no log to show.`);
+  throw new SkeinError("not_found", `${what}: task ${latest.job}/${task} has no log to show.`);
 }

@@ -184,6 +184,8 @@ const problemSchema: Json = {
     retryable: { type: "boolean" },
     instance: { type: "string", description: "The request's id, as in the master's log" },
     leader: { type: "string", description: "Of not_leading: the address of the one that leads" },
+    job: { type: "string", description: "Of key_reused: the job that the key stands for" },
+    bundle: { type: "string", description: "Of key_reused: the hash of that job's bundle" },
     errors: {
       type: "array",
       items: {

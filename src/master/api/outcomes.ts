@@ -29,7 +29,8 @@ interface Format {
   readonly type: string;
   readonly blocks: (blocks: readonly RecordedBlock[]) => Uint8Array;
   readonly end: (end: Extract<FeedItem, { kind: "end" }>) => Uint8Array;
-  readonly pulse: Uint8Array;
+  /** Undefined where nothing can be said that a reader would not take for an outcome. */
+  readonly pulse: Uint8Array | undefined;
 }
 
 export async function outcomes(
@@ -40,6 +41,7 @@ export async function outcomes(
   const after = query.after === undefined ? start : parsePosition(query.after);
   if (!after) throw new SkeinError("bad_request", "after: a position is written index.n");
   const format = wantsLines(request) ? lineFormat : blockFormat;
+  await context.reads.checkReached(after.index);
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
   const follow = query.follow === "1";
@@ -80,7 +82,7 @@ async function copy(feed: OutcomeFeed, format: Format, body: BodyStream): Promis
 
 function beat(body: BodyStream, format: Format): void {
   // Every write is of whole records, so a pulse falls between two.
-  if (body.over || !body.quiet() || body.waiting > 0) return;
+  if (!format.pulse || body.over || !body.quiet() || body.waiting > 0) return;
   // A reader that goes just now is noticed by the write of the next record.
   body.write(format.pulse)?.catch(() => {});
 }
@@ -106,7 +108,8 @@ const lineFormat: Format = {
   type: linesType,
   blocks: (blocks) => Buffer.from(blocks.map(linesOf).join("")),
   end: () => new Uint8Array(0),
-  pulse: Buffer.from("\n"),
+  // Every line is JSON: an empty one would end many a reader.
+  pulse: undefined,
 };
 
 function linesOf({ block }: RecordedBlock): string {

@@ -10,10 +10,11 @@ import type { OverviewBrief, OverviewView, SeriesView } from "../../protocol/pic
 import type { Master } from "../context.ts";
 import { look } from "../context.ts";
 import { cpus, oldestWait } from "../series.ts";
-import { countsOf, iso } from "./views.ts";
+import { commandOf, countsOf, iso } from "./views.ts";
 import { JsonText } from "./handlers.ts";
 import type { ApiContext, Call } from "./handlers.ts";
-import { inQueues, jobCounts, problemsOf, verdictOf } from "./status.ts";
+import { inQueues, problemsOf } from "./attention.ts";
+import { jobCounts, verdictOf } from "./status.ts";
 
 const sharedMs = 500;
 const workersMax = 1_000;
@@ -120,6 +121,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
     running: running.slice(0, runningMax).map((job) => ({
       id: job.id,
       task: job.spec.task,
+      ...commandOf(job.spec.code),
       queue: job.spec.queue,
       tasks: job.tasks.count,
       counts: countsOf(job),

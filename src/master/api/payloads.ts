@@ -9,6 +9,7 @@ import { notLeading } from "../leading/not-leading.ts";
 import { stream } from "./stream-answer.ts";
 import { answered } from "./handlers.ts";
 import type { Answer, ApiContext, Call } from "./handlers.ts";
+import { hasAlready } from "./answers.ts";
 import { sendProblem } from "./problems.ts";
 
 export async function putPayload(
@@ -27,6 +28,7 @@ export async function putPayload(
   }
   const size = await master.payloads.put(hash, bodyOf(request), {
     maxBytes: limits.payloadBytesMax,
+    bytes: length,
   });
   await master.copies.secure([hash]);
   return { hash, size };
@@ -49,6 +51,14 @@ export async function payload(
   const source = request.headers[fromPeerHeader] === undefined ? copies : payloads;
   const size = await source.size(hash);
   if (size === undefined) throw missing(master, `Payload ${hash} is not stored.`);
+  const tag = `"${hash}"`;
+  const immutable = "private, max-age=31536000, immutable";
+  if (hasAlready(request, tag)) {
+    reply.hijack();
+    const headers = { ...context.reads.headers(), etag: tag, "cache-control": immutable };
+    reply.raw.writeHead(304, headers).end();
+    return answered;
+  }
   const isHead = request.method === "HEAD";
   const range = isHead ? undefined : parseRange(request.headers.range, size);
   if (range === "outside") {
@@ -61,9 +71,9 @@ export async function payload(
     "content-length": end - start,
     "accept-ranges": "bytes",
     // The bytes of a hash never change; they are anybody's, so a browser must not show them as a page.
-    "cache-control": "private, max-age=31536000, immutable",
+    "cache-control": immutable,
     "content-disposition": "attachment",
-    etag: `"${hash}"`,
+    etag: tag,
     ...(range && { "content-range": `bytes ${start}-${end - 1}/${size}` }),
   };
   const type = "application/octet-stream";

@@ -5,11 +5,14 @@
 //   GET /v1/peer/archive        as of now, made for this answer
 //   GET /v1/peer/history        {"files": [{name, first, last, bytes}]}
 //   GET /v1/peer/history/:file  one of them
+//   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest batch that is durable here
 
 import { createReadStream } from "node:fs";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { SkeinError } from "../../protocol/errors.ts";
-import { fileNameHeader, peerFilePaths } from "../peers/peer-http.ts";
+import { positionOf } from "../../core/elections.ts";
+import { look } from "../context.ts";
+import { fileNameHeader, peerFilePaths, peerPositionPath } from "../peers/peer-http.ts";
 import type { PeerFile } from "../peers/peer-files.ts";
 import { stream } from "./stream-answer.ts";
 import type { ApiContext } from "./handlers.ts";
@@ -24,6 +27,7 @@ export function bindPeerRoutes(app: FastifyInstance, context: ApiContext): void 
     return send(context, await files.archive(), request, reply);
   });
   app.get(peerFilePaths.history, async () => ({ files: await files.history() }));
+  app.get(peerPositionPath, async () => ({ position: await look(context.master, positionOf) }));
   app.get(`${peerFilePaths.history}/:file`, async (request, reply) => {
     const { file } = request.params as { file: string };
     return send(context, await files.historyFile(file), request, reply);

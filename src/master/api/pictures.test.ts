@@ -154,7 +154,7 @@ describe("the overview", () => {
     expect(await verdict()).toBe("Healthy: no worker has joined yet.");
     await world.register("w1");
     await world.post("/v1/workers/w1/cordon");
-    expect(await verdict()).toBe("Healthy: no worker takes work now.");
+    expect(await verdict()).toBe("No worker takes work: w1 takes nothing new.");
   });
 
   test("has what runs, however many jobs came after it", async () => {

@@ -7,6 +7,7 @@ import type { z } from "zod";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import type { ErrorCode } from "../../protocol/errors.ts";
+import { detailOf, sentenceOf } from "./schema-words.ts";
 
 export const problemType = "application/problem+json";
 
@@ -75,13 +76,13 @@ function toSkeinError(error: unknown): SkeinError | undefined {
 
 /** What a schema refused, field by field. */
 export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
-  const fields = error.issues.slice(0, 20).map(({ path, message }) => ({
-    pointer: path.map((step) => `/${escaped(String(step))}`).join(""),
-    detail: message,
+  const fields = error.issues.slice(0, 20).map((issue) => ({
+    pointer: issue.path.map((step) => `/${escaped(String(step))}`).join(""),
+    detail: detailOf(issue),
   }));
-  const [first] = fields;
-  const where = first?.pointer ? `${what}${first.pointer}` : what;
-  return new SkeinError(code, `${where}: ${first?.detail ?? "it does not fit"}`, { fields });
+  const [first] = error.issues;
+  const message = first ? sentenceOf(what, first) : `${what} does not fit.`;
+  return new SkeinError(code, message, { fields });
 }
 
 /** As a step of a JSON pointer (RFC 6901). */

@@ -2,6 +2,7 @@
 // put in its place. A line that begins with "@" is no result, and no JSON, so that no reader takes it for one:
 //
 //   @{"task":3,"state":"failed","reason":"error","error":{…}}      it has none, and never will
+//   @{"task":3,"state":"failed","gone":true, …}                    it succeeded, and its result was lost since
 //   @{"task":4,"state":"unfinished"}                               it has none yet (without follow=1)
 //   @{"stored":{"hash":…,"size":…,"encoding":"bytes"}}             it is bytes: GET /v1/payloads/{hash}
 //
@@ -165,7 +166,8 @@ class ResultLines {
       // The leader has it (A1): before the first byte this is told, later the reader is cut and comes back.
       if (!this.#context.master.loop.leads) throw notLeading(this.#context.master);
       const reason = "payload_gone";
-      this.#note({ task, state: "failed", reason, error: { name: reason, message: "it is gone" } });
+      const error = { name: reason, message: "it is gone" };
+      this.#note({ task, state: "failed", reason, error, gone: true });
       return;
     }
     for await (const piece of read.stream) {

@@ -19,6 +19,7 @@ import type { ApiContext, Call } from "./handlers.ts";
 import { specOfRow, viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { requestKey } from "./request-key.ts";
+import { piecesOf } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
 import type { TraceHeader } from "./submit-trace.ts";
 import { checkRoom, newJobId, securePayloads } from "./submit.ts";
@@ -68,8 +69,9 @@ export async function retry(
     });
   }
   const { code } = source.spec;
-  if (code.kind === "function") await securePayloads(master, [code.bundle]);
-  const parts = failedParts(master.archive, number);
+  const pieces = piecesOf(code);
+  await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces);
+  const parts = failedParts(master.archive, number, pieces);
   const first = await some(parts, partsAtOnce);
   if (first.items.length === 0) {
     throw new SkeinError("conflict", `All tasks of job ${source.id} succeeded.`, {
@@ -150,7 +152,12 @@ async function some(parts: AsyncGenerator<PartInput>, most: number): Promise<Som
 
 // ── inputs of what did not succeed ───────────────────────────────────────────────────────
 
-async function* failedParts(archive: Archive, job: number): AsyncGenerator<PartInput> {
+/** Each part also names what its commands read on stdin. */
+async function* failedParts(
+  archive: Archive,
+  job: number,
+  pieces: readonly string[],
+): AsyncGenerator<PartInput> {
   const tasks = await failedTasks(archive, job);
   let lines: Uint8Array[] = [];
   let bytes = 0;
@@ -164,7 +171,7 @@ async function* failedParts(archive: Archive, job: number): AsyncGenerator<PartI
     for (let n = 0; n < found.count; n++) {
       const line = found.bytes.subarray(offsets[n], offsets[n + 1]);
       if (bytes + line.length > limits.partBytesMax) {
-        yield partOf(lines);
+        yield partOf(lines, pieces);
         lines = [];
         bytes = 0;
       }
@@ -173,7 +180,7 @@ async function* failedParts(archive: Archive, job: number): AsyncGenerator<PartI
     }
     i += found.count;
   }
-  if (lines.length > 0) yield partOf(lines);
+  if (lines.length > 0) yield partOf(lines, pieces);
 }
 
 /** Numbers of the tasks that failed or were cancelled, ascending. */
@@ -192,9 +199,9 @@ async function failedTasks(archive: Archive, job: number): Promise<Uint32Array> 
   return Uint32Array.from(found).sort();
 }
 
-function partOf(lines: readonly Uint8Array[]): PartInput {
+function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
   const bytes = new Uint8Array(Buffer.concat(lines));
-  const payloads = lines.filter(isReferenceLine).flatMap(storedIn);
+  const payloads = [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces];
   return { bytes, count: lines.length, sum: crc32(bytes), payloads };
 }
 

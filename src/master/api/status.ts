@@ -1,9 +1,7 @@
 // GET /v1/status: the cluster in one answer. What is wrong comes first, in a sentence with what to do.
 
-import { listed } from "../../core/explain/explain.ts";
 import { lasting } from "../../core/explain/forecast.ts";
 import type { State, Worker } from "../../core/state.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { TaskCounts } from "../../protocol/model.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
 import type { MasterView, StatusView } from "../../protocol/views.ts";
@@ -12,8 +10,8 @@ import { look } from "../context.ts";
 import { freshLeader } from "../leading/not-leading.ts";
 import { cpus, oldestWait } from "../series.ts";
 import { countsOf } from "./views.ts";
+import { inQueues, problemsOf } from "./attention.ts";
 import type { Answer, ApiContext } from "./handlers.ts";
-import { rangesText } from "./lookup.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
 
@@ -111,108 +109,6 @@ export function verdictOf(master: Master, state: State, time: number): string {
   return problems.length > 0 ? problems.join(" ") : healthy(state, time);
 }
 
-export interface Problem {
-  readonly level: "warn" | "bad";
-  /** One sentence or two. */
-  readonly text: string;
-  /** A command that mends it, where there is one. */
-  readonly hint: string | null;
-  /** Where a dashboard shows more. */
-  readonly link: string | null;
-}
-
-function bad(text: string, hint: string | null = null, link: string | null = null): Problem {
-  return { level: "bad", text, hint, link };
-}
-
-function warn(text: string, hint: string | null = null, link: string | null = null): Problem {
-  return { level: "warn", text, hint, link };
-}
-
-/** What is wrong, the worst first as far as it is known. */
-export function problemsOf(master: Master, state: State, time: number): Problem[] {
-  return [
-    ...ofMaster(master),
-    ...ofWorkers(state, time),
-    ...ofFaults(master, state),
-    ...ofQueues(state),
-  ];
-}
-
-function ofMaster(master: Master): Problem[] {
-  const problems: Problem[] = [];
-  const { share } = master.usage();
-  if (!master.loop.leads) problems.push(warn(standsBy(master), null, "/masters"));
-  if (master.archive.trouble) {
-    problems.push(bad(`The archive cannot be written: ${master.archive.trouble.message}.`));
-  }
-  if (master.archive.lacks.length > 0) {
-    const lost = `The archive lacks batches ${rangesText(master.archive.lacks)}`;
-    problems.push(bad(`${lost}: results recorded there are gone. Restore it from a backup.`));
-  }
-  if (share >= limits.refuseSubmitsAt) {
-    const percent = Math.floor(share * 100);
-    const full = `The journal or its disk is ${percent} % full`;
-    problems.push(bad(`${full}: submits are refused. Free space.`, null, "/masters"));
-  }
-  return problems;
-}
-
-function ofWorkers(state: State, time: number): Problem[] {
-  const problems: Problem[] = [];
-  if (state.brakeUntil > time) {
-    const text = "Many workers fell silent at once: their work waits, at most a minute.";
-    problems.push(bad(text, null, "/workers"));
-  }
-  const workers = [...state.workers.values()];
-  const { waiting } = inQueues(state);
-  if (countIn(workers, "active") === 0 && waiting > 0) {
-    const wait = waiting === 1 ? "1 task waits" : `${waiting} tasks wait`;
-    const text = `No worker is active, and ${wait}. Start one: "skein worker".`;
-    problems.push(bad(text, "skein worker", "/workers"));
-  }
-  const idsOf = (name: Worker["state"]) =>
-    workers.filter((worker) => worker.state === name).map(({ info }) => info.id);
-  const silent = idsOf("suspect");
-  if (silent.length > 0) {
-    const text = `${beingWorkers(silent)} silent for a few seconds.`;
-    problems.push(warn(text, null, placeOf(silent)));
-  }
-  const lost = idsOf("lost");
-  if (lost.length > 0) {
-    const text = `${beingWorkers(lost)} lost: what ran there starts elsewhere.`;
-    const hint = `skein worker remove ${lost.slice(0, 5).join(" ")}`;
-    problems.push(warn(text, hint, placeOf(lost)));
-  }
-  return problems;
-}
-
-/** Those that take work although they fail it. */
-function ofFaults({ workerEnds }: Master, state: State): Problem[] {
-  const problems: Problem[] = [];
-  for (const { number, info, state: word } of state.workers.values()) {
-    const { fault } = workerEnds.of(number);
-    if (fault === null || (word !== "active" && word !== "suspect")) continue;
-    const { id } = info;
-    problems.push(warn(`Worker ${id} ${fault}.`, `skein worker cordon ${id}`, `/workers/${id}`));
-  }
-  return problems.slice(0, 3);
-}
-
-function ofQueues(state: State): Problem[] {
-  const paused = [...state.queues.values()].filter((queue) => queue.paused && queue.waiting > 0);
-  return paused.slice(0, 3).map(({ name, waiting }) => {
-    const text = `Queue "${name}" is paused, and ${waiting} tasks wait in it.`;
-    return warn(text, `skein queue resume ${name}`, "/queues");
-  });
-}
-
-function standsBy(master: Master): string {
-  const leader = freshLeader(master);
-  if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
-  return "No master is known to lead: nothing is taken or started.";
-}
-
 function healthy(state: State, time: number): string {
   const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
   const running = workers.reduce((sum, { activeCount }) => sum + activeCount, 0);
@@ -232,25 +128,4 @@ function healthy(state: State, time: number): string {
 
 function workersText(count: number): string {
   return count === 1 ? "1 worker" : `${count} workers`;
-}
-
-function beingWorkers(ids: readonly string[]): string {
-  return ids.length === 1
-    ? `Worker ${listed(ids)} is`
-    : `${ids.length} workers (${listed(ids)}) are`;
-}
-
-/** Where the dashboard shows them. */
-function placeOf([id = "", ...others]: readonly string[]): string {
-  return others.length === 0 ? `/workers/${encodeURIComponent(id)}` : "/workers";
-}
-
-export function inQueues(state: State): { readonly waiting: number; readonly assigned: number } {
-  let waiting = 0;
-  let assigned = 0;
-  for (const queue of state.queues.values()) {
-    waiting += queue.waiting;
-    assigned += queue.assigned;
-  }
-  return { waiting, assigned };
 }

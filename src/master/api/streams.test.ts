@@ -262,6 +262,13 @@ describe("payloads", () => {
       "0123456789",
       "bytes",
     ]);
+    const known = { "if-none-match": String(whole.headers["etag"]), range: "bytes=2-4" };
+    const again = await world.get(path, { headers: known });
+    expect([again.status, again.text, again.headers["etag"]]).toEqual([
+      304,
+      "",
+      known["if-none-match"],
+    ]);
     const part = await world.get(path, { headers: { range: "bytes=2-4" } });
     expect([part.status, part.text, part.headers["content-range"]]).toEqual([
       206,

@@ -1,7 +1,8 @@
 // The body of a submit: a head (what the job is told) and lines of inputs, kept as the bytes they are (K2).
 
 import { SkeinError } from "../../protocol/errors.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { commandsLabel } from "../../protocol/model.ts";
+import type { Code, JobSpec } from "../../protocol/model.ts";
 import { submitSchema } from "../../protocol/job-spec.ts";
 import { json } from "./bind.ts";
 import { schemaError } from "./problems.ts";
@@ -61,8 +62,31 @@ function fromJson(bytes: Uint8Array): SubmitBody {
 function parseHead(value: unknown): SubmitHead {
   const parsed = headSchema.safeParse(value);
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
-  const { spec, key, open, payloads } = parsed.data;
-  return { spec: { ...spec, by: "token", retryOf: null }, key, open, payloads };
+  const { spec, key, open } = parsed.data;
+  const pieces = piecesOf(spec.code);
+  if (open && pieces.length > 0) {
+    throw new SkeinError("invalid", "A job with a stdin of its own is submitted whole, not open.");
+  }
+  const payloads = [...parsed.data.payloads, ...pieces];
+  return {
+    spec: { ...spec, by: "token", retryOf: null, needs: needsOf(spec) },
+    key,
+    open,
+    payloads,
+  };
+}
+
+/** Payloads that the job's commands read on stdin: kept as long as its inputs are. */
+export function piecesOf(code: Code): readonly string[] {
+  const pieces = code.kind === "command" ? (code.pieces ?? []) : [];
+  return [...new Set(pieces.map(({ hash }) => hash))];
+}
+
+/** What only newer workers know goes to no other: an older one would run the command without a word, and wrongly. */
+function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["needs"] {
+  const asksMore = code.kind === "command" && (code.fill ?? code.cwd ?? code.pieces) !== undefined;
+  if (!asksMore) return needs;
+  return { ...needs, required: { ...needs.required, [commandsLabel.name]: commandsLabel.value } };
 }
 
 function remember(name: string, head: SubmitHead): SubmitHead {

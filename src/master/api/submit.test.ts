@@ -83,7 +83,28 @@ describe("a submit", () => {
     const spec = { ...commandSpec, retry: { attempts: 0 } };
     const { status, json } = await world.post("/v1/jobs", { spec });
     expect(status).toBe(422);
-    expect(json["errors"]).toMatchObject([{ pointer: "/spec/retry/attempts" }]);
+    const detail = "must be at least 1";
+    expect(json["errors"]).toEqual([{ pointer: "/spec/retry/attempts", detail }]);
+    expect(json["detail"]).toBe("The body: retry.attempts must be at least 1.");
+  });
+
+  test.each([
+    [{ priority: 2_000 }, "priority must be at most 1000"],
+    [{ task: undefined }, "task is missing"],
+    [{ labels: { shot: 1 } }, "labels.shot must be a text"],
+    [{ retry: { attempts: 1.5 } }, "retry.attempts must be a whole number"],
+    [{ onFailure: "wait" }, 'onFailure must be "continue" or "stop"'],
+    [{ queue: "a b" }, "queue must be letters, digits and _ . : @ # -, at most 128"],
+    [{ needs: { amounts: { cpu: 0 } } }, "needs.amounts: at least one amount above 0"],
+    [{ code: { kind: "command", argv: [] } }, "code.argv must have at least 1 item"],
+  ])("with %j is refused in a sentence", async (fields, sentence) => {
+    const { json } = await world.post("/v1/jobs", { spec: { ...commandSpec, ...fields } });
+    expect(json["detail"]).toBe(`The body: ${sentence}.`);
+  });
+
+  test("names a field that is not known", async () => {
+    const { json } = await world.post("/v1/jobs", { spec: { ...commandSpec, prioritty: 1 } });
+    expect(json["detail"]).toBe("The body has a field that is not known: prioritty.");
   });
 
   test("larger than a batch is refused with what to do instead", async () => {
@@ -141,6 +162,27 @@ describe("an idempotency key", () => {
     await world.post("/v1/jobs", body, { headers });
     const { status, json } = await world.post("/v1/jobs", { ...body, inputs: [2] }, { headers });
     expect([status, json["code"]]).toEqual([409, "key_reused"]);
+  });
+
+  test("names the job that it stands for, and what is different now", async () => {
+    const key = "squares-v1";
+    const submit = async (spec: object, inputs = [1]) => {
+      const { json } = await world.post("/v1/jobs", { spec, key, inputs });
+      return json;
+    };
+    const first = await submit(commandSpec);
+    const id = String(first["id"]);
+    const since = `The key "squares-v1" stands for job ${id.slice(0, 8)}, submitted just now with`;
+    const code = { ...commandSpec.code, argv: ["false"] };
+    expect(await submit({ ...commandSpec, code })).toMatchObject({
+      code: "key_reused",
+      detail: `${since} other code.`,
+      hint: "Use another key.",
+      job: id,
+    });
+    expect(await submit(commandSpec, [2])).toMatchObject({ detail: `${since} other inputs.` });
+    const options = { ...commandSpec, priority: 3 };
+    expect(await submit(options)).toMatchObject({ detail: `${since} other options.` });
   });
 
   test("of the user's own may end in a number, and is not taken for a client's", async () => {

@@ -12,13 +12,13 @@ import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { JobView } from "../../protocol/views.ts";
 import type { Master } from "../context.ts";
-import { toError } from "../context.ts";
 import { jobView } from "./views.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { JsonText } from "./handlers.ts";
 import type { ApiContext, Call } from "./handlers.ts";
 import { awaitEnd } from "./job-end.ts";
 import { viewOfRow } from "./job-rows.ts";
+import { refusalOf } from "./key-reused.ts";
 import { seeJob } from "./lookup.ts";
 import { toParts } from "./parts.ts";
 import { requestKey } from "./request-key.ts";
@@ -121,7 +121,7 @@ function decided(
   return new Promise((settle, reject) => {
     // In this callback, and only here, the state is durable and nothing has come after it.
     loop.request(decision, bytes, (answer) => {
-      if (!answer.ok) return reject(toError(answer));
+      if (!answer.ok) return void refusalOf(context, decision, answer).then(reject);
       const { job, isNew } = answer;
       const resolve = (text: JsonText | Promise<JsonText>) =>
         settle(isNew ? text : Promise.resolve(text).then(asKnown));

@@ -13,6 +13,14 @@ function words(engine: string, standbys: number, members?: number, survivesStopp
   } as unknown as Master);
 }
 
+test("a journal in memory is lost at a reboot, and that is said", () => {
+  const journal = { engine: "sqlite", inMemory: "tmpfs" };
+  const master = { journal, loop: { leads: true }, peers: { live: () => [] }, leadership: {} };
+  expect(survives(master as unknown as Master)).toMatch(
+    /All is lost at a reboot: the journal is in memory \(tmpfs\)\.$/,
+  );
+});
+
 test.each([
   [words("memory", 2), "Nothing survives: the journal is in memory."],
   [

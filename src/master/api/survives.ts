@@ -14,7 +14,13 @@ export function survives(master: Master): string {
   const live = 1 + peers.live().length;
   const words = wordsFor(journal.engine, live, journal.members?.());
   const stopped = live > 1 && leadership.survivesStopped?.() === false;
-  return stopped ? `${words} A leader that is stopped but not dead is not survived.` : words;
+  return [
+    words,
+    ...(stopped ? ["A leader that is stopped but not dead is not survived."] : []),
+    ...(journal.inMemory === undefined
+      ? []
+      : [`All is lost at a reboot: the journal is in memory (${journal.inMemory}).`]),
+  ].join(" ");
 }
 
 function wordsFor(engine: string, live: number, members: number | undefined): string {

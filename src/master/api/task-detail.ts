@@ -4,11 +4,14 @@ import { assignedWall, attemptOf, stateOf, workerOf } from "../../core/columns.t
 import type { Job, State } from "../../core/state.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import { taskState } from "../../protocol/model.ts";
+import type { Code } from "../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../archive/archive.ts";
 import { attemptStateOf } from "../archive/ended-attempts.ts";
+import { taskCommandOf } from "./task-command.ts";
 import { iso } from "./views.ts";
 import type { ApiContext, Call } from "./handlers.ts";
+import { specOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { errorOf, parsed, reasonOf, runMsOf, storedOf } from "./outcome-json.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./tasks.ts";
@@ -28,11 +31,13 @@ export async function task(context: ApiContext, call: Call<"task">): Promise<Tas
   const number = call.params.task;
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
-  const { id, live } = await seeJob<{ id: string; live: Live | undefined }>(
+  const { id, code, live } = await seeJob<{ id: string; code: Code; live: Live | undefined }>(
     context,
     job,
-    (found, state) => ({ id: found.id, live: seeLive(context, state, found, number) }),
-    (row) => ({ id: row.id, live: undefined }),
+    (found, state) => {
+      return { id: found.id, code: found.spec.code, live: seeLive(context, state, found, number) };
+    },
+    (row) => ({ id: row.id, code: specOfRow(row).code, live: undefined }),
   );
   const [{ outcome, attempts }, lines] = await Promise.all([
     archive.task(job, number),
@@ -49,6 +54,7 @@ export async function task(context: ApiContext, call: Call<"task">): Promise<Tas
     ...view,
     ...(outcome && outcome.worker !== "" && ranOf(outcome)),
     attempts: all.toSorted((a, b) => a.attempt - b.attempt),
+    ...taskCommandOf(code, lines.bytes),
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };

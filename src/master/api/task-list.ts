@@ -16,6 +16,7 @@ import { viewOfRow } from "./job-rows.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { liveTasks } from "./live-tasks.ts";
 import { isByWorker } from "./task-sieve.ts";
+import { withInputs } from "./task-words.ts";
 import { endedTaskView, ranOf } from "./tasks.ts";
 import { tasksByWorker } from "./tasks-by-worker.ts";
 
@@ -27,17 +28,24 @@ export async function tasks(context: ApiContext, call: Call<"tasks">): Promise<P
   const wall = context.clock.wall();
   const scope = { resource: "tasks", of: number, wall, place: /^\d{1,9}$/ } as const;
   const listing = readListing(call.query, scope);
-  if (isByWorker(listing.terms)) return tasksByWorker(context, number, listing);
-  const page = await seeJob(
+  const page = isByWorker(listing.terms)
+    ? await tasksByWorker(context, number, listing)
+    : await pageOfJob(context, number, listing);
+  const { archive } = context.master;
+  const { items } = await withRuns(archive, number, page);
+  return { ...page, items: await withInputs(archive, number, items) };
+}
+
+function pageOfJob(context: ApiContext, number: number, listing: Listing): Promise<Page<TaskView>> {
+  return seeJob(
     context,
     number,
     (job, now) => livePage(context, now, job, listing),
     (row) => archivedPage(context, row, listing),
   );
-  return withRuns(context.master.archive, number, page);
 }
 
-/** Where those that have ended ran, and how long: the state does not keep it, the archive does. */
+/** Where those that have ended ran, how long, and their errors: the state does not keep it, the archive does. */
 async function withRuns(
   archive: Archive,
   job: number,
@@ -51,7 +59,13 @@ async function withRuns(
   const byTask = new Map(ran.map((one) => [one.task, one]));
   const items = page.items.map((view) => {
     const found = byTask.get(view.task);
-    return found && found.worker !== "" ? { ...view, ...ranOf(found) } : view;
+    if (!found) return view;
+    const { worker, message } = found;
+    return {
+      ...view,
+      ...(worker === "" ? {} : ranOf(found)),
+      ...(message === undefined ? {} : { message }),
+    };
   });
   return { ...page, items };
 }

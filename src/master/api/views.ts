@@ -5,8 +5,9 @@ import { unended } from "../../core/commands/end-job.ts";
 import { stoppedText } from "../../core/explain/stopped.ts";
 import { attemptOf, stateOf, workerOf } from "../../core/columns.ts";
 import type { Job, Queue, State, Worker } from "../../core/state.ts";
-import { endReason, taskState, taskStates } from "../../protocol/model.ts";
-import type { TaskCounts } from "../../protocol/model.ts";
+import { shortCommandLine } from "../../protocol/command-line.ts";
+import { commandsLabel, endReason, taskState, taskStates } from "../../protocol/model.ts";
+import type { Code, Labels, TaskCounts } from "../../protocol/model.ts";
 import type { JobView, QueueView, TaskView, WorkerView } from "../../protocol/views.ts";
 
 /** ISO 8601, or null for "not yet". */
@@ -33,7 +34,29 @@ export function jobStateOf(job: Job): JobView["state"] {
   return job.open ? "open" : "waiting";
 }
 
+/** A job in a list, and in answers that change one. */
 export function jobView(job: Job): JobView {
+  return { ...bareJobView(job), ...commandOf(job.spec.code) };
+}
+
+/** One job that was asked for. */
+export function wholeJobView(job: Job): JobView {
+  return { ...jobView(job), ...wholeCommandOf(job.spec.code) };
+}
+
+/** What a list shows of a command. */
+export function commandOf(code: Code): Pick<JobView, "command"> {
+  return code.kind === "command" ? { command: shortCommandLine(code.argv) } : {};
+}
+
+export function wholeCommandOf(code: Code): Pick<JobView, "argv" | "env" | "cwd"> {
+  if (code.kind !== "command") return {};
+  const { argv, env, cwd } = code;
+  return { argv: [...argv], env: Object.keys(env), ...(cwd === undefined ? {} : { cwd }) };
+}
+
+/** What the archive keeps beside the job's spec. */
+export function bareJobView(job: Job): JobView {
   const { spec } = job;
   return {
     id: job.id,
@@ -99,7 +122,7 @@ export function workerView(
     node: info.node,
     address: info.address,
     pool: info.pool,
-    labels: info.labels,
+    labels: ownLabels(info.labels),
     amounts: info.amounts,
     used: Object.fromEntries(worker.used),
     assigned: worker.activeCount + worker.aheadCount,
@@ -109,6 +132,11 @@ export function workerView(
     lastHour,
     fault,
   };
+}
+
+/** Those that people gave: not what a worker says of itself. */
+export function ownLabels(labels: Labels): Labels {
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== commandsLabel.name));
 }
 
 export function queueView(queue: Queue): QueueView {

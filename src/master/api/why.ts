@@ -7,9 +7,11 @@ import type { Change } from "../../core/explain/change.ts";
 import { counted } from "../../core/explain/forecast.ts";
 import type { InLine } from "../../core/explain/in-line.ts";
 import { outlook } from "../../core/explain/outlook.ts";
+import { isStuck } from "../../core/explain/stuck.ts";
 import type { Outlook } from "../../core/explain/outlook.ts";
 import { quantity, words } from "../../core/placement/filters.ts";
 import { asError } from "../../lib/as-error.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { taskName } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -21,11 +23,14 @@ import type { Master } from "../context.ts";
 import type { ApiContext, Call } from "./handlers.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { reasonOf, runMsOf } from "./outcome-json.ts";
+import { taskCommand } from "./task-command.ts";
 import { isRunning, noSuchTask } from "./tasks.ts";
+import { ownLabels } from "./views.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
 interface Live extends Explanation, Outlook {
+  readonly stuck: boolean;
   readonly id: string;
   readonly running: boolean;
   /** Attempts that its own failures may take (K4). */
@@ -33,18 +38,32 @@ interface Live extends Explanation, Outlook {
 }
 
 export async function why(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
-  const { master } = context;
   const { task } = params;
   const job = await findJob(context, params.job);
+  const said = await explained(context, job, task);
+  return { ...said, ...(await taskCommand(context, job, task)) };
+}
+
+async function explained(context: ApiContext, job: number, task: number): Promise<WhyView> {
+  const { master } = context;
   const live = await seeJob<Live | string>(
     context,
     job,
     (found, state, time) => {
       if (task >= found.tasks.count) throw noSuchTask(found.id, task);
       const running = isRunning(master, found, task);
-      const said = explain(state, found, task, time, running);
+      const { conditions } = master.sessions;
+      const waits = conditions
+        .unstored(state)
+        .find((one) => one.job === found.number && one.task === task);
+      const said = explain(state, found, task, time, {
+        started: running,
+        ailing: conditions.ailing(state),
+        unstored: waits?.why,
+      });
       const ahead = outlook(state, found, task, time);
-      return { id: found.id, running, tries: found.spec.retry.attempts, ...said, ...ahead };
+      const stuck = said.state === "ready" && isStuck(state, found, conditions.ailing(state));
+      return { id: found.id, running, tries: found.spec.retry.attempts, stuck, ...said, ...ahead };
     },
     ({ id }) => id,
   );
@@ -72,6 +91,7 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     reasons: reasons.map((reason) => ({ ...reason, workers: [...reason.workers] })),
     line: live.line && { tasks: live.line.tasks, jobs: live.line.jobs, text: lineText(live.line) },
     forecast: live.forecast,
+    stuck: live.stuck || stopped !== undefined,
     change: live.change.map(toStep),
     attempts: attemptsOf(record, live.tries),
   };
@@ -127,7 +147,7 @@ function toStep(change: Change): WhyView["change"][number] {
       };
     case "label":
       return {
-        text: `Start worker ${change.worker} anew with ${labelWords(change.labels)}.`,
+        text: `Start worker ${change.worker} anew with ${labelWords(change.labels) || "this version of Skein"}.`,
         command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
       };
     case "worker":
@@ -140,12 +160,12 @@ function toStep(change: Change): WhyView["change"][number] {
 
 function needWords(amounts: Amounts, labels: Labels): string {
   const parts = Object.entries(amounts).map(([name, amount]) => words(name, amount));
-  if (Object.keys(labels).length > 0) parts.push(labelWords(labels));
+  if (labelWords(labels) !== "") parts.push(labelWords(labels));
   return parts.length === 0 ? "a free slot" : parts.join(", ");
 }
 
 function labelWords(labels: Labels): string {
-  return Object.entries(labels)
+  return Object.entries(ownLabels(labels))
     .map(([name, value]) => `label ${name}=${value}`)
     .join(", ");
 }
@@ -162,14 +182,9 @@ function amountOptions(amounts: Amounts): string {
 }
 
 function labelOptions(labels: Labels): string {
-  return Object.entries(labels)
+  return Object.entries(ownLabels(labels))
     .map(([name, value]) => ` --label ${shellWord(`${name}=${value}`)}`)
     .join("");
-}
-
-/** A label's value may be any text, and the command is there to be pasted. */
-function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 // ── what became of its attempts ──────────────────────────────────────────────────────────

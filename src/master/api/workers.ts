@@ -33,7 +33,10 @@ export async function workers(
 function viewOf({ sessions, workerEnds }: Master, state: State, worker: Worker): WorkerView {
   const { number } = worker;
   const connected = sessions.isConnected(state, number);
-  return workerView(worker, { connected, ...workerEnds.of(number) });
+  const hour = workerEnds.of(number);
+  const ails = sessions.conditions.ailing(state).get(number);
+  const fault = ails === undefined ? hour.fault : `can start nothing now: ${ails}`;
+  return workerView(worker, { connected, ...hour, fault });
 }
 
 function valueOf(worker: Worker, field: string): string | undefined {

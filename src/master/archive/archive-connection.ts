@@ -6,7 +6,9 @@
 // Q2  One process at a time: the lock is exclusive, which also spares the shared memory of the WAL.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { isSqliteNoSpace } from "../../lib/no-space.ts";
 import { layouts } from "./archive-layouts.ts";
+import type { Agreed } from "./agreed.ts";
 import { describeCause, StoreTrouble } from "./trouble.ts";
 
 export interface Connection {
@@ -19,6 +21,8 @@ export interface OpenArchiveAsk {
   readonly journalId: string;
   /** Tests only: SQLite then says that the disk is full. */
   readonly pagesMax?: number;
+  /** What lies after that was never so: the journal has gone another way. */
+  readonly takeBack?: Agreed;
 }
 
 const applicationId = 0x534b4152; // "SKAR"
@@ -35,7 +39,7 @@ export function openConnection(ask: OpenArchiveAsk): Connection {
     return { db, path: ask.path };
   } catch (cause) {
     if (db?.isOpen) db.close();
-    throw archiveTrouble(cause, `The archive ${ask.path} cannot be opened`);
+    throw archiveTrouble(cause, `The archive ${ask.path} cannot be opened`, ask.path);
   }
 }
 
@@ -121,25 +125,22 @@ export function single(db: DatabaseSyncInstance, sql: string): unknown {
   return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
 }
 
-/** What SQLite's result codes mean for an archive. */
-export function archiveTrouble(cause: unknown, what: string): StoreTrouble {
+/** What SQLite's result codes mean for the archive at `path`. */
+export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
   if (cause instanceof StoreTrouble) return cause;
   const code =
     typeof cause === "object" && cause !== null && "errcode" in cause ? Number(cause.errcode) : 0;
   const why = describeCause(cause);
+  if (isSqliteNoSpace(cause, path)) {
+    const todo = "Free space on this master's disk";
+    return new StoreTrouble("full", { what, why, todo, cause });
+  }
   switch (code & 0xff) {
     case 5:
       return new StoreTrouble("in_use", {
         what,
         why: "another process has it open",
         todo: "Stop the other master that uses this data directory",
-        cause,
-      });
-    case 13:
-      return new StoreTrouble("full", {
-        what,
-        why,
-        todo: "Free space on this master's disk",
         cause,
       });
     case 11:

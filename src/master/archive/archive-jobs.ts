@@ -110,6 +110,16 @@ export class JobTable implements JobsKnown {
     if (row) row.retired = 1;
   }
 
+  /** It is in the state again, ended or not: what came of it later is not so. */
+  reopen(number: number, hasEnded: boolean): void {
+    const row = this.#find(number);
+    if (!row) return;
+    row.retired = 0;
+    if (hasEnded) return;
+    row.state = 0;
+    row.ended = row.ended_index = null;
+  }
+
   job(number: number): KnownJob | undefined {
     return this.#find(number);
   }

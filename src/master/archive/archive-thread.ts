@@ -19,6 +19,7 @@ import type { Pruned, PruneQuery } from "./archive.ts";
 import { fewInOrder, inOrder } from "./ended-in-order.ts";
 import { KeptEnds } from "./kept-ends.ts";
 import { codesPicture, errorsOf } from "./run-picture.ts";
+import { takeBack } from "./take-back.ts";
 import { streamPicture } from "./task-stream.ts";
 import { plainTrouble, StoreTrouble } from "./trouble.ts";
 
@@ -58,6 +59,7 @@ const handlers: Handlers = {
   open(ask) {
     const connection = openConnection(ask);
     try {
+      if (ask.takeBack) takeBack(connection, ask.takeBack);
       store = new ArchiveStore(connection);
       reads = new ArchiveReads(connection);
       ends = new KeptEnds(reads, async () => {
@@ -175,7 +177,7 @@ function attempt(step: () => void): boolean {
     step();
     return true;
   } catch (cause) {
-    const found = archiveTrouble(cause, "The archive cannot be written");
+    const found = troubleOf(cause, "The archive cannot be written");
     setTrouble(found);
     try {
       store?.rollBack();
@@ -183,7 +185,7 @@ function attempt(step: () => void): boolean {
       clearTimeout(timer);
       timer = found.trouble === "full" ? setTimeout(retry, retryMs) : undefined;
     } catch (error) {
-      setTrouble(archiveTrouble(error, "The archive cannot be rolled back"));
+      setTrouble(troubleOf(error, "The archive cannot be rolled back"));
     }
     return false;
   }
@@ -205,6 +207,10 @@ function retry(): void {
   committed(into);
 }
 
+function troubleOf(cause: unknown, what: string): StoreTrouble {
+  return archiveTrouble(cause, what, store?.connection.path ?? "");
+}
+
 function setTrouble(found: StoreTrouble): void {
   const isNew = said !== found.trouble;
   trouble = found;
@@ -218,7 +224,7 @@ async function answer<K extends CallKind>(id: number, call: K, ask: unknown): Pr
     const given = await handlers[call](ask as Calls[K]["ask"]);
     say({ kind: "answer", id, answer: given });
   } catch (cause) {
-    const found = archiveTrouble(cause, `The archive cannot answer "${call}"`);
+    const found = troubleOf(cause, `The archive cannot answer "${call}"`);
     say({ kind: "refused", id, trouble: plainTrouble(found) });
   }
 }

@@ -33,6 +33,7 @@ import type {
   TimelineQuery,
   TimelineSpan,
 } from "./archive.ts";
+import type { Agreed } from "./agreed.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import { checkNext } from "./order.ts";
 import { fromPlain, StoreTrouble } from "./trouble.ts";
@@ -44,6 +45,8 @@ export interface ArchiveOptions {
   readonly journalId: string;
   /** Tests only: so many pages, then the disk counts as full. */
   readonly pagesMax?: number;
+  /** What it has after that was never so: the journal has gone another way. */
+  readonly takeBack?: Agreed;
 }
 
 export async function openArchive(options: ArchiveOptions): Promise<Archive> {

@@ -1,6 +1,7 @@
 // What can be wrong with the files that a master keeps for itself: archive, history, snapshots. The
 // message says what happened, why that matters and what to do.
 
+import { isNoSpace } from "../../lib/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export type TroubleKind =
@@ -71,14 +72,11 @@ export function describeCause(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);
 }
 
-const full = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
-
 /** What the file system said, in our words. */
 export function diskTrouble(cause: unknown, what: string): StoreTrouble {
   if (cause instanceof StoreTrouble) return cause;
-  const code = cause instanceof Error && "code" in cause ? String(cause.code) : "";
   const why = describeCause(cause);
-  return full.has(code)
+  return isNoSpace(cause)
     ? new StoreTrouble("full", { what, why, todo: "Free space on this master's disk", cause })
     : new StoreTrouble("failed", { what, why, todo: "Check this master's disk", cause });
 }

@@ -5,9 +5,11 @@
 
 import { mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import type { Readable } from "node:stream";
 import { delay } from "../../lib/abort.ts";
 import { version } from "../../lib/version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import type { ErrorCode } from "../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite-archive.ts";
 import type { HistoryFile } from "../peers/peer-files.ts";
 import { getFromPeer, openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
@@ -17,7 +19,7 @@ import { pack } from "./pack.ts";
 
 export interface BackupOptions {
   readonly file: string;
-  /** Of masters: the first takes the files; payloads come from whoever has them. */
+  /** Of masters: the first that can gives all its files; payloads come from whoever has them. */
   readonly addresses: readonly string[];
   readonly token: string;
   readonly journalId: string;
@@ -48,16 +50,38 @@ const historyMs = 100;
 
 export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const work = `${options.file}.parts`;
-  await rm(work, { recursive: true, force: true });
-  await mkdir(join(work, "history"), { recursive: true, mode: 0o700 });
+  const failures: SkeinError[] = [];
   try {
-    return await collect(options, work);
+    for (const source of options.addresses) {
+      await rm(work, { recursive: true, force: true });
+      await mkdir(join(work, "history"), { recursive: true, mode: 0o700 });
+      try {
+        return await collect({ ...options, source }, work);
+      } catch (error) {
+        // Files of two masters do not fit together: the next one gives all of them anew.
+        if (!(error instanceof SkeinError && another.has(error.code))) throw error;
+        failures.push(error);
+      }
+    }
   } finally {
     await rm(work, { recursive: true, force: true });
   }
+  const [first] = failures;
+  if (failures.length === 1 && first) throw first;
+  const message = `No master gives its files: ${failures.map(({ message }) => message).join("; ")}`;
+  throw new SkeinError("unreachable", message, { hint: lookAtMasters });
 }
 
-async function collect(options: BackupOptions, work: string): Promise<BackedUp> {
+/** Another master may do better. */
+const another: ReadonlySet<ErrorCode> = new Set(["unreachable", "stalled"]);
+const lookAtMasters = "`skein master list` shows which masters live.";
+
+interface Source extends BackupOptions {
+  /** The master that gives its files. */
+  readonly source: string;
+}
+
+async function collect(options: Source, work: string): Promise<BackedUp> {
   const { journalId, onStep = () => {} } = options;
   const files = new Map<string, string>();
   onStep("state");
@@ -96,7 +120,7 @@ async function collect(options: BackupOptions, work: string): Promise<BackedUp> 
 
 /** Segments that hold what follows the snapshot, up to what the archive has. */
 async function takeHistory(
-  options: BackupOptions,
+  options: Source,
   folder: string,
   from: number,
   upTo: number,
@@ -113,7 +137,7 @@ async function takeHistory(
 }
 
 async function takeSegments(
-  options: BackupOptions,
+  options: Source,
   folder: string,
   listed: readonly HistoryFile[],
 ): Promise<boolean> {
@@ -125,10 +149,11 @@ async function takeSegments(
   return true;
 }
 
-async function historyOf({ addresses, token }: BackupOptions): Promise<readonly HistoryFile[]> {
-  const body = await openFromPeer(addresses[0] ?? "", peerFilePaths.history, { token });
+async function historyOf({ source, token }: Source): Promise<readonly HistoryFile[]> {
+  const { history } = peerFilePaths;
+  const body = await openFromPeer(source, history, { token }).catch(gone(source));
   const pieces: Uint8Array[] = [];
-  for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding
+  for await (const piece of piecesOf(body, source)) pieces.push(piece);
   const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files: HistoryFile[] };
   const safe = files.filter(({ name }) => /^[\d-]+\.(gz|plain)$/.test(name));
   return safe.toSorted((a, b) => a.first - b.first);
@@ -144,8 +169,12 @@ async function takePayloads(
   for (const hash of hashes) {
     const path = join(folder, hash);
     let found = false;
-    for (const address of options.addresses) {
-      found = await fetchTo({ ...options, addresses: [address] }, `/v1/payloads/${hash}`, path);
+    for (const source of options.addresses) {
+      const from = { ...options, source };
+      found = await fetchTo(from, `/v1/payloads/${hash}`, path).catch((error: unknown) => {
+        if (error instanceof SkeinError && another.has(error.code)) return false;
+        throw error;
+      });
       if (found) break;
     }
     if (found) files.set(`payloads/${hash}`, path);
@@ -156,30 +185,54 @@ async function takePayloads(
 
 /** False when the master has no such file; rejects when it is cut. */
 async function fetchTo(
-  { addresses, token }: BackupOptions,
+  { source, token }: Source,
   path: string,
   to: string,
   beginMs?: number,
 ): Promise<boolean> {
   const get = { token, ...(beginMs === undefined ? {} : { beginMs }) };
-  const { status, headers, body } = await getFromPeer(addresses[0] ?? "", path, get);
+  const answer = await getFromPeer(source, path, get).catch(gone(source));
+  const { status, headers, body } = answer;
   if (status !== 200) {
     body.on("error", () => {}); // what is left of it matters no more
     body.destroy();
     if (status === 404 || status === 503) return false;
-    throw new SkeinError("unreachable", `${addresses[0]} answered ${path} with ${status}.`);
+    throw new SkeinError("unreachable", `${source} answered ${path} with ${status}.`);
   }
   await mkdir(dirname(to), { recursive: true });
   const handle = await open(to, "w", 0o600);
   try {
     let bytes = 0;
-    for await (const piece of body) {
-      await handle.appendFile(piece as Uint8Array);
-      bytes += (piece as Uint8Array).length;
+    for await (const piece of piecesOf(body, source)) {
+      await handle.appendFile(piece);
+      bytes += piece.length;
     }
     if (bytes === Number(headers["content-length"] ?? bytes)) return true;
     throw new SkeinError("unreachable", `${path} was cut after ${bytes} bytes.`);
   } finally {
     await handle.close();
+  }
+}
+
+/** A connection that fails says nothing of the disk here, unlike other system errors. */
+function gone(source: string): (cause: unknown) => never {
+  return (cause) => {
+    if (cause instanceof SkeinError) throw cause;
+    const why = cause instanceof Error ? cause.message : String(cause);
+    const message = `The master at ${source} does not answer: ${why}`;
+    throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
+  };
+}
+
+async function* piecesOf(body: Readable, source: string): AsyncGenerator<Uint8Array> {
+  const pieces = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>; // a stream without an encoding
+  try {
+    for (;;) {
+      const next = await pieces.next().catch(gone(source));
+      if (next.done) return;
+      yield next.value;
+    }
+  } finally {
+    body.destroy();
   }
 }

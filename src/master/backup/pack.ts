@@ -11,11 +11,11 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, rename, rm, stat } from "node:fs/promises";
+import { mkdir, open, rm, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { renameDurably } from "../../lib/whole-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { syncFolder } from "../snapshots/snapshots.ts";
 
 const magic = Buffer.from("SKEINBK1");
 const hashBytes = 32;
@@ -55,16 +55,37 @@ export async function pack(
   } finally {
     await handle.close();
   }
-  await rename(draft, to);
-  await syncFolder(dirname(to));
+  await renameDurably(draft, to);
   return (await stat(to)).size;
 }
 
 /** Takes all files out into a folder; returns the end. @throws SkeinError `data_unusable` */
-export async function unpack(file: string, folder: string): Promise<unknown> {
-  const handle = await open(file, "r").catch((cause: unknown) => {
-    throw new SkeinError("usage", `The backup ${file} cannot be read.`, { cause });
-  });
+export function unpack(file: string, folder: string): Promise<unknown> {
+  return readPack(file, (reader, header) => takeOut(reader, header, folder));
+}
+
+/** Reads all of it and compares every hash, without writing anything. @throws SkeinError `data_unusable` */
+export async function checkPack(file: string): Promise<void> {
+  await readPack(file, (reader, header) => readPart(reader, header, () => {}));
+}
+
+/** By its first bytes; the rest may be damaged. */
+export async function isPack(file: string): Promise<boolean> {
+  await using handle = await open(file, "r");
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(magic.length), 0, magic.length, 0);
+  return bytesRead === magic.length && buffer.equals(magic);
+}
+
+type Part = { readonly name: string; readonly size: number };
+type Header = { readonly end: unknown } | Part;
+
+async function readPack(
+  file: string,
+  /** Resolves with the part's hash. */
+  takePart: (reader: Reader, part: Part) => Promise<Buffer>,
+): Promise<unknown> {
+  // The system's own words say best why a file cannot be opened.
+  const handle = await open(file, "r");
   try {
     const reader = new Reader(file, handle, (await handle.stat()).size);
     if (!(await reader.take(magic.length)).equals(magic)) throw reader.damaged("it is no backup");
@@ -82,41 +103,49 @@ export async function unpack(file: string, folder: string): Promise<unknown> {
         }
         return header.end;
       }
-      all.update(await takeOut(reader, header, folder));
+      all.update(await takePart(reader, header));
     }
   } finally {
     await handle.close();
   }
 }
 
-type Header = { readonly end: unknown } | { readonly name: string; readonly size: number };
-
-async function takeOut(
-  reader: Reader,
-  { name, size }: Extract<Header, { name: string }>,
-  folder: string,
-): Promise<Buffer> {
-  if (!namePattern.test(name) || !Number.isSafeInteger(size) || size < 0) {
-    throw reader.damaged(`it names a file ${JSON.stringify(name).slice(0, 100)}`);
-  }
-  const path = join(folder, name);
+async function takeOut(reader: Reader, part: Part, folder: string): Promise<Buffer> {
+  checkName(reader, part);
+  const path = join(folder, part.name);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const out = await open(path, "w", 0o600);
   try {
-    const hash = createHash("sha256");
-    for (let left = size; left > 0;) {
-      const piece = await reader.take(Math.min(left, sliceBytes));
-      hash.update(piece);
-      await out.appendFile(piece);
-      left -= piece.length;
-    }
+    const digest = await readPart(reader, part, (piece) => out.appendFile(piece));
     await out.sync();
-    const digest = hash.digest();
-    if (digest.equals(await reader.take(hashBytes))) return digest;
-    throw reader.damaged(`the hash of ${name} is not that of its bytes`);
+    return digest;
   } finally {
     await out.close();
   }
+}
+
+async function readPart(
+  reader: Reader,
+  part: Part,
+  take: (piece: Buffer) => unknown,
+): Promise<Buffer> {
+  checkName(reader, part);
+  const hash = createHash("sha256");
+  for (let left = part.size; left > 0;) {
+    const piece = await reader.take(Math.min(left, sliceBytes));
+    hash.update(piece);
+    await take(piece);
+    left -= piece.length;
+  }
+  const digest = hash.digest();
+  if (digest.equals(await reader.take(hashBytes))) return digest;
+  throw reader.damaged(`the hash of ${part.name} is not that of its bytes`);
+}
+
+/** No part of a backup is ever written outside the folder that was named. */
+function checkName(reader: Reader, { name, size }: Part): void {
+  if (namePattern.test(name) && Number.isSafeInteger(size) && size >= 0) return;
+  throw reader.damaged(`it names a file ${JSON.stringify(name).slice(0, 100)}`);
 }
 
 class Reader {

@@ -1,11 +1,12 @@
 // Opening the folder of a history: whose it is, which segments it holds, and what a crash left in
 // it.
 
-import { mkdir, open, readdir, readFile, rename, rm, truncate, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
+import { writeWhole } from "../../lib/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
-import { isPlainName, scanRecords, sealedFromName, spanOf, syncFolder } from "./segment.ts";
+import { isPlainName, scanRecords, sealedFromName, spanOf } from "./segment.ts";
 import type { Segment } from "./segment.ts";
 
 const marker = "history.json";
@@ -18,7 +19,7 @@ export async function openFolder(dir: string, journalId: string, log: Log): Prom
   const sealed: Segment[] = [];
   const plain: Segment[] = [];
   for (const name of await readdir(dir)) {
-    if (name.endsWith(".unfinished")) await rm(join(dir, name));
+    if (/\.(draft|unfinished)$/.test(name)) await rm(join(dir, name));
     const found = await sealedFromName(dir, name);
     if (found) sealed.push(found);
     if (isPlainName(name)) plain.push(...(await openPlain(join(dir, name), log)));
@@ -58,10 +59,7 @@ async function checkOwner(dir: string, journalId: string): Promise<void> {
   const file = join(dir, marker);
   const text = await readFile(file, "utf8").catch(() => undefined);
   if (text === undefined) {
-    const draft = `${file}.unfinished`;
-    await writeFile(draft, `${JSON.stringify({ version, journalId })}\n`, { flush: true });
-    await rename(draft, file);
-    return syncFolder(dir);
+    return writeWhole(file, `${JSON.stringify({ version, journalId })}\n`);
   }
   const found = JSON.parse(text) as { version?: unknown; journalId?: unknown };
   if (found.journalId !== journalId) {

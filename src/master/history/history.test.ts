@@ -25,9 +25,10 @@ afterEach(async () => {
 });
 
 const keepAll = { ms: 1e15, bytes: 1e15 };
+const snapshots = async () => [{ index: Infinity }];
 
 async function open(more: Partial<HistoryOptions> = {}): Promise<History> {
-  const history = await openHistory({ dir, journalId: "j1", retain: keepAll, ...more });
+  const history = await openHistory({ dir, journalId: "j1", retain: keepAll, snapshots, ...more });
   opened.push(history);
   return history;
 }
@@ -167,6 +168,32 @@ test("pruning removes the oldest sealed segments by age and by bytes", async () 
   expect(await indexes(small, 100)).toEqual([100]);
 });
 
+test("what no kept snapshot contains stays, however old, and a snapshot is wanted", async () => {
+  const kept = [{ index: 60 }, { index: 40 }];
+  const retain = { ms: 1, bytes: 0 };
+  const history = await open({ segmentBytes: 100, retain, snapshots: async () => kept });
+  for (let index = 1; index <= 100; index += 5) {
+    addAll(history, index, index + 4);
+    await history.flush();
+  }
+  await history.prune();
+  expect(history.oldest()?.index).toBeLessThanOrEqual(41);
+  expect(await indexes(history, 41)).toEqual(range(41, 100));
+  expect(history.wantsSnapshot).toBe(true);
+  kept.unshift({ index: 100 }, { index: 100 });
+  kept.length = 2;
+  await history.prune();
+  expect(history.oldest()?.index).toBeGreaterThan(41);
+  expect(history.wantsSnapshot).toBe(false);
+});
+
+test("a history that lacks what no snapshot contains wants one: an earlier version deleted by age alone", async () => {
+  const history = await open({ snapshots: async () => [] });
+  addAll(history, 30, 40);
+  await history.prune();
+  expect(history.wantsSnapshot).toBe(true);
+});
+
 test("a read goes on while its segments are sealed and others are added", async () => {
   const history = await open({ segmentBytes: 200 });
   addAll(history, 1, 50);
@@ -181,7 +208,7 @@ test("a read goes on while its segments are sealed and others are added", async 
 
 test("a history of another journal is refused", async () => {
   await (await open())[Symbol.asyncDispose]();
-  const other = openHistory({ dir, journalId: "j2", retain: keepAll });
+  const other = openHistory({ dir, journalId: "j2", retain: keepAll, snapshots });
   await expect(other).rejects.toMatchObject({ trouble: "foreign" });
 });
 

@@ -14,15 +14,18 @@
 //   H4  A segment is plain until its sealed copy is durable: at every moment one of the two is
 //       complete.
 //   H5  `read` gives every batch from the first asked, or ends with HistoryGone.
+//   H6  Batches that no kept snapshot contains stay, however old: a state is rebuilt from a snapshot and all batches after
+//       it, by backups and by new masters. Where that keeps old ones from going, this history wants a snapshot.
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock, type CancelTimer, type Clock } from "../../lib/clock.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
+import { syncFolder } from "../../lib/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 import { openFolder } from "./history-folder.ts";
 import { headerBytes, plainName, readSegment, recordHeader, seal, writeAt } from "./segment.ts";
-import { syncFolder, type HistoryRecord, type Segment } from "./segment.ts";
+import type { HistoryRecord, Segment } from "./segment.ts";
 
 export type { HistoryRecord } from "./segment.ts";
 
@@ -30,6 +33,8 @@ export interface HistoryOptions {
   readonly dir: string;
   readonly journalId: string;
   readonly retain: { readonly ms: number; readonly bytes: number };
+  /** Indexes of the snapshots that are kept, newest first (H6). */
+  readonly snapshots: () => Promise<readonly { readonly index: number }[]>;
   readonly clock?: Clock;
   readonly log?: Log;
   /** Raw bytes after which a segment is sealed. */
@@ -50,6 +55,8 @@ export interface History {
   /** What was added up to this index survives a power failure, except what `lacks` names. */
   readonly durable: number;
   readonly queuedBytes: number;
+  /** A snapshot of now would let old batches go, or mend that some are missing (H6). */
+  readonly wantsSnapshot: boolean;
   /** The disk does not take what is added at the moment. */
   readonly trouble: StoreTrouble | undefined;
   /** Ranges between the oldest kept and `added` that are not here. */
@@ -121,6 +128,7 @@ class DiskHistory implements History {
   added: number;
   durable: number;
   queuedBytes = 0;
+  wantsSnapshot = false;
   trouble: StoreTrouble | undefined;
 
   constructor(options: HistoryOptions, segments: Segment[], log: Log) {
@@ -391,16 +399,27 @@ class DiskHistory implements History {
     const pruned = { segments: 0, bytes: 0 };
     const { ms, bytes: bytesMax } = this.#options.retain;
     const before = this.#clock.wall() - ms;
+    const kept = await this.#options.snapshots();
+    this.wantsSnapshot = this.#isBroken(kept[0]?.index ?? 0);
     for (;;) {
       const [oldest] = this.#segments;
       if (!oldest?.sealed) break;
       if (oldest.wallMax >= before && this.usage().bytes <= bytesMax) break;
+      if (oldest.last > (kept.at(-1)?.index ?? 0)) {
+        this.wantsSnapshot = true;
+        break;
+      }
       this.#segments.shift();
       await rm(oldest.file, { force: true });
       pruned.segments += 1;
       pruned.bytes += oldest.bytes;
     }
     return pruned;
+  }
+
+  /** Something after this index is missing: earlier versions deleted by age alone. */
+  #isBroken(after: number): boolean {
+    return (this.oldest()?.index ?? 0) > after + 1 || this.lacks().some(({ last }) => last > after);
   }
 
   usage(): { segments: number; bytes: number } {

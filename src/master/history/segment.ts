@@ -8,10 +8,11 @@
 // The name of a sealed segment tells what is in it, so that opening a history of gigabytes reads no
 // more than its last segment.
 
-import { open, rename, rm, stat, type FileHandle } from "node:fs/promises";
+import { open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
+import { writeWhole } from "../../lib/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
 
 export interface HistoryRecord {
@@ -121,16 +122,7 @@ export async function seal(dir: string, plain: Segment): Promise<Segment> {
   const packed = await zip(await readPlain(plain), { level: 1, chunkSize });
   const name = `${padded(first)}-${padded(last)}-${wallMin}-${wallMax}.gz`;
   const file = join(dir, name);
-  const draft = `${file}.unfinished`;
-  const handle = await open(draft, "w");
-  try {
-    await handle.writeFile(packed);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  await rename(draft, file);
-  await syncFolder(dir);
+  await writeWhole(file, packed);
   await rm(plain.file, { force: true });
   return { ...plain, file, sealed: true, bytes: packed.length };
 }
@@ -181,16 +173,6 @@ export async function writeAt(handle: FileHandle, bytes: Buffer, position: numbe
     const left = bytes.length - done;
     const { bytesWritten } = await handle.write(bytes, done, left, position + done);
     done += bytesWritten;
-  }
-}
-
-export async function syncFolder(folder: string): Promise<void> {
-  if (process.platform === "win32") return;
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
 

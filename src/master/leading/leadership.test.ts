@@ -21,6 +21,8 @@ let doubts: number;
 let inJournal: (() => void)[];
 let journalAnswers: boolean;
 let standbys: Standby[];
+/** Leaders with this master's id that are being asked whether they live. */
+let namesakes: { readonly asked: Leader; readonly done: (answers: boolean) => void }[];
 let leadership: Leadership;
 
 beforeEach(() => {
@@ -28,7 +30,7 @@ beforeEach(() => {
   state = createState("j");
   [stands, leads, resignedTo, halted] = [false, false, undefined, ""];
   doubts = 0;
-  [inJournal, journalAnswers, standbys] = [[], true, []];
+  [inJournal, journalAnswers, standbys, namesakes] = [[], true, [], []];
   for (const id of ["m1", "m2", "m3"]) {
     const about = { incarnation: `${id}a`, addresses: [`http://${id}`], process: null };
     state.masters.set(id, { id, ...about, levels: [1, 1] });
@@ -66,7 +68,7 @@ beforeEach(() => {
     headAt: () => clock.now(),
     live: () => standbys,
     leaderCutMs: () => Infinity,
-    hasEnded: ({ process }) => process !== null,
+    askNamesake: (asked, done) => namesakes.push({ asked, done }),
     halt: (why) => (halted = why.message),
     standing: () => {},
     survivesStopped: () => true,
@@ -95,6 +97,10 @@ function elect(id: string, incarnation?: string): void {
   state.term++;
   state.leader = leader(id, incarnation);
   follow({ kind: "elected" });
+}
+
+function answer(answers: boolean): void {
+  for (const { done } of namesakes.splice(0)) done(answers);
 }
 
 function led(): void {
@@ -184,6 +190,7 @@ describe("a follower stands", () => {
     state.term = 3;
     state.leader = leader("m2", "2a");
     leadership.start();
+    answer(false);
     expect(stands).toBe(true);
   });
 
@@ -247,11 +254,43 @@ describe("a master never stands", () => {
     expect(stands).toBe(false);
   });
 
-  test("beside another process of its id: it halts and says where that is", () => {
+  test("beside another process of its id that answers: it halts and names both", () => {
     led();
     elect("m2", "2x");
+    expect([stands, halted]).toEqual([false, ""]);
+    answer(true);
     expect(stands).toBe(false);
-    expect(halted).toContain("another process runs as master m2, at http://m2");
+    expect(halted).toMatch(
+      /two processes run as master m2: this one at http:\/\/m2, and another at .*, which answers there/,
+    );
+  });
+});
+
+describe("an `elected` of this master's id that is not its own", () => {
+  test("is of an earlier life when nobody answers, whatever boot, host or process it names", () => {
+    led();
+    elect("m2", "2x");
+    answer(false);
+    expect([stands, halted]).toEqual([true, ""]);
+  });
+
+  test("is forgotten when another has been elected before anybody has answered", () => {
+    led();
+    elect("m2", "2x");
+    elect("m3");
+    answer(false);
+    expect([stands, halted]).toEqual([false, ""]);
+  });
+
+  test("is of another living process when it came after its own, though nobody can reach that one", () => {
+    led();
+    elect("m2", "2b");
+    elect("m2", "2x");
+    expect(namesakes).toEqual([]);
+    expect([stands, halted]).toEqual([
+      false,
+      expect.stringContaining("was elected after this one"),
+    ]);
   });
 });
 

@@ -14,6 +14,8 @@
 //       state was built anew, comes to the same.
 //   D5. A master that doubts (L10: twice folded, its state is not what the leader said) may be right or wrong. It stands
 //       out of silence alone, and later than anybody who does not doubt.
+//   D6. No name, process id, boot, host or address proves that another process lives. Only the process itself does: it
+//       answers, or it has appended what it could not have known before this process began.
 
 import type { Effect } from "../../core/effect.ts";
 import { refuse } from "../../core/refusal.ts";
@@ -39,8 +41,11 @@ export interface LeadershipPorts {
   leaderCutMs(): number;
   /** Live standbys of this leader. */
   live(): readonly Standby[];
-  /** Proof that the process of this leader, which has this master's id, is gone. */
-  readonly hasEnded: (leader: Leader) => boolean;
+  /**
+   * Asks at the addresses of this leader, which has this master's id, whether another process answers there by that id;
+   * this process itself does not count.
+   */
+  readonly askNamesake: (leader: Leader, done: (answers: boolean) => void) => void;
   readonly halt: (why: Error) => void;
   /** It stands: what keeps it from the journal is looked for. */
   standing(): void;
@@ -66,10 +71,16 @@ export class Leadership {
   /** Somebody resigned: when, and how long this master waits. */
   #resigned: { readonly at: number; readonly waitMs: number } | null = null;
   #looking = false;
+  /** Before it is, nothing makes it stand: what is to be done then follows from the state (D4). */
+  #started = false;
   #stopped = false;
   #refused = false;
   /** It hands over and ends: it does not stand again. */
   #leaving = false;
+  /** This very process was elected once. */
+  #wasElected = false;
+  /** Incarnation of the leader with this master's id that is being asked whether it lives. */
+  #asking = "";
 
   constructor(ports: LeadershipPorts) {
     this.#ports = ports;
@@ -81,9 +92,9 @@ export class Leadership {
   /** The state stands at the head of the journal: from here on this master may stand. */
   start(): void {
     const { loop, identity } = this.#ports;
+    this.#started = true;
     loop.peek((state) => {
-      // Whoever had this id before has ended, or this one would not have been let in (L4).
-      if (state.leader?.id === identity.id) this.#stand("own");
+      if (state.leader?.id === identity.id) this.#electedAsThis(state.leader);
       else this.rebuilt(state);
     });
     this.#tick();
@@ -143,16 +154,34 @@ export class Leadership {
   }
 
   /**
-   * Elected under this master's id. If it is not this process, it is an earlier life of it, whose append landed late;
-   * or another process has this id, and the two would depose each other for ever.
+   * Elected under this master's id, and not this process. As a rule that was an earlier life of it, which has ended: the
+   * lock of this master's folder says so. But another process, with another folder, may have been given the same id, and
+   * the two would depose each other for ever. So this one gives way to it, on its own word alone (D6).
    */
   #electedAsThis(leader: Leader): void {
-    const { identity, halt, hasEnded } = this.#ports;
-    if (leader.incarnation === identity.incarnation) return;
-    if (hasEnded(leader)) return this.#stand("own");
-    const where = leader.addresses.join(", ") || "an unknown address";
-    const what = `another process runs as master ${identity.id}, at ${where}, and was elected`;
-    halt(new Error(`${what}: start one of the two with another --id`));
+    const { identity, loop, askNamesake } = this.#ports;
+    if (leader.incarnation === identity.incarnation) {
+      this.#wasElected = true;
+      return;
+    }
+    // Who stands builds on all that the journal has: that process has read of this one's election, and deposed it.
+    if (this.#wasElected) return this.#giveWay(leader, "was elected after this one");
+    if (!this.#started || this.#asking === leader.incarnation) return;
+    this.#asking = leader.incarnation;
+    askNamesake(leader, (answers) => {
+      if (this.#stopped || this.#asking !== leader.incarnation) return;
+      this.#asking = "";
+      if (answers) return this.#giveWay(leader, "answers there");
+      if (loop.peek((state) => state.leader?.incarnation) === leader.incarnation)
+        this.#stand("own");
+    });
+  }
+
+  #giveWay(other: Leader, how: string): void {
+    const { identity, halt } = this.#ports;
+    const both = `this one at ${placeOf(identity)}, and another at ${placeOf(other)}, which ${how}`;
+    const todo = "Give one of the two another --id";
+    halt(new Error(`two processes run as master ${identity.id}: ${both}. ${todo}`));
   }
 
   #hasResigned(state: State, { from, to }: Extract<Effect, { kind: "resigned" }>): void {
@@ -170,7 +199,7 @@ export class Leadership {
 
   #stand(cause: Cause): void {
     const { loop, log } = this.#ports;
-    if (this.#cause !== null || this.#leaving || loop.leads) return;
+    if (!this.#started || this.#cause !== null || this.#leaving || loop.leads) return;
     if (!this.#mayLead()) return;
     // D5: it comes back to that by silence.
     if (loop.doubts > 0 && cause !== "silence") return;
@@ -297,4 +326,10 @@ export class Leadership {
     if (this.#ports.leaderCutMs() < limits.peerDialMs) return undefined;
     return loop.peek(({ leader }) => leader?.addresses[0]);
   }
+}
+
+/** The process id too: two containers may have the same address, each its own. */
+function placeOf({ addresses, process }: Pick<Leader, "addresses"> & Partial<Leader>): string {
+  const where = addresses.join(", ") || "an unknown address";
+  return process ? `${where} (process ${process.pid})` : where;
 }

@@ -1,6 +1,8 @@
 // The thread that keeps a master's logs: every call is one message, answered by one.
 
+import { join } from "node:path";
 import { parentPort } from "node:worker_threads";
+import { isNoSpace, isSqliteNoSpace } from "../../lib/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { givenLines } from "./given-lines.ts";
 import { jobLines } from "./job-lines.ts";
@@ -10,11 +12,13 @@ import { LogSegments } from "./log-segments.ts";
 if (!parentPort) throw new Error("log-thread.ts runs as a worker thread only");
 const port = parentPort;
 let segments: LogSegments | undefined;
+let folder = "";
 
 type Handlers = { readonly [K in LogCall]: (ask: LogCalls[K]["ask"]) => LogCalls[K]["answer"] };
 
 const handlers: Handlers = {
   open({ dir, segmentBytes }) {
+    folder = dir;
     segments = new LogSegments(dir, segmentBytes);
     return { damaged: segments.damaged };
   },
@@ -51,11 +55,7 @@ function say(message: FromLogThread): void {
   port.postMessage(message);
 }
 
-const sqliteFull = 13;
-
 function codeOf(error: unknown): "invalid" | "full" | "failed" {
   if (error instanceof SkeinError && error.code === "invalid") return "invalid";
-  const code =
-    typeof error === "object" && error !== null && "errcode" in error ? Number(error.errcode) : 0;
-  return (code & 0xff) === sqliteFull ? "full" : "failed";
+  return isNoSpace(error) || isSqliteNoSpace(error, join(folder, "segment")) ? "full" : "failed";
 }

@@ -25,6 +25,14 @@ export function journalPorts(
   };
 }
 
+/** What a strong read asks of the journal. */
+export function headTerm(journal: Journal, done: (term: number | Error) => void): void {
+  void journal.head().then(
+    ({ term }) => done(term),
+    (error: unknown) => done(asError(error)),
+  );
+}
+
 async function readOrTrimmed(
   journal: Journal,
   index: number,

@@ -172,6 +172,14 @@ function addJournal(metrics: Metrics, master: Watched, see: See): void {
     "How full the journal's quota or its disk is, whichever is nearer; 1 while the archive cannot be written.",
     () => usage().share,
   );
+  registry.gauge(
+    {
+      name: "skein_journal_warnings",
+      help: "1 for each thing that is wrong with the journal's engine although it works.",
+      labels: ["kind"],
+    },
+    () => (master.journal.warnings ?? []).map(({ kind }) => [1, kind]),
+  );
   one("skein_state_bytes", "Bytes that jobs and tasks are reckoned to take in memory.", () =>
     see(({ bytes }) => bytes),
   );

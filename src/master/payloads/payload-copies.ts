@@ -60,6 +60,11 @@ export class PayloadCopies {
     await this.#spread.spread(hashes.filter((hash) => payloads.has(hash)));
   }
 
+  /** Payloads that wait for a second master, and get none. */
+  get waitingInVain(): number {
+    return this.#spread.waitingInVain;
+  }
+
   /** They need not be secured. */
   areSecure(hashes: readonly string[]): boolean {
     const { payloads } = this.#options;

@@ -26,6 +26,8 @@ interface Waiting {
 
 const lookMs = 100;
 const askAgainMs = 1_000;
+/** Whoever waits in vain tries again at once: a longer silence means that nobody waits any more. */
+const vainMs = 3 * limits.payloadSpreadMs;
 
 export class PayloadSpread {
   readonly #options: PayloadSpreadOptions;
@@ -37,6 +39,8 @@ export class PayloadSpread {
   /** What was freed up to here may be on a standby still (C1). */
   #freedIndex: number;
   #cancelLook: CancelTimer | null = null;
+  /** When somebody last gave up waiting, and for how many. */
+  #vain = { at: -Infinity, hashes: 0 };
 
   constructor(options: PayloadSpreadOptions) {
     this.#options = options;
@@ -53,6 +57,11 @@ export class PayloadSpread {
       this.#waiting.add({ hashes: missing, until, done });
       this.#look();
     });
+  }
+
+  /** Payloads that somebody waits for in vain, since no standby takes them; 0 where all is well. */
+  get waitingInVain(): number {
+    return this.#options.clock.now() - this.#vain.at < vainMs ? this.#vain.hashes : 0;
   }
 
   /** Beside this master's own copies. */
@@ -120,6 +129,7 @@ export class PayloadSpread {
       const { hashes, until, done } = waiting;
       if (hashes.length > 0 && now < until) continue;
       this.#waiting.delete(waiting);
+      if (hashes.length > 0) this.#vain = { at: now, hashes: hashes.length };
       done(hashes.length > 0 ? stalled(hashes.length) : undefined);
     }
     if (this.#waiting.size === 0) return this.#forget();

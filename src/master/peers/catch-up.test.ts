@@ -117,7 +117,9 @@ async function followOn(): Promise<void> {
   expect(archive.added).toBeGreaterThan(await journal.trimmed());
   expect((await archive.jobs({ limit: 1, order: "newest", terms: [] })).total).toBeGreaterThan(2);
   const retain = { ms: 1e9, bytes: 1e9 };
-  await using history = await openHistory({ dir: join(dir, "history"), journalId, retain });
+  const snapshots = () => listSnapshots(join(dir, "snapshots"));
+  const keep = { dir: join(dir, "history"), journalId, retain, snapshots };
+  await using history = await openHistory(keep);
   expect(history.oldest()?.index).toBe(1);
   expect(history.lacks()).toEqual([]);
   await using own = await openJournal(`sqlite:${join(root, "source", "journal.db")}`);

@@ -7,9 +7,10 @@
 //       what it lacks.
 
 import { existsSync } from "node:fs";
-import { mkdir, rename, rm } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { delay } from "../../lib/abort.ts";
+import { renameDurably } from "../../lib/whole-file.ts";
 import type { Journal } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -19,7 +20,7 @@ import { openFromPeer, peerFilePaths } from "./peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, readSnapshot, snapshotName, syncFolder } from "../snapshots/snapshots.ts";
+import { latestUsable, readSnapshot, snapshotName } from "../snapshots/snapshots.ts";
 
 export interface CatchUpOptions {
   /** The master's own directory; nothing in it is open but the journal. */
@@ -203,6 +204,5 @@ async function keep(file: string, folder: string, name: string): Promise<void> {
   await mkdir(folder, { recursive: true });
   const to = join(folder, name);
   await rm(to, { force: true });
-  await rename(file, to);
-  await syncFolder(folder);
+  await renameDurably(file, to);
 }

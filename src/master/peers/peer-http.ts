@@ -60,6 +60,9 @@ export const peerFilePaths = {
   history: "/v1/peer/history",
 } as const;
 
+/** Which batch is the newest that a master has: `{position}`, null when its state knows no election yet. */
+export const peerPositionPath = "/v1/peer/position";
+
 /** The name of the file in an answer: what a copy that was cut may go on with. */
 export const fileNameHeader = "skein-file";
 

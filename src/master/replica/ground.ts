@@ -114,6 +114,6 @@ function checkHead(head: number, what: string, index: number): void {
   throw new JournalHalt("head_went_back", {
     what: `the journal ends at batch ${head}, the ${what} ${index}`,
     why: "the journal has lost what was acknowledged",
-    todo: "restore the journal file that belongs to this data directory",
+    todo: "put back the newest copy of the journal, or begin anew from a backup with `skein restore`",
   });
 }

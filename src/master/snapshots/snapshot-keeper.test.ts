@@ -15,13 +15,15 @@ let keeper: SnapshotKeeper;
 const logged: string[] = [];
 const waits = "the journal is not trimmed: it waits for the history";
 const goesOn = "the journal is trimmed although the history lacks batches";
-const history = { durable: 0, trouble: undefined };
+const pruned = async () => ({ segments: 0, bytes: 0 });
+const history = { durable: 0, trouble: undefined, wantsSnapshot: false, prune: pruned };
 
 beforeEach(async () => {
   world = await ApiWorld.open();
   dir = mkdtempSync(join(tmpdir(), "skein-snapshots-"));
   logged.length = 0;
   history.durable = 0;
+  history.wantsSnapshot = false;
   const log = createLog({
     level: "info",
     write: (line) => void logged.push((JSON.parse(line) as { msg: string }).msg),
@@ -103,6 +105,25 @@ test("with standbys the journal is trimmed once one has a snapshot and all archi
   keeper.standbysMoved();
   await new Promise((resolve) => setTimeout(resolve, 50));
   expect(await journal.trimmed()).toBe(first - 1);
+});
+
+test("a quiet cluster makes a snapshot when its history wants one, and lets old batches go then", async () => {
+  const { journal, archive } = world;
+  const log = createLog({ level: "info", write: () => {} });
+  keeper = new SnapshotKeeper({ dir, journal, archive, history, log });
+  keeper.serve(world.master.loop);
+  await world.submit([1]);
+  const { index } = await journal.head();
+  const bytes = new Uint8Array(1);
+  const durable = { index, bytes, wall: 0, effects: [], recalls: [], elected: false };
+  keeper.appended(durable);
+  expect(keeper.newest).toBe(0);
+  history.wantsSnapshot = true;
+  const letGo = new Promise(
+    (resolve) => (history.prune = () => (resolve(keeper.newest), pruned())),
+  );
+  keeper.appended(durable);
+  expect(await letGo).toBe(index);
 });
 
 test("a standby makes snapshots, and appends nothing", async () => {

@@ -11,6 +11,7 @@
 //       or sick holds this up only while there is room; then it copies from another when it returns.
 //   N5. A master whose snapshots all lie before the journal's beginning would be lost with its process. It gets one at
 //       once: a copy of another master's, and where nobody has any, its own memory, which stalls the loop once (A4).
+//   N6. One is made too when the history wants it: a quiet cluster makes few batches, and they grow old all the same.
 
 import { join } from "node:path";
 import type { Worker as Thread } from "node:worker_threads";
@@ -38,7 +39,7 @@ export interface SnapshotKeeperOptions {
   readonly dir: string;
   readonly journal: Journal;
   readonly archive: Archive;
-  readonly history: Pick<History, "durable" | "trouble">;
+  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune">;
   readonly log: Log;
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
@@ -114,12 +115,23 @@ export class SnapshotKeeper implements AsyncDisposable {
     const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
       this.#options;
     const due = this.#bytes >= everyBytes || this.#batches >= everyBatches;
-    if (!due && !this.#lacksAny(durable.index)) return;
+    if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
+  }
+
+  /** Its files were deleted under it: without a new one the trimmed journal could not be read again. */
+  async lost(): Promise<void> {
+    await this.#making; // it may have written into a folder that is gone
+    this.newest = 0;
+    if (this.#loop) this.#begin(this.#loop.durableIndex);
+    await this.#making;
+  }
+
+  #begin(index: number): void {
     if (this.#making !== undefined || this.#closed) return;
-    this.#triedAt = durable.index;
+    this.#triedAt = index;
     this.#bytes = 0;
     this.#batches = 0;
-    this.#making = this.#make(durable.index)
+    this.#making = this.#make(index)
       .catch((error: unknown) => this.#options.log.error("no snapshot could be made", { error }))
       .finally(() => {
         this.#making = undefined;
@@ -137,10 +149,11 @@ export class SnapshotKeeper implements AsyncDisposable {
       });
   }
 
-  /** N5: looked at anew after some batches, since a try may take long and lead nowhere. */
+  /** N5, N6: looked at anew after some batches, since a try may take long and lead nowhere. */
   #lacksAny(index: number): boolean {
+    if (index - this.#triedAt < reviewBatches) return false;
     const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
-    return trimmed > this.newest && index - this.#triedAt >= reviewBatches;
+    return trimmed > this.newest || this.#options.history.wantsSnapshot;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -181,6 +194,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     const older = await this.#usable(madeIndex - 1);
     this.#trimUpTo = older?.index ?? 0;
     this.standbysMoved();
+    await this.#options.history.prune();
   }
 
   /** The digest in this batch, and that of the state before it, folded from the disk alone (L10). */

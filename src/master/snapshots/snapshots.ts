@@ -14,8 +14,9 @@
 //   S3  Damaged files are reported, and not counted among those kept: two good ones stay, always.
 
 import { createHash, type Hash } from "node:crypto";
-import { mkdir, open, readdir, rename, rm, stat, type FileHandle } from "node:fs/promises";
+import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { renameDurably } from "../../lib/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 
 export interface SnapshotHeader {
@@ -76,8 +77,7 @@ export async function writeSnapshot(
     const handle = await open(unfinished, "w");
     const written = await writeAll(handle, draft);
     const file = join(dir, name);
-    await rename(unfinished, file);
-    await syncFolder(dir);
+    await renameDurably(unfinished, file);
     await pruneSnapshots(dir, { keep });
     return { file, index: draft.index, ...written };
   } catch (cause) {
@@ -258,16 +258,6 @@ async function namesIn(dir: string): Promise<string[]> {
   } catch (cause) {
     if (cause instanceof Error && "code" in cause && cause.code === "ENOENT") return [];
     throw diskTrouble(cause, `The snapshots in ${dir} cannot be listed`);
-  }
-}
-
-export async function syncFolder(folder: string): Promise<void> {
-  if (process.platform === "win32") return;
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
 

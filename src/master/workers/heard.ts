@@ -21,6 +21,14 @@ export function numberOf(state: State, id: string, incarnation: string): number 
   return known?.info.incarnation === incarnation ? known.number : 0;
 }
 
+/** A worker whose session ended before its registration was answered must not be forgotten. */
+export function workersBut(watched: ReadonlyMap<number, unknown>, { workers }: State): number[] {
+  const left = [...workers.values()].filter(({ number, state }) => {
+    return state !== "lost" && state !== "gone" && !watched.has(number);
+  });
+  return left.map(({ number }) => number);
+}
+
 /** A batch full of them are about 16,000 tasks, which take some 50 ms. */
 const lostTaskBytes = 256;
 

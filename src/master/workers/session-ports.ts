@@ -28,6 +28,8 @@ export interface SessionsPorts {
   readonly identity: LoopIdentity;
   /** W4; the default unless set. */
   readonly lostAfterMs?: number | undefined;
+  /** The term of the journal's last batch. */
+  headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port (W5); false only if that proves that its process has ended. */
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
   /** The brake was put on: these workers fell silent (L8). Once for each brake. */

@@ -25,13 +25,15 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
+import { Conditions } from "./conditions.ts";
 import { addressesOf, refusalOf, welcome } from "./greeting.ts";
-import { heardSince, lossBytes, numberOf } from "./heard.ts";
+import { heardSince, lossBytes, numberOf, workersBut } from "./heard.ts";
 import { Hints } from "./hints.ts";
 import { startMessages } from "./orders.ts";
 import type { Started } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
 import type { Connection, Session, SessionsPorts, Watch } from "./session-ports.ts";
+import { Strangers } from "./strangers.ts";
 import { cancelMessage, drainMessage, registration, verdictMessages } from "./verdict.ts";
 
 /** How often deadlines are looked at; a longer gap than twice this is a stall (L7). */
@@ -43,6 +45,8 @@ export class Sessions {
   readonly #bound = new Map<number, Session>();
   readonly #watches = new Map<number, Watch>();
   readonly recalls: Recalls;
+  readonly #strangers: Strangers;
+  readonly conditions: Conditions;
   #hints = new Hints();
   #lastTick: number;
   #term = 0;
@@ -52,6 +56,8 @@ export class Sessions {
   constructor(ports: SessionsPorts) {
     this.#ports = ports;
     this.recalls = new Recalls(ports.clock);
+    this.#strangers = new Strangers(ports);
+    this.conditions = new Conditions(ports.clock);
     this.#lastTick = ports.clock.now();
     ports.clock.after(tickMs, () => this.#tick());
   }
@@ -101,7 +107,7 @@ export class Sessions {
     for (const session of this.#sessions.values()) {
       if (session.hello === null) continue;
       session.phase = "greeted";
-      session.connection.send([{ kind: "lead", term }]);
+      this.#strangers.lead(session, term);
     }
   }
 
@@ -138,10 +144,11 @@ export class Sessions {
       if (effect.kind === "start") this.#collect(state, starts, effect);
       else if (effect.kind === "cancel") {
         this.#flush(state, starts);
-        this.sendTo(effect.worker, cancelMessage(this.#term, effect));
+        this.sendTo(effect.worker, { ...cancelMessage(this.#term, effect), index: state.index });
       } else if (effect.kind === "drain") this.#drain(state, effect.worker);
       else if (effect.kind === "recorded") {
-        this.sendTo(effect.worker, { kind: "recorded", term: this.#term, n: effect.n });
+        const { index } = state;
+        this.sendTo(effect.worker, { kind: "recorded", term: this.#term, n: effect.n, index });
       }
     }
     this.#hints.follow(effects);
@@ -246,7 +253,7 @@ export class Sessions {
     session.phase = "greeted";
     const masters = loop.peek(addressesOf);
     session.connection.send([welcome(hello, { ...this.#ports, masters })]);
-    if (loop.leads) session.connection.send([{ kind: "lead", term: this.#term }]);
+    if (loop.leads) this.#strangers.lead(session, this.#term);
   }
 
   #refuse(session: Session, code: string, message: string): void {
@@ -260,6 +267,7 @@ export class Sessions {
   #register(session: Session, message: WorkerRegister): void {
     const { loop } = this.#ports;
     if (!loop.leads || message.term !== this.#term) return;
+    if (this.#strangers.registers(session, message)) return;
     const known = loop.peek((state) => state.workerNumbers.get(message.info.id) ?? 0);
     const other = this.#bound.get(known);
     const sameLife = other?.incarnation === message.info.incarnation;
@@ -354,8 +362,9 @@ export class Sessions {
     });
   }
 
-  #progress(session: Session, message: WorkerProgress): void {
-    this.#ports.loop.peek((state) => this.#hints.take(state, session.worker, message));
+  #progress({ worker, incarnation }: Session, message: WorkerProgress): void {
+    this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
+    if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
   }
 
   /** Its own wish: no leader takes it back, and its next life may be sent work. */
@@ -398,21 +407,11 @@ export class Sessions {
     if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall; // L7
     if (this.#ports.loop.leads) {
       if (this.recalls.restIsOver()) this.#ports.loop.poke();
-      this.#watchAll(now);
+      const unwatched = this.#ports.loop.peek((state) => workersBut(this.#watches, state));
+      for (const worker of unwatched) this.#watch(worker, now);
       for (const [worker, watch] of this.#watches) this.#check(worker, watch, now);
     }
     this.#ports.clock.after(tickMs, () => this.#tick());
-  }
-
-  /** A worker whose session ended before its registration was answered must not be forgotten. */
-  #watchAll(now: number): void {
-    this.#ports.loop.peek((state) => {
-      for (const { number, state: name } of state.workers.values()) {
-        if (name !== "lost" && name !== "gone" && !this.#watches.has(number)) {
-          this.#watch(number, now);
-        }
-      }
-    });
   }
 
   #check(worker: number, watch: Watch, now: number): void {

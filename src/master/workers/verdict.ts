@@ -1,5 +1,6 @@
 // The full answer to a registration (W2), as messages. Pure: state in, messages out.
 
+import { positionOf } from "../../core/elections.ts";
 import { forgotten, reconcile } from "../../core/reconcile.ts";
 import type { HeldRange } from "../../core/reconcile.ts";
 import type { State, Worker } from "../../core/state.ts";
@@ -21,8 +22,10 @@ export function verdictMessages(
   held: readonly HeldRange[],
 ): MasterMessage[] {
   const { kill, resend } = reconcile(state, worker, held);
+  const position = positionOf(state);
+  const from = position ? { position } : {};
   return [
-    { kind: "verdict", term: state.term, kill, recorded: worker.reports },
+    { kind: "verdict", term: state.term, kill, recorded: worker.reports, ...from },
     // Whatever it is: a drain may have been taken back while nobody could tell the worker.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),

@@ -10,7 +10,7 @@
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
 import { hashPattern, namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { WorkerMessage } from "../../protocol/messages.ts";
+import type { WorkerLoad, WorkerMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import {
   decodeOutcomes,
@@ -80,6 +80,8 @@ export class WorkerMessages {
     if (!isWhole(min) || !isWhole(max)) throw wrong("protocol", hello["protocol"], "[min, max]");
     text(hello, "version");
     if (hello["journalId"] !== null) text(hello, "journalId");
+    checkPosition(hello);
+    if (hello["term"] !== undefined) whole(hello, "term");
     this.#life = lifeOf(hello);
   }
 
@@ -97,7 +99,17 @@ export class WorkerMessages {
     for (const report of list(message, "reports")) checkReport(fields(report, "reports"));
     const { leaving } = message;
     if (leaving !== undefined) whole(fields(leaving, "leaving"), "deadlineMs");
+    checkPosition(message);
   }
+}
+
+/** Older workers do not say it, new ones have none. */
+function checkPosition({ position }: Fields): void {
+  if (position === undefined || position === null) return;
+  const said = fields(position, "position");
+  whole(said, "term");
+  whole(said, "index");
+  text(said, "incarnation");
 }
 
 function lifeOf(of: Fields): Life {
@@ -178,6 +190,13 @@ function checkProgress(progress: Fields): void {
   for (const name of ["slotsBusy", "slots", "spoolBytes", "memoryFreeMiB", "diskFreeBytes"]) {
     whole(load, name);
   }
+  if (load["ailing"] !== undefined) text(load, "ailing", Infinity);
+  if (load["unstored"] === undefined) return;
+  for (const result of list(load, "unstored")) {
+    const of = fields(result, "unstored");
+    for (const name of ["job", "task", "attempt"]) whole(of, name);
+    text(of, "why", Infinity);
+  }
 }
 
 function checkLogChunk(chunk: Fields): void {
@@ -214,5 +233,19 @@ function shortened(message: WorkerMessage): WorkerMessage {
       ? task
       : { ...task, message: cut(task.message, limits.errorBytesMax) },
   );
-  return { ...message, tasks };
+  return { ...message, tasks, load: shortenedLoad(message.load) };
+}
+
+/** More than so many results that wait tell nobody more. */
+const unstoredMax = 20;
+
+function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLoad {
+  const said = unstored.slice(0, unstoredMax);
+  return {
+    ...load,
+    ...(ailing === undefined ? {} : { ailing: cut(ailing, textMax) }),
+    ...(said.length === 0
+      ? {}
+      : { unstored: said.map((one) => ({ ...one, why: cut(one.why, textMax) })) }),
+  };
 }

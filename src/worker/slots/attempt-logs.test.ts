@@ -8,7 +8,7 @@ import { silentLog } from "../../lib/log.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { readLog, type LogPart, type LogQuery } from "./log-reader.ts";
-import { removeOldLogs } from "./log-retention.ts";
+import { BelievedClock, removeOldLogs } from "./log-retention.ts";
 
 const job = "0123456789abcdef";
 let dataDir: string;
@@ -291,6 +291,25 @@ describe("old logs", () => {
   test("of a job that prints now are known by name", () => {
     print("a");
     expect(logs.openJobs()).toEqual(new Map([[job, new Set(["3.1.log"])]]));
+  });
+
+  test("stay when the clock is ahead for a moment, and go when it still says so after a day", async () => {
+    const clock = new BelievedClock();
+    const removeAt = (wall: number, at: number) =>
+      removeOldLogs({
+        folder: join(dataDir, "logs"),
+        now: wall,
+        believed: clock.look(wall, at),
+        spare: new Map(),
+      });
+    logOf("new", 10, 1);
+    const days = (count: number) => count * 24 * hour;
+    // At its start this worker has nothing to compare with.
+    expect(await removeAt(now + days(40), 0)).toEqual([]);
+    expect(await removeAt(now + hour, hour)).toEqual([]);
+    expect(await removeAt(now + days(42), days(2))).toEqual([]);
+    expect(left()).toEqual(["new", "new/0.1.log"]);
+    expect(await removeAt(now + days(43), days(3))).toEqual(["new"]);
   });
 
   test("need no folder to be there", async () => {

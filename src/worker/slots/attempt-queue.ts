@@ -3,6 +3,7 @@
 // exact and immediate. So few are sent as keep the process busy for some milliseconds.
 
 import type { JobDescriptor } from "../../protocol/messages.ts";
+import { endReasons } from "../../protocol/model.ts";
 import type { SlotAttempt } from "../executor.ts";
 import type { SlotGive } from "./wire.ts";
 
@@ -19,6 +20,20 @@ export interface Verdict {
   /** A success that comes late is none (timeouts); otherwise it counts (cancels). */
   readonly overSuccess: boolean;
 }
+
+/** A service that is stopped signals all its processes (systemd does): what fails of that can run elsewhere. */
+export const interrupted: Verdict = {
+  code: endReasons.drained.code,
+  reason: "the service of its worker was stopped while it ran",
+  graceMs: 0,
+  overSuccess: false,
+};
+
+/** For one that began in a process that was being killed. */
+export const bystander: Verdict = {
+  ...interrupted,
+  reason: "its slot was killed because the task before it had used too much memory",
+};
 
 /** An attempt that was sent to the process. */
 export interface Entry {

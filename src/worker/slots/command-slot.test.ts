@@ -48,7 +48,36 @@ describe("a command", () => {
     const { reason, value } = await trial.one();
     expect(reason).toBe("load_error");
     expect(value.message).toMatch(/"no-such-tool" could not be started: there is no such program/);
+    expect(value.exitCode).toBe(127);
     await trial.until(() => folders(trial).length === 0);
+  });
+
+  test("that cannot be executed, or is looked for in its own empty folder, is told so", async () => {
+    const one = async (program: string, more: object = {}) => {
+      const command = { argv: [program], env: {}, stdin: "none", ...more } as const;
+      await using trial = new Trial({ command });
+      const { value } = await trial.one();
+      return [value.exitCode, value.message.replace(/^.* started: /, "")];
+    };
+    expect(await one("/etc/passwd")).toEqual([126, expect.stringMatching(/chmod \+x/)]);
+    expect(await one("/none/x")).toEqual([127, expect.stringMatching(/no such file on this/)]);
+    const [code, text] = await one("./nightly.sh");
+    expect([code, text]).toEqual([127, expect.stringMatching(/an empty folder of its own/)]);
+    expect(text).not.toContain("PATH");
+    expect(await one("./none.sh", { cwd: "/etc" })).toEqual([
+      127,
+      expect.stringMatching(/in \/etc/),
+    ]);
+    expect(await one("pwd", { cwd: "/none" })).toEqual([
+      126,
+      expect.stringMatching(/no folder \/none/),
+    ]);
+  });
+
+  test("starts in the folder that its job names", async () => {
+    const command = { argv: ["pwd"], env: {}, stdin: "none", cwd: "/etc" } as const;
+    await using trial = new Trial({ command });
+    expect((await trial.one()).value.stdout).toBe("/etc\n");
   });
 
   test("finds its input in its arguments, on stdin and in a file", async () => {
@@ -155,6 +184,22 @@ describe("a command", () => {
     expect(await trial.output(0)).toMatch(/^skein_progress: 40\nopenjd_progress/);
   });
 
+  test("opens its output and its input by name, as behind a pipe in a shell", async () => {
+    await using trial = new Trial({
+      command: shell(
+        `echo out > /dev/stdout; echo err > /dev/stderr; seq 3 | tee /dev/stderr | wc -l
+        cat /dev/stdin; ${process.execPath} -e 'fs.appendFileSync("/dev/stdout", "node")'`,
+        { stdin: "input" },
+      ),
+    });
+    const ends = await trial.run({ n: 1 }, { n: 2 });
+    expect(ends.map(({ value }) => value.stdout)).toEqual([
+      'out\n3\n{"n":1}\nnode',
+      'out\n3\n{"n":2}\nnode',
+    ]);
+    expect(await trial.output(0, "stderr")).toBe("err\n1\n2\n3\n");
+  });
+
   test("prints as fast as it can without loss", async () => {
     await using trial = new Trial({ command: shell("head -c 30000000 /dev/zero | tr '\\0' x") });
     const end = await trial.one();
@@ -178,6 +223,17 @@ describe("the end of a command", () => {
     const all = trial.payloads.get(value.outputs.pids.hash)?.toString().trim().split("\n") ?? [];
     const mine = all.filter((pid) => environ(pid).includes(trial.dataDir));
     expect(mine).toEqual([]);
+    expect(trial.exit).toBe(undefined);
+  });
+
+  test("nor does a daemon that has no environment any more, as redis and nginx", async () => {
+    await using trial = new Trial({
+      command: shell(`env -i setsid sh -c 'echo $$; exec sleep 1000' & sleep 0.2`),
+    });
+    const { value } = await trial.one();
+    const pid = Number(value.stdout);
+    expect(pid).toBeGreaterThan(1);
+    await trial.until(() => !isAlive(pid));
     expect(trial.exit).toBe(undefined);
   });
 

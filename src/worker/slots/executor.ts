@@ -6,27 +6,34 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { JobId, PayloadHash, TaskNumber } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { StdinPiece } from "../../protocol/model.ts";
 import type { Executor, Slot, SlotHandlers } from "../executor.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { readLog, type LogPart, type LogQuery } from "./log-reader.ts";
-import { removeOldLogs } from "./log-retention.ts";
+import { BelievedClock, removeOldLogs } from "./log-retention.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
+import { RealPipes } from "./real-pipes.ts";
 import { killLeftovers } from "./slot-folder.ts";
-import type { ForgetResults, SlotSupport, StoreResult } from "./slot-support.ts";
+import type { ForgetResults, OnUnstored, SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "./wire.ts";
 
 const recycleAfterDefault = 100_000;
 const retentionMs = 3_600_000;
 const closeMs = 10_000;
+const noPipes =
+  "no pipes could be made: tasks print into sockets and cannot open /dev/stdout; is `mkfifo` there?";
 
 export interface ExecutorOptions {
   readonly dataDir: string;
   readonly workerId: string;
   /** The file of a bundle, fetched if need be; rejects when it cannot be had now. */
   readonly bundlePath: (hash: PayloadHash) => Promise<string>;
+  /** Writes stored payloads into a file, one after the other; rejects when they cannot be had now. */
+  readonly fetchPieces?: (pieces: readonly StdinPiece[], file: string) => Promise<void>;
   readonly storeResult: StoreResult;
   readonly forgetResults?: ForgetResults;
+  readonly onUnstored?: OnUnstored;
   readonly log: Log;
   readonly clock?: Clock;
   /** Whether the worker was told to end: a signal that also hits tasks is then no fault of theirs. */
@@ -64,10 +71,12 @@ class ProcessExecutor implements SlotExecutor {
   readonly #slots = new Set<ProcessSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
   readonly #retention: NodeJS.Timeout;
+  readonly #believed = new BelievedClock();
   #onEmpty: (() => void) | undefined;
 
   constructor(options: ExecutorOptions) {
-    const { dataDir, workerId, log, storeResult, forgetResults = () => {} } = options;
+    const { dataDir, workerId, log, storeResult } = options;
+    const { forgetResults = () => {}, onUnstored = () => {} } = options;
     const clock = options.clock ?? systemClock;
     this.#options = options;
     this.#support = {
@@ -77,11 +86,13 @@ class ProcessExecutor implements SlotExecutor {
       log,
       storeResult,
       forgetResults,
+      onUnstored,
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),
+      pipes: new RealPipes((error) => log.warn(noPipes, { error })),
       recycleAfter: options.recycleAfter ?? recycleAfterDefault,
       isLeaving: options.isLeaving ?? (() => false),
-      codeOf: (job) => this.#codeOf(job),
+      codeOf: (job, folder) => this.#codeOf(job, folder),
     };
     this.#retention = setInterval(() => void this.#removeOldLogs(), retentionMs);
     this.#retention.unref();
@@ -135,11 +146,18 @@ class ProcessExecutor implements SlotExecutor {
     });
     for (const slot of this.#slots) slot.stop(true);
     if (this.#slots.size > 0) await empty;
+    this.#support.pipes.close();
     await this.#support.logs.flushed();
   }
 
-  async #codeOf({ code }: JobDescriptor): Promise<SlotCode> {
-    if (code.kind === "command") return code;
+  async #codeOf({ code }: JobDescriptor, folder: string): Promise<SlotCode> {
+    if (code.kind === "command") {
+      const { pieces, ...command } = code;
+      if (!pieces) return command;
+      const stdinFile = join(folder, "stdin");
+      await this.#options.fetchPieces?.(pieces, stdinFile);
+      return { ...command, stdinFile };
+    }
     const { bundle } = code;
     let file = this.#files.get(bundle);
     if (!file) {
@@ -175,10 +193,13 @@ class ProcessExecutor implements SlotExecutor {
 
   async #removeOldLogs(): Promise<void> {
     const { logs, clock } = this.#support;
+    const now = clock.wall();
+    const believed = this.#believed.look(now, clock.now());
     try {
       const removed = await removeOldLogs({
         folder: logs.folder,
-        now: clock.wall(),
+        now,
+        believed,
         spare: logs.openJobs(),
       });
       if (removed.length > 0) this.#options.log.info("removed old logs", { jobs: removed.length });

@@ -116,8 +116,8 @@ class LogRead {
     if (this.#handle || live) return this.#tell([], undefined);
     return this.#tell(
       [],
-      "no output is kept here: the attempt printed nothing, or its log was removed " +
-        "(logs are kept 7 days and up to 1 GiB)",
+      "no output is kept here: the attempt printed nothing, its log was removed " +
+        "(logs are kept 7 days and up to 1 GiB), or a power cut took it",
     );
   }
 

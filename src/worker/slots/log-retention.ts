@@ -24,10 +24,32 @@ interface LogFile {
   readonly writtenAt: number;
 }
 
+const believedAfterMs = 24 * 3_600_000;
+
+/**
+ * The earliest that the wall clock can mean, by all looks at it within a day. A clock may be ahead for a moment: after a
+ * suspend, or until the network has set it. Before this process has lived for a day nothing is believed.
+ */
+export class BelievedClock {
+  #looks: { readonly at: number; readonly ahead: number }[] = [];
+
+  /** Wall time and a monotonic one, milliseconds. */
+  look(wall: number, at: number): number {
+    this.#looks.push({ at, ahead: wall - at });
+    // One that is a day old or more stays: with it the looks span a whole day.
+    const from = this.#looks.findLastIndex((one) => one.at <= at - believedAfterMs);
+    if (from < 0) return 0;
+    this.#looks = this.#looks.slice(from);
+    return at + Math.min(...this.#looks.map(({ ahead }) => ahead));
+  }
+}
+
 export interface RemoveOptions {
   readonly folder: string;
   /** Wall time, milliseconds. */
   readonly now: number;
+  /** The same as far as it is believed (BelievedClock): what is old by a clock that is ahead for a moment stays. */
+  readonly believed?: number;
   /** Files that are being written, by job. */
   readonly spare: ReadonlyMap<JobId, ReadonlySet<string>>;
   readonly retention?: Retention;
@@ -35,12 +57,12 @@ export interface RemoveOptions {
 
 /** Says of which jobs logs were removed. */
 export async function removeOldLogs(options: RemoveOptions): Promise<JobId[]> {
-  const { folder, now, spare, retention = defaultRetention } = options;
+  const { folder, now, believed = now, spare, retention = defaultRetention } = options;
   const all = (await logFiles(folder)).toSorted((a, b) => a.writtenAt - b.writtenAt);
   let bytes = all.reduce((sum, log) => sum + log.bytes, 0);
   const removed = new Set<JobId>();
   for (const { job, name, bytes: size, writtenAt } of all) {
-    const isOld = writtenAt < now - retention.keepMs;
+    const isOld = writtenAt < believed - retention.keepMs;
     if (!isOld && bytes <= retention.keepBytes) break;
     // One that was begun after `spare` was made is being written too.
     if (writtenAt >= now || spare.get(job)?.has(name)) continue;

@@ -4,11 +4,11 @@
 
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../lib/clock.ts";
-import { statFields } from "../../lib/proc.ts";
+import { pageBytes, statFields } from "../../lib/proc.ts";
 import { listPids, sliceSize } from "./process-tree.ts";
 
 const lookMs = 500;
-const pageBytes = 4_096;
+const page = pageBytes();
 const mib = 1_048_576;
 
 export interface Watched {
@@ -72,8 +72,8 @@ export async function groupUsage(): Promise<Map<number, number>> {
       const [, resident = 0, sharedPages = 0] = readFileSync(`/proc/${pid}/statm`, "latin1")
         .split(" ")
         .map(Number);
-      own.set(group, (own.get(group) ?? 0) + (resident - sharedPages) * pageBytes);
-      shared.set(group, Math.max(shared.get(group) ?? 0, sharedPages * pageBytes));
+      own.set(group, (own.get(group) ?? 0) + (resident - sharedPages) * page);
+      shared.set(group, Math.max(shared.get(group) ?? 0, sharedPages * page));
     } catch {
       // It ended meanwhile.
     }

@@ -16,11 +16,12 @@ import { encodeStored, storedBit, type OutcomeItem } from "../../protocol/outcom
 import type { Entry } from "./attempt-queue.ts";
 import type { Row } from "./rows.ts";
 import { removeFiles } from "./slot-folder.ts";
-import type { ForgetResults, StoreResult, StoreSource } from "./slot-support.ts";
+import type { ForgetResults, StoreResult, StoreSource, StoreWishes } from "./slot-support.ts";
 import { errorBytes, toTaskError } from "./task-errors.ts";
 import type { SlotOutputs, SlotValue } from "./wire.ts";
 
 const storeTriesMax = 5;
+const notStoredName = "result_not_stored";
 
 export function outcomeItem(
   { given, logBytes }: Entry,
@@ -64,6 +65,9 @@ export interface StoreContext {
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly log: Log;
+  readonly wishes: StoreWishes;
+  /** Why the result is not wanted any more: code of an end reason; undefined while it is. */
+  readonly cancelled: () => number | undefined;
   /** The worker ends now: what is not stored by then was done for nothing, and is done again elsewhere. */
   readonly isForced: () => boolean;
 }
@@ -124,17 +128,18 @@ export async function removeResult(said: SlotValue | SlotOutputs, log: Log): Pro
 async function store(
   source: StoreSource,
   encoding: "json" | "bytes",
-  { storeResult, log, isForced }: StoreContext,
+  { storeResult, log, isForced, wishes }: StoreContext,
 ): Promise<StoredPayload> {
   for (let tries = 0; ; tries++) {
     try {
-      const { hash, size } = await storeResult(source, encoding);
+      const { hash, size } = await storeResult(source, encoding, wishes);
       return { hash, size, encoding };
     } catch (error) {
       // Hours of work may hang on a disk that is full for a moment.
-      if (tries + 1 >= storeTriesMax || isTooLarge(error) || isForced()) throw error;
+      const isFinal = isTooLarge(error) || isRefused(error) || isForced();
+      if (tries + 1 >= storeTriesMax || isFinal || wishes.signal?.aborted) throw error;
       log.warn("a result could not be stored; trying again", { error });
-      await delay(backoffMs(tries, { firstMs: 500, maxMs: 10_000 }));
+      await delay(backoffMs(tries, { firstMs: 500, maxMs: 10_000 }), wishes.signal);
     }
   }
 }
@@ -143,17 +148,31 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "too_large";
 }
 
+/** A master was asked for as long as there is patience. */
+function isRefused(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "journal_full";
+}
+
 function notStored(
   entry: Entry,
   error: unknown,
   micros: number,
-  { isForced }: StoreContext,
+  { isForced, cancelled }: StoreContext,
 ): OutcomeItem {
+  const code = cancelled();
+  if (code !== undefined) {
+    const { name, text } = endReason(code);
+    return errorItem(entry, code, { name, message: text }, micros);
+  }
   const why = toTaskError(error);
   if (isTooLarge(error)) return errorItem(entry, endReasons.tooLarge.code, why, micros);
   if (isForced()) {
     const message = "the worker was stopped before the result was stored";
     return errorItem(entry, endReasons.drained.code, { name: "drained", message }, micros);
+  }
+  if (isRefused(error)) {
+    const message = `its result could not be stored: ${why.message}`;
+    return errorItem(entry, endReasons.error.code, { name: notStoredName, message }, micros);
   }
   const message = `the result could not be stored: ${why.message}. Look at the worker's disk and log`;
   return errorItem(entry, endReasons.error.code, { ...why, message }, micros);

@@ -12,25 +12,19 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
-import { AttemptQueue, type Entry, type Verdict } from "./attempt-queue.ts";
+import { AttemptQueue, bystander, type Entry, interrupted, type Verdict } from "./attempt-queue.ts";
 import { AttemptTimers } from "./attempt-timers.ts";
 import { Tail } from "./command-output.ts";
 import { exitCause, exitText } from "./exit-cause.ts";
 import type { Watched } from "./memory-watch.ts";
-import {
-  errorItem,
-  outcomeItem,
-  outputsItem,
-  removeResult,
-  rowItem,
-  storedItem,
-} from "./outcome-items.ts";
+import { errorItem, outcomeItem, removeResult, rowItem } from "./outcome-items.ts";
 import { killGroup, killStraysGently } from "./process-tree.ts";
 import { readRows } from "./rows.ts";
 import { SlotChild, type ChildExit } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import { StartedNotices } from "./started-notices.ts";
+import { Storing } from "./storing.ts";
 import { errorBytes } from "./task-errors.ts";
 import type { FromSlot, SlotCode } from "./wire.ts";
 
@@ -43,13 +37,6 @@ const stderrBytes = 16 * 1_024;
 const stopReason = "it was stopped";
 /** Some 60 are Node's own: with less no function would start. */
 const functionMiBLeast = 100;
-/** A service that is stopped signals all its processes (systemd does): what fails of that can run elsewhere. */
-const interrupted: Verdict = {
-  code: endReasons.drained.code,
-  reason: "the service of its worker was stopped while it ran",
-  graceMs: 0,
-  overSuccess: false,
-};
 
 type Dropped = { task: number; attempt: number };
 
@@ -64,9 +51,11 @@ export class ProcessSlot implements Slot {
   readonly #timers: AttemptTimers;
   readonly #started: StartedNotices;
   readonly #stderr = new Tail(stderrBytes);
-  readonly #stores = new Set<Promise<void>>();
+  readonly #stores: Storing;
   readonly #heapMiB: number | undefined;
   #watched: Watched | undefined;
+  /** Whose memory was too much. */
+  #killedFor: Entry | undefined;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
   #ready = false;
@@ -94,6 +83,13 @@ export class ProcessSlot implements Slot {
     this.#started = new StartedNotices(support.clock, ({ given }) =>
       handlers.onStarted(given.task, given.attempt),
     );
+    this.#stores = new Storing(support, {
+      isForced: () => this.#forced,
+      onDone: (item) => {
+        handlers.onOutcomes([item]);
+        this.#feed();
+      },
+    });
     const memory = job.needs.amounts.memory;
     const least = job.code.kind === "function" ? functionMiBLeast : 1;
     const memoryMiB =
@@ -101,7 +97,12 @@ export class ProcessSlot implements Slot {
     this.#heapMiB = job.code.kind === "function" ? memoryMiB : undefined;
     this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
     this.#child = new SlotChild(
-      { folder: this.#folder, cookie: this.#cookie, heapMiB: this.#heapMiB },
+      {
+        folder: this.#folder,
+        cookie: this.#cookie,
+        heapMiB: this.#heapMiB,
+        pipes: support.pipes,
+      },
       {
         onMessages: (messages) => this.#onMessages(messages),
         onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
@@ -145,7 +146,8 @@ export class ProcessSlot implements Slot {
     if (job === this.#job) return;
     if (job.task !== this.#job.task) this.#queue.forgetPace();
     this.#job = job;
-    if (job.code.kind === "command") this.#code = job.code;
+    // One with a stdin of its own has its slots for itself: what was prepared holds.
+    if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
     if (this.#code) this.#sendJob(this.#code);
   }
 
@@ -172,6 +174,7 @@ export class ProcessSlot implements Slot {
     }
     const entry = this.#queue.findSent(task, attempt);
     if (entry) this.#condemn(entry, { code, reason: text, graceMs, overSuccess: false });
+    else this.#stores.cancel(task, attempt, code);
   }
 
   stop(force: boolean): void {
@@ -194,9 +197,10 @@ export class ProcessSlot implements Slot {
 
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
-      const code = await this.#support.codeOf(job);
+      const code = await this.#support.codeOf(job, this.#folder);
       // It may serve another job by now: of the same bundle, or with a command of its own.
-      this.#code = this.#job.code.kind === "command" ? this.#job.code : code;
+      const now = this.#job;
+      this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
     } catch (error) {
       this.#leaving ??= `its code could not be had: ${(error as Error).message}`;
       this.#kill();
@@ -315,17 +319,7 @@ export class ProcessSlot implements Slot {
       void removeResult(message, this.#support.log);
       return;
     }
-    const context = { ...this.#support, isForced: () => this.#forced };
-    const item =
-      message.kind === "value"
-        ? storedItem(entry, message, context)
-        : outputsItem(entry, message, context);
-    const storing = item.then((done) => {
-      this.#handlers.onOutcomes([done]);
-      this.#stores.delete(storing);
-      this.#feed();
-    });
-    this.#stores.add(storing);
+    this.#stores.begin(entry, message);
   }
 
   #onDropped(seqs: readonly number[]): void {
@@ -434,8 +428,9 @@ export class ProcessSlot implements Slot {
         const entry = this.#queue.head;
         const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
         const code = endReasons.outOfMemory.code;
-        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: true };
+        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
         else this.#leaving ??= `while idle ${reason}`;
+        this.#killedFor = entry;
         if (command) killGroup(this.#commandGroup);
         else this.#kill();
       },
@@ -462,7 +457,7 @@ export class ProcessSlot implements Slot {
     for (const { job, given } of open) {
       this.#support.logs.ended(job.id, given.task, given.attempt);
     }
-    await Promise.all([killStraysGently(this.#cookie), ...this.#stores]);
+    await Promise.all([killStraysGently(this.#cookie), this.#stores.settled()]);
     await removeFiles(this.#folder, this.#support.log);
     const stderr = this.#stderr.toString().trim().slice(-500);
     const why = this.#leaving ?? `its process ${exitText(exit)}`;
@@ -472,7 +467,8 @@ export class ProcessSlot implements Slot {
   /** The outcome of the attempt that ran when the process ended; undefined when none did. */
   #blame(entry: Entry, exit: ChildExit): OutcomeItem | undefined {
     this.#excuse(entry);
-    const { verdict } = entry;
+    // It ended meanwhile, and the kill meant for it has hit the next one.
+    const verdict = entry.verdict ?? (this.#killedFor && bystander);
     if (verdict) {
       const error = { name: endReason(verdict.code).name, message: verdict.reason };
       return errorItem(entry, verdict.code, error);

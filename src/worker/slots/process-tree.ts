@@ -1,9 +1,11 @@
 // Finding and killing processes: groups, strays that left their group, and what a crashed worker left.
 //
 // Whatever a slot starts has SKEIN_SLOT=<cookie> in its environment (as Jenkins does with BUILD_ID), so a
-// daemon that left the group is found as well. /proc is Linux; elsewhere groups alone have to do.
+// daemon that left the group is found as well; one that writes over its environment has a mark (process-mark.ts).
+// /proc is Linux; elsewhere groups alone have to do.
 
 import { readdirSync, readFileSync } from "node:fs";
+import { hasMark } from "./process-mark.ts";
 
 export const cookieName = "SKEIN_SLOT";
 
@@ -53,10 +55,14 @@ export async function killStraysGently(cookie: string): Promise<void> {
 export const sliceSize = 100;
 
 function killIfMarked(pid: string, cookie: string): boolean {
-  if (Number(pid) === process.pid || !environment(pid).includes(`${cookieName}=${cookie}`)) {
-    return false;
-  }
+  if (Number(pid) === process.pid || !isOf(pid, cookie)) return false;
   return tryKill(Number(pid), "SIGKILL");
+}
+
+function isOf(pid: string, cookie: string): boolean {
+  const variables = environment(pid);
+  if (variables.includes(`${cookieName}=`)) return variables.includes(`${cookieName}=${cookie}`);
+  return hasMark(pid, cookie);
 }
 
 function environment(pid: string): string {

@@ -1,12 +1,14 @@
 // The process of a slot, seen from the worker: started in a group of its own, with pipes for messages (fd 3),
 // for its watchdog (fd 4) and for what it prints past the capture (fd 1 and 2).
 
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
 import { runnableFile } from "../../lib/thread.ts";
 import { limits } from "../../protocol/limits.ts";
 import { encodeFrame, FrameReader } from "./frames.ts";
+import { passEnvName } from "./kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "./process-tree.ts";
+import type { Piped, RealPipes } from "./real-pipes.ts";
 import type { FromSlot, ToSlot } from "./wire.ts";
 
 export interface ChildExit {
@@ -28,6 +30,7 @@ export interface ChildOptions {
   readonly cookie: string;
   /** MiB of heap; undefined means Node's own limit. */
   readonly heapMiB: number | undefined;
+  readonly pipes: RealPipes;
 }
 
 /** What a dead process said is in the pipe; a grandchild may keep other pipes open, so there is a limit. */
@@ -44,6 +47,8 @@ export class SlotChild {
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers;
   readonly #pipe: Duplex | undefined;
+  /** None if it never started. */
+  readonly #streams: readonly Readable[] = [];
   #outgoing: ToSlot[] = [];
   #incoming: FromSlot[] = [];
   /** From the other thread; handled after what the main thread said before. */
@@ -56,7 +61,8 @@ export class SlotChild {
 
   constructor(options: ChildOptions, handlers: ChildHandlers) {
     this.#handlers = handlers;
-    this.#child = startProcess(options);
+    const { child, stdout, stderr } = startProcess(options);
+    this.#child = child;
     this.pid = this.#child.pid;
     this.#child.on("error", (error) => {
       if (this.pid !== undefined) return;
@@ -69,14 +75,9 @@ export class SlotChild {
       this.#ended({ code, signal, problem: this.#problem });
     });
     if (this.pid === undefined) return;
-    const [, stdout, stderr, pipe, aside] = this.#child.stdio as unknown as [
-      null,
-      Readable,
-      Readable,
-      Duplex,
-      Duplex,
-    ];
+    const [pipe, aside] = child.stdio.slice(3) as unknown as [Duplex, Duplex];
     this.#pipe = pipe;
+    this.#streams = [stdout, stderr, pipe, aside];
     stdout.on("data", (bytes: Buffer) => handlers.onRaw("stdout", bytes));
     stderr.on("data", (bytes: Buffer) => handlers.onRaw("stderr", bytes));
     this.#read(pipe, (message) => this.#incoming.push(message));
@@ -164,8 +165,7 @@ export class SlotChild {
       if (this.#finished || !this.#exit) return;
       this.#deliver();
       this.#finished = true;
-      // There are none if it never started.
-      for (const stream of this.#child.stdio ?? []) stream?.destroy();
+      for (const stream of this.#streams) stream.destroy();
       this.#handlers.onExit(this.#exit);
     });
   }
@@ -176,22 +176,26 @@ function checked(message: unknown): FromSlot {
   return message as FromSlot;
 }
 
-function startProcess({ folder, cookie, heapMiB }: ChildOptions): ChildProcess {
+function startProcess({ folder, cookie, heapMiB, pipes }: ChildOptions): Piped {
   const main = runnableFile(new URL("./slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("./slot-thread.ts", import.meta.url));
-  const heap = heapMiB === undefined ? [] : [`--max-old-space-size=${heapMiB}`];
-  return spawn(process.execPath, ["--enable-source-maps", ...heap, main, thread], {
+  const [heap, memory] =
+    heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
+  const args = ["--enable-source-maps", ...heap, main, thread, ...memory];
+  return pipes.spawn(process.execPath, args, {
+    folder,
     cwd: folder,
     env: slotEnvironment(cookie),
     detached: true,
-    stdio: ["ignore", "pipe", "pipe", "pipe", "pipe"],
+    stdin: "ignore",
+    more: ["pipe", "pipe"],
   });
 }
 
 /** The worker's environment without what is Skein's: a task must not find the worker's key there. */
 function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(
-    ([name]) => !name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD",
+    ([name]) => name === passEnvName || (!name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD"),
   );
   return { ...Object.fromEntries(entries), [cookieName]: cookie };
 }

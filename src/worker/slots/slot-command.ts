@@ -4,15 +4,17 @@
 //   <slot>/a<seq>/work    where it starts      <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
-import { spawn, type ChildProcess, type ChildProcessByStdio } from "node:child_process";
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import type { Readable, Writable } from "node:stream";
+import type { Readable } from "node:stream";
+import { commandArguments } from "../../protocol/command-line.ts";
 import { endReasons, type CommandResult, type EndReason } from "../../protocol/model.ts";
-import { commandArguments, commandEnvironment } from "./command-environment.ts";
+import { commandEnvironment } from "./command-environment.ts";
 import { ProgressScanner, Tail } from "./command-output.ts";
 import { cookieName, killGroup, killStrays, listPids } from "./process-tree.ts";
+import { onceAllRead, type Piped, type RealPipes } from "./real-pipes.ts";
 import { removeTree } from "./remove-tree.ts";
+import { startFailure } from "./start-failure.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
 import { endWithText, slotFolder } from "./slot-result.ts";
@@ -24,14 +26,14 @@ import type { SlotAbort, SlotCode, SlotJob } from "./wire.ts";
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
 const outputsMax = 10_000;
-/** Output of a stray that keeps the pipe open is not waited for longer than this. */
-const closeMs = 500;
+/** A service that is stopped signals its processes one after the other: this slot's turn may come last. */
+const signalMs = 20;
 
 type Command = Extract<SlotCode, { kind: "command" }>;
-type Child = ChildProcessByStdio<Writable | null, Readable, Readable>;
 
 export interface CommandOptions {
   readonly print: Print;
+  readonly pipes: RealPipes;
   /** Tells the slot's other thread and the worker which group runs; 0 for none. */
   readonly onGroup: (group: number) => void;
   /** This slot can run nothing more: what it was given goes back, and nobody's attempt is to blame. */
@@ -57,7 +59,7 @@ export class CommandPerformer implements Performer {
     const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
     try {
       for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
-      writeFileSync(join(folder, "input.json"), `${attempt.input}\n`);
+      writeFileSync(inputFile(folder), `${attempt.input}\n`);
     } catch (error) {
       // A full disk is this worker's trouble: elsewhere, or later, the command may well run.
       return this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
@@ -76,6 +78,8 @@ class CommandRun {
   readonly #stdout = new Tail(tailBytes);
   #killTimer: NodeJS.Timeout | undefined;
   #percent = 0;
+  /** Where the job wants it to start; an empty folder of its own if it does not say. */
+  #cwd: string | undefined;
   #ended = false;
 
   constructor(runner: Runner, attempt: Attempt, options: CommandOptions & { folder: string }) {
@@ -86,49 +90,53 @@ class CommandRun {
   }
 
   start(job: SlotJob, code: Command): void {
-    const [program = "", ...args] = commandArguments(code.argv, this.#attempt.input);
-    const stdin = code.stdin === "input" ? "pipe" : "ignore";
-    let child: ChildProcess;
+    const [program = "", ...args] = commandArguments(code, this.#attempt.input);
+    this.#cwd = code.cwd;
+    // A file, as behind `<` in a shell: it can be opened again as /dev/stdin, and nobody has to feed it.
+    const input = code.stdin === "input" ? inputFile(this.#folder) : undefined;
+    const file = code.stdinFile ?? input;
+    let stdin: number | "ignore" = "ignore";
+    let piped: Piped;
     try {
-      child = spawn(program, args, {
-        cwd: join(this.#folder, "work"),
+      if (file !== undefined) stdin = openSync(file, "r");
+      piped = this.#options.pipes.spawn(program, args, {
+        folder: this.#folder,
+        cwd: code.cwd ?? join(this.#folder, "work"),
         env: commandEnvironment(job.job, code.env, this.#attempt, this.#folder),
         detached: true,
-        stdio: [stdin, "pipe", "pipe"],
+        stdin,
       });
     } catch (error) {
       return this.#cannotStart(program, error as NodeJS.ErrnoException);
+    } finally {
+      if (stdin !== "ignore") closeSync(stdin);
     }
+    const { child } = piped;
     child.on("error", (error) => {
       if (child.pid === undefined) this.#cannotStart(program, error);
     });
-    if (child.pid !== undefined) this.#watch(child as Child, child.pid);
+    if (child.pid !== undefined) this.#watch(piped, child.pid);
   }
 
-  #watch(child: Child, pid: number): void {
+  #watch({ child, stdout, stderr }: Piped, pid: number): void {
     this.#options.onGroup(pid);
     this.#attempt.onAbort = (abort) => this.#abort(pid, abort);
     const scanner = new ProgressScanner((line) => {
       this.#percent = line.percent ?? this.#percent;
       sendProgress(this.#runner, this.#percent, line.message);
     });
-    child.stdout.on("data", (chunk: Buffer) => {
-      this.#printed(child.stdout, "stdout", chunk);
+    stdout.on("data", (chunk: Buffer) => {
+      this.#printed(stdout, "stdout", chunk);
       this.#stdout.push(chunk);
       scanner.push(chunk);
     });
-    child.stderr.on("data", (chunk: Buffer) => this.#printed(child.stderr, "stderr", chunk));
-    // It need not read what it is given.
-    child.stdin?.on("error", () => {});
-    child.stdin?.end(`${this.#attempt.input}\n`);
-    child.on("exit", () => {
+    stderr.on("data", (chunk: Buffer) => this.#printed(stderr, "stderr", chunk));
+    child.on("exit", (exitCode, signal) => {
       this.#killRest(pid);
-      setTimeout(() => {
-        child.stdout.destroy();
-        child.stderr.destroy();
-      }, closeMs).unref();
+      const closed = () => this.#closed(exitCode, signal);
+      const told = signal === "SIGTERM" && !this.#attempt.abort;
+      onceAllRead([stdout, stderr], () => (told ? setTimeout(closed, signalMs) : closed()));
     });
-    child.on("close", (exitCode, signal) => this.#closed(exitCode, signal));
   }
 
   #printed(from: Readable, stream: "stdout" | "stderr", chunk: Uint8Array): void {
@@ -186,15 +194,13 @@ class CommandRun {
         `the input cannot be an argument: ${error.message}. ${hint}`,
       );
     }
-    if (error.code === "EAGAIN" || error.code === "ENOMEM") {
-      return this.fail(
-        endReasons.crashed,
-        `the machine can start no more processes: ${error.message}`,
-      );
+    if (["EAGAIN", "ENOMEM", "EMFILE", "ENFILE"].includes(error.code ?? "")) {
+      // No fault of the command: elsewhere, or later, it may well run.
+      this.#ended = true;
+      return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
     }
-    const why = error.code === "ENOENT" ? "there is no such program" : error.message;
-    const hint = `Install it on this worker, or name it by its path (PATH is ${process.env.PATH})`;
-    this.fail(endReasons.load, `the command "${program}" could not be started: ${why}. ${hint}`);
+    const { message, exitCode } = startFailure(program, error, this.#cwd);
+    this.fail(endReasons.load, message, { exitCode });
   }
 
   fail(reason: EndReason, message: string, more: object = {}): void {
@@ -209,6 +215,10 @@ class CommandRun {
     // What cannot be removed now goes with the slot's folder.
     removeTree(this.#folder).catch(() => {});
   }
+}
+
+function inputFile(folder: string): string {
+  return join(folder, "input.json");
 }
 
 /** Regular files only: a link could name anything on the machine. */

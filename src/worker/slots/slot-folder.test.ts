@@ -1,9 +1,11 @@
+import { spawn } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createLog } from "../../lib/log.ts";
+import { startTime } from "../../lib/proc.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
 import type { Entry } from "./attempt-queue.ts";
@@ -56,6 +58,27 @@ describe("folders that a task made read-only", () => {
   });
 });
 
+describe("a process that an earlier worker wrote down", () => {
+  const leave = (more: object) => {
+    const left = spawn("sleep", ["100"], { detached: true, stdio: "ignore" });
+    const group = left.pid ?? 0;
+    const record = { group, start: startTime(group), cookie: "c".repeat(16), ...more };
+    writeFileSync(join(slot, "group.json"), JSON.stringify(record));
+    return left;
+  };
+
+  test("is killed, also if that worker did not write down the boot", () => {
+    leave({});
+    expect(killLeftovers(dataDir, log)).toBe(1);
+  });
+
+  test("is another's after a reboot, though its pid and start time are the same", () => {
+    const left = leave({ boot: "another" });
+    expect(killLeftovers(dataDir, log)).toBe(0);
+    expect(left.kill()).toBe(true);
+  });
+});
+
 describe("files that cannot be removed", () => {
   const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as Entry;
   const context: StoreContext = {
@@ -63,6 +86,8 @@ describe("files that cannot be removed", () => {
     forgetResults: () => {},
     log,
     isForced: () => false,
+    cancelled: () => undefined,
+    wishes: {},
   };
   const said = { seq: 1, micros: 1 };
   const keep = (): void => chmodSync(join(dataDir, "slots"), 0o555);

@@ -1,12 +1,12 @@
 // A folder per slot in the worker's data directory: where its files are, and the record by which the next
 // worker finds what this one left behind if it dies (W7).
 //
-//   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …}
+//   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …, "boot": …}
 
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
-import { startTime } from "../../lib/proc.ts";
+import { bootId, startTime } from "../../lib/proc.ts";
 import { killGroup, killStrays } from "./process-tree.ts";
 import { removeTree, removeTreeSync } from "./remove-tree.ts";
 
@@ -14,6 +14,8 @@ interface GroupRecord {
   readonly group: number;
   readonly start: string;
   readonly cookie: string;
+  /** Pids and start times begin anew with each boot. Older workers did not write it. */
+  readonly boot?: string | undefined;
 }
 
 const recordName = "group.json";
@@ -28,7 +30,7 @@ export function makeSlotFolder(dataDir: string, id: number, cookie: string): str
 }
 
 export function recordGroup(folder: string, group: number, cookie: string): void {
-  const record: GroupRecord = { group, start: startTime(group) ?? "", cookie };
+  const record: GroupRecord = { group, start: startTime(group) ?? "", cookie, boot: bootId() };
   writeFileSync(join(folder, recordName), JSON.stringify(record));
 }
 
@@ -69,7 +71,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
 
 function killRecorded(folder: string): boolean {
   const record = readRecord(folder);
-  if (!record) return false;
+  if (!record || (record.boot !== undefined && record.boot !== bootId())) return false;
   // The pid alone may by now be another process of another program.
   const same = record.start !== "" && startTime(record.group) === record.start;
   const killed = same && killGroup(record.group);
@@ -78,11 +80,13 @@ function killRecorded(folder: string): boolean {
 
 function readRecord(folder: string): GroupRecord | undefined {
   try {
-    const { group, start, cookie } = JSON.parse(
+    const { group, start, cookie, boot } = JSON.parse(
       readFileSync(join(folder, recordName), "utf8"),
     ) as Partial<GroupRecord>;
     if (typeof group !== "number" || typeof start !== "string") return undefined;
-    return typeof cookie === "string" && cookie.length >= 16 ? { group, start, cookie } : undefined;
+    return typeof cookie === "string" && cookie.length >= 16
+      ? { group, start, cookie, boot }
+      : undefined;
   } catch {
     // Missing or half written: the worker died between starting the process and noting it, and the
     // process has died of its watchdog.

@@ -119,6 +119,26 @@ describe("memory", () => {
     expect(end.value.message).toMatch(/it used \d{3} MiB, more than its 200 MiB/);
   });
 
+  test("what earlier tasks left behind fails nobody: their slot is replaced in time", async () => {
+    await using trial = new Trial({
+      module: `const kept = globalThis.kept = [];
+        export const t = task("t", () => { kept.push(new Array(1e7).fill(0)); return kept.length; });`,
+      job: memory(300),
+    });
+    let slots = 1;
+    for (let left = 6; left > 0; left = 6 - trial.ends.length) {
+      trial.give(...Array(left).fill(null));
+      await trial.until(() => trial.ends.length === 6 || trial.exit !== undefined);
+      // Those that were sent ahead came back.
+      expect(trial.ends.length + trial.dropped.length).toBeGreaterThanOrEqual(6);
+      if (trial.exit === undefined) break;
+      trial.start();
+      slots++;
+    }
+    expect(trial.ends.map((end) => end.reason)).toEqual(Array(6).fill("succeeded"));
+    expect(slots).toBeGreaterThan(1);
+  });
+
   test("memory of processes that were put into this container from outside is no slot's", async () => {
     expect((await groupUsage()).has(0)).toBe(false);
   });
@@ -180,6 +200,17 @@ describe("output", () => {
     const end = await trial.one();
     expect(await trial.output(0)).toBe("by itself\nfrom a child\n");
     expect(end.logBytes).toBe(23);
+  });
+
+  test("a function opens its output by name, and writes more than a pipe holds at once", async () => {
+    await using trial = new Trial({
+      module: `import { writeFileSync, writeSync } from "node:fs";
+        export const t = task("t", () => {
+          writeFileSync("/dev/stdout", "by name\\n"); writeFileSync("/dev/stderr", "err");
+          writeFileSync(1, "x".repeat(1e6)); });`,
+    });
+    expect(await trial.one()).toMatchObject({ reason: "succeeded", logBytes: 1_000_011 });
+    expect(await trial.output(0, "stderr")).toBe("err");
   });
 
   test("what is printed before a crash is kept", async () => {

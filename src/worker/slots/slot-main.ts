@@ -1,9 +1,10 @@
 // The process of a slot. It runs what the worker sends over fd 3; stdout and stderr stay the user's, and a
 // thread watches over it (slot-thread.ts). Its working folder is its own and is removed when it ends.
 //
-// argv: the file of the thread's code.
+// argv: the file of the thread's code; MiB that a function's process may have, if its task names them.
 
 import { Socket } from "node:net";
+import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { endReasons } from "../../protocol/model.ts";
 import { silentLog } from "../../lib/log.ts";
@@ -14,12 +15,17 @@ import { cell, phase, RowBuffer } from "./rows.ts";
 import { CommandPerformer } from "./slot-command.ts";
 import { slotEnd } from "./slot-context.ts";
 import { FunctionPerformer, type PreparedTasks } from "./slot-function.ts";
+import { markProcess } from "./process-mark.ts";
+import { cookieName } from "./process-tree.ts";
+import { RealPipes } from "./real-pipes.ts";
+import { MemoryRoom } from "./memory-room.ts";
 import { Outbox } from "./slot-outbox.ts";
 import { captureOutput, createPrint } from "./slot-print.ts";
 import { Runner, type Performer } from "./slot-runner.ts";
 import { errorText, toTaskError } from "./task-errors.ts";
 import type { SlotJob, ToSlot } from "./wire.ts";
 
+const mib = 1_048_576;
 const rows = new RowBuffer();
 const thread = new Worker(process.argv[2] ?? "", {
   workerData: { shared: rows.shared, fd: 4 },
@@ -31,13 +37,22 @@ thread.unref();
 // Without its watchdog a slot must not run anything.
 thread.on("error", (error) => leave(`its watchdog failed: ${error.message}`));
 
+markProcess(process.env[cookieName] ?? "0");
 // The worker has said what is missing.
 const exporting = startExport("skein-slot", silentLog);
 const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new Outbox(socket, rows);
-const runner = new Runner(outbox, rows, { wake: () => thread.postMessage("look"), performerOf });
+const runner = new Runner(outbox, rows, {
+  wake: () => thread.postMessage("look"),
+  performerOf,
+  between: replaceIfFull,
+});
+// Without a limit of its own V8's holds for the heap, and is to do for the whole.
+const memoryMiB = Number(process.argv[3] ?? getHeapStatistics().heap_size_limit / mib);
+const room = new MemoryRoom(memoryMiB * mib);
 const print = createPrint(runner);
 const prepared: PreparedTasks = new Map();
+const pipes = new RealPipes();
 const reader = new FrameReader();
 
 captureOutput(print);
@@ -77,7 +92,7 @@ function performerOf(job: SlotJob, of: Runner): Performer {
     Atomics.store(rows.cells, cell.group, pid);
     outbox.send({ kind: "group", pid });
   };
-  return new CommandPerformer(job, code, of, { print, onGroup, onBroken: leave });
+  return new CommandPerformer(job, code, of, { print, pipes, onGroup, onBroken: leave });
 }
 
 /** An error that no attempt caught: it fails the one that runs, and this process is not to be trusted. */
@@ -93,6 +108,10 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
     runner.end(running, reason.code, errorText({ ...problem, message }));
   }
   leave(message);
+}
+
+function replaceIfFull(): void {
+  if (room.isUsedUp()) leave("what earlier tasks left in its memory is too much for the next one");
 }
 
 /** What the attempt started got the signal too, and its own code may end this process: the worker judges. */

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
-import { commandArguments } from "./command-environment.ts";
 import { parseProgress, ProgressScanner, Tail, type ProgressLine } from "./command-output.ts";
 import { encodeFrame, FrameReader } from "./frames.ts";
 import { readRows, RowBuffer } from "./rows.ts";
@@ -105,13 +104,5 @@ describe("the output of a command", () => {
     const tail = new Tail(10);
     for (const part of ["aaaaaaaaaaaaaaa", "é", "éééé", "x"]) tail.push(Buffer.from(part));
     expect(tail.toString()).toBe("ééééx");
-  });
-});
-
-describe("the arguments of a command", () => {
-  test("hold the input as text if it is a JSON string, else as JSON", () => {
-    expect(commandArguments(["x", "{}", "--a={}"], '"b c"')).toEqual(["x", "b c", "--a=b c"]);
-    expect(commandArguments(["{}{}"], '{"n":1}')).toEqual(['{"n":1}{"n":1}']);
-    expect(commandArguments(["{}"], '"not json')).toEqual(['"not json']);
   });
 });

@@ -56,4 +56,7 @@ function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): 
     return true;
   };
   stream.write = write as typeof stream.write;
+  // What is written to the descriptor itself waits for room in the pipe. Node has no public way to ask for this.
+  const { _handle } = stream as { _handle?: { setBlocking?: (on: boolean) => void } };
+  _handle?.setBlocking?.(true);
 }

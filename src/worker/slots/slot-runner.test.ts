@@ -70,6 +70,7 @@ function slot(awaited: string) {
   const outbox = new Outbox(said as unknown as Socket, buffer);
   const runner = new Runner(outbox, buffer, {
     wake: () => {},
+    between: () => {},
     performerOf: (job, of) => new FunctionPerformer(job, file, of, new Map()),
   });
   runner.serve(job(file));

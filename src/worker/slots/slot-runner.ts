@@ -13,6 +13,8 @@ import type { AttemptTrace } from "./slot-trace.ts";
 import type { SlotAbort, SlotGive, SlotJob } from "./wire.ts";
 
 const turnMs = 5;
+/** In less time tasks cannot fill much memory. */
+const betweenMs = 20;
 
 export interface Attempt {
   readonly seq: number;
@@ -35,11 +37,20 @@ export interface Performer {
   perform(attempt: Attempt): void;
 }
 
+export interface RunnerOptions {
+  /** An attempt begins after a while without one. */
+  readonly wake: () => void;
+  readonly performerOf: (job: SlotJob, runner: Runner) => Performer;
+  /** Called now and then when an attempt has ended and the next has not begun; may close the runner. */
+  readonly between: () => void;
+}
+
 export class Runner {
   readonly outbox: Outbox;
   readonly #cells: Int32Array;
   readonly #wake: () => void;
   readonly #performerOf: (job: SlotJob, runner: Runner) => Performer;
+  readonly #between: () => void;
   #performer: Performer | undefined;
   #queue: Attempt[] = [];
   #head = 0;
@@ -47,20 +58,18 @@ export class Runner {
   #lastSeq = 0;
   #now = 0;
   #turnEndsAt = 0;
+  #betweenAt = 0;
   #pumping = false;
   #pumpComes = false;
   #flushComes = false;
   #closed = false;
 
-  constructor(
-    outbox: Outbox,
-    rows: RowBuffer,
-    options: { wake: () => void; performerOf: (job: SlotJob, runner: Runner) => Performer },
-  ) {
+  constructor(outbox: Outbox, rows: RowBuffer, options: RunnerOptions) {
     this.outbox = outbox;
     this.#cells = rows.cells;
     this.#wake = options.wake;
     this.#performerOf = options.performerOf;
+    this.#between = options.between;
   }
 
   /** The attempt that prints now: the one that runs, or the last one, whose leftovers may still print. */
@@ -201,6 +210,8 @@ export class Runner {
     if (this.#pumping || this.#running || this.#closed) return;
     this.#pumping = true;
     while (this.#running === undefined) {
+      if (this.#now >= this.#betweenAt && this.#lastSeq > 0) this.#pause();
+      if (this.#closed) break;
       const attempt = this.#queue[this.#head];
       if (!attempt) break;
       if (this.#now >= this.#turnEndsAt) {
@@ -216,6 +227,14 @@ export class Runner {
       this.#head = 0;
     }
     this.#rest();
+  }
+
+  #pause(): void {
+    // Nobody's end is to wait for what is done now.
+    this.outbox.flush();
+    this.#between();
+    this.#now = performance.now();
+    this.#betweenAt = this.#now + betweenMs;
   }
 
   #start(attempt: Attempt): void {

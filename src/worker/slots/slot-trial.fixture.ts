@@ -12,7 +12,8 @@ import { createExecutor, type ExecutorOptions, type SlotExecutor } from "./execu
 import type { ProcessSlot } from "./process-slot.ts";
 import type { StoreSource } from "./slot-support.ts";
 
-const waitMs = 60_000;
+/** Shorter than the runner's limit for a test, so that a wait in vain says what there was instead. */
+const waitMs = 240_000;
 
 export interface TrialOptions {
   /** Source of a module that exports tasks; `task(name, run, more)` is at hand in it. */

@@ -4,6 +4,8 @@ import { inspect } from "node:util";
 import { limits } from "../../protocol/limits.ts";
 import type { TaskError } from "../../protocol/model.ts";
 
+const hintCharsMax = 1_000;
+
 export function errorText(error: TaskError): string {
   const text = JSON.stringify(error);
   if (text.length * 3 <= limits.errorBytesMax) return text;
@@ -25,6 +27,7 @@ export function toTaskError(thrown: unknown): TaskError {
     name: textOr(thrown.name, "Error"),
     message: textOr(thrown.message, ""),
     ...(stack === "" ? {} : { stack }),
+    ...(typeof thrown.hint === "string" ? { hint: thrown.hint.slice(0, hintCharsMax) } : {}),
   };
 }
 
@@ -40,6 +43,7 @@ interface ErrorLike {
   readonly message?: unknown;
   readonly stack?: unknown;
   readonly cause?: unknown;
+  readonly hint?: unknown;
 }
 
 function isErrorLike(thrown: unknown): thrown is ErrorLike {

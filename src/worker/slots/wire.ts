@@ -2,18 +2,16 @@
 // MessagePack array of messages. Attempts are known by a number that rises with every attempt a slot is
 // given, so that neither side ever looks up a task. Bytes of inputs and outcomes travel as blocks (W11).
 
-import type { Labels } from "../../protocol/model.ts";
+import type { CommandCode, Labels } from "../../protocol/model.ts";
 
 // ── the worker says ──────────────────────────────────────────────────────────────────────
 
 export type SlotCode =
   | { readonly kind: "function"; readonly file: string }
-  | {
-      readonly kind: "command";
-      readonly argv: readonly string[];
-      readonly env: Labels;
-      readonly stdin: "none" | "input";
-    };
+  | (Omit<CommandCode, "pieces"> & {
+      /** What each attempt reads on stdin, from its beginning, in place of what `stdin` says. */
+      readonly stdinFile?: string | undefined;
+    });
 
 /** Whose attempts follow. Sent before the first ones, and again when a warm slot changes jobs. */
 export interface SlotJob {

@@ -1,0 +1,33 @@
+// Single keys at a terminal, without Enter. The terminal is otherwise as people know it: Ctrl-C and Ctrl-Z still work.
+
+import type { ReadStream } from "node:tty";
+
+const signals: Readonly<Record<string, NodeJS.Signals>> = {
+  "\u0003": "SIGINT",
+  "\u001a": "SIGTSTP",
+};
+
+/** Calls `listener` for each key. Returns a function that gives the terminal back. */
+export function onKeys(stdin: ReadStream, listener: (key: string) => void): () => void {
+  const take = (text: string) => {
+    for (const key of text) {
+      const signal = signals[key];
+      if (signal === undefined) listener(key);
+      else {
+        // The shell gets the terminal now, and expects it as it was.
+        stdin.setRawMode(false);
+        process.kill(process.pid, signal);
+      }
+    }
+  };
+  const again = () => void stdin.setRawMode(true);
+  stdin.setRawMode(true);
+  stdin.setEncoding("utf8").on("data", take);
+  process.on("SIGCONT", again);
+  return () => {
+    process.off("SIGCONT", again);
+    stdin.off("data", take);
+    stdin.setRawMode(false);
+    stdin.pause();
+  };
+}

@@ -1,0 +1,94 @@
+// What --rows reads: a table as text, a JSON array, or a JSON value a line. What a file holds is told by its beginning,
+// not by its name: a .json may well be lines, and a .txt a table.
+
+import { SkeinError } from "../protocol/errors.ts";
+import { decoded } from "./decoded.ts";
+import type { TextSource } from "./decoded.ts";
+import { usageError } from "./errors.ts";
+import { jsonLines, jsonProblem, parses } from "./json-lines.ts";
+import { tableRows } from "./table-text.ts";
+import type { TableOptions } from "./table-text.ts";
+
+/** So much is looked at before anything is read as a table. */
+const headChars = 64 * 1_024;
+/** How files of Excel begin, the new and the old. */
+const workbooks = ["PK\u0003\u0004", "\u00d0\u00cf\u0011"];
+
+export async function* rowsOf(
+  source: TextSource,
+  options: Omit<TableOptions, "name">,
+): AsyncGenerator<unknown> {
+  const { name } = source;
+  const chunks = decoded(source);
+  let head = "";
+  while (head.length < headChars) {
+    const { done, value } = await chunks.next();
+    if (done) break;
+    head += value;
+  }
+  if (workbooks.some((mark) => head.startsWith(mark))) {
+    throw usageError(`${name} is a workbook, not a text.`, "Save the sheet as CSV.");
+  }
+  const zero = head.indexOf("\0");
+  if (zero >= 0) {
+    const line = head.slice(0, zero).split("\n").length;
+    throw usageError(`${name} is no text: there is a zero byte in line ${line}.`);
+  }
+  const first = head.trimStart()[0];
+  const isJson = /\.(json|ndjson|jsonl)$/i.test(name);
+  if (isJson && head !== "" && first !== "[" && first !== "{" && !parses(firstLine(head))) {
+    throw usageError(`${name} is no JSON: it begins with "${firstLine(head).slice(0, 40)}".`);
+  }
+  if (/\.(ndjson|jsonl)$/i.test(name) && parses(firstLine(head)))
+    return yield* jsonLines(joined(head, chunks), name);
+  if (first === "[") return yield* jsonArrays(await whole(head, chunks), name);
+  if (first === "{") return yield* jsonObjects(head, chunks, name);
+  yield* tableRows(head, chunks, { name, ...options });
+}
+
+/** One array of rows, or a row as an array on each line. */
+function jsonArrays(text: string, name: string): Iterable<unknown> | AsyncIterable<unknown> {
+  if (!parses(text) && parses(firstLine(text))) return jsonLines(text, name);
+  return parsed(text, name) as unknown[];
+}
+
+async function* jsonObjects(
+  head: string,
+  rest: AsyncIterable<string>,
+  name: string,
+): AsyncGenerator<unknown> {
+  if (parses(firstLine(head))) return yield* jsonLines(joined(head, rest), name);
+  const value = parsed(await whole(head, rest), name) as Readonly<Record<string, unknown>>;
+  const list = Object.entries(value).find(([, inner]) => Array.isArray(inner) && inner.length > 0);
+  if (!list) return yield value;
+  throw usageError(
+    `${name} is one object, and its "${list[0]}" is a list.`,
+    `Give the list alone: jq '.${list[0]}' FILE | skein map … --rows -`,
+  );
+}
+
+function firstLine(text: string): string {
+  return text.trimStart().split(/[\r\n]/, 1)[0] ?? "";
+}
+
+async function* joined(head: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
+  yield head;
+  yield* rest;
+}
+
+async function whole(head: string, rest: AsyncIterable<string>): Promise<string> {
+  const pieces = [head];
+  for await (const piece of rest) pieces.push(piece);
+  return pieces.join("");
+}
+
+function parsed(text: string, name: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new SkeinError("bad_line", `${name} is no JSON: ${jsonProblem(text, cause)}`, {
+      cause,
+      hint: "Correct it there.",
+    });
+  }
+}

@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { systemClock } from "../../lib/clock.ts";
+import { clientOf, etcdLike, healthy } from "./etcd-like.fixture.ts";
+import { FileWatch } from "./file-watch.ts";
+import { bytesField, numberField } from "./protobuf.ts";
+
+it("tells when etcd's file nears its quota, whatever is in use in it, and how to make it smaller", async () => {
+  let file = 50;
+  let alarm = "";
+  const { port } = await etcdLike(() =>
+    Buffer.concat([healthy, numberField(3, file), numberField(9, 10), bytesField(8, alarm)]),
+  );
+  const client = clientOf(port);
+  const watch = new FileWatch(client, systemClock);
+  const look = async () => watch.look(await client.status(), 100);
+  await look();
+  expect(watch.warnings).toEqual([]);
+  file = 85;
+  await look();
+  expect(watch.warnings).toMatchObject([
+    { kind: "file_full", todo: `Defragment now: etcdctl --endpoints=127.0.0.1:${port} defrag` },
+  ]);
+  expect(watch.warnings[0]?.text).toContain("85 %");
+  alarm = "memberID:1 alarm:NOSPACE";
+  await look();
+  expect(watch.warnings[0]?.todo).toContain("alarm disarm");
+  [file, alarm] = [10, ""];
+  await look();
+  expect(watch.warnings).toEqual([]);
+});

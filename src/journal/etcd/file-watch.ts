@@ -1,0 +1,82 @@
+// How much of its quota the file of each member takes.
+//
+// etcd refuses writes by the size of its file, free pages in it included, and a file only shrinks when somebody
+// defragments it. What is in use, by which submits are refused, may be half of that: so it is told in time.
+
+import type { Clock } from "../../lib/clock.ts";
+import type { EngineWarning } from "../journal.ts";
+import { EngineUnavailable } from "../unavailable.ts";
+import type { EtcdClient } from "./client.ts";
+import { hiddenLeader } from "./dial.ts";
+import type { Status } from "./messages.ts";
+import { readMetrics } from "./metrics.ts";
+
+/** Of its quota: from there on somebody should defragment. */
+const tellAt = 0.8;
+/** All members are asked so often; the one that is talked to at every look. */
+const everyMs = 60_000;
+
+interface MemberFile {
+  readonly endpoint: string;
+  readonly share: number;
+}
+
+export class FileWatch {
+  readonly #client: EtcdClient;
+  readonly #clock: Clock;
+  #files: readonly MemberFile[] = [];
+  #lookedAt = -Infinity;
+  #isRefusing = false;
+
+  constructor(client: EtcdClient, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** `status`: of the member that is talked to. `quota`: of each member, in bytes. */
+  async look(status: Status, quota: number): Promise<void> {
+    this.#isRefusing = status.errors.some((one) => one.includes("NOSPACE"));
+    const { endpoint } = this.#client;
+    const known = this.#files.find((one) => one.endpoint === endpoint)?.share ?? 0;
+    const hasChanged = known >= tellAt !== status.bytes / quota >= tellAt;
+    const now = this.#clock.now();
+    if (now - this.#lookedAt < everyMs && !(hasChanged && status.leader !== hiddenLeader)) return;
+    this.#lookedAt = now;
+    try {
+      const all = await this.#client.statusOfAll();
+      this.#files = await Promise.all(all.map((one) => this.#fileOf(one, quota)));
+    } catch (error) {
+      // Whoever is away is asked again in a minute.
+      if (!(error instanceof EngineUnavailable)) throw error;
+    }
+  }
+
+  get warnings(): readonly EngineWarning[] {
+    const full = this.#files.filter(({ share }) => share >= tellAt);
+    const hosts = (full.length > 0 ? full : this.#files).map(({ endpoint }) => hostOf(endpoint));
+    const defragment = `etcdctl --endpoints=${hosts.join()} defrag`;
+    if (this.#isRefusing) {
+      const text = "etcd takes no writes: it has used up its quota, and raised its alarm NOSPACE.";
+      const disarm = `etcdctl --endpoints=${hosts[0]} alarm disarm`;
+      return [{ kind: "file_full", text, todo: `Make room: ${defragment} && ${disarm}` }];
+    }
+    if (full.length === 0) return [];
+    const shares = full.map(({ endpoint, share }) => `${hostOf(endpoint)} ${percent(share)}`);
+    const text =
+      `etcd's file has nearly used up its quota (${shares.join(", ")}), whatever is in use in it: ` +
+      "at 100 % etcd takes no writes.";
+    return [{ kind: "file_full", text, todo: `Defragment now: ${defragment}` }];
+  }
+
+  async #fileOf(
+    { endpoint, status }: { endpoint: string; status: Status },
+    quota: number,
+  ): Promise<MemberFile> {
+    if (status.leader !== hiddenLeader) return { endpoint, share: status.bytes / quota };
+    const metrics = await readMetrics(endpoint, this.#client.place).catch(() => undefined);
+    return { endpoint, share: (metrics?.bytes ?? 0) / quota };
+  }
+}
+
+const hostOf = (endpoint: string): string => endpoint.replace(/^https?:\/\//, "");
+const percent = (share: number): string => `${Math.floor(share * 100)} %`;

@@ -1,0 +1,24 @@
+// A process that does to a SQLite journal what a leading master does: it appends without a pause, looks at the journal's
+// usage now and then, and prints each index that was acknowledged, until it is killed.
+
+import { writeSync } from "node:fs";
+import { nextBatch, patiently } from "./batches.fixture.ts";
+import { headOf } from "./chain.ts";
+import { openSqliteJournal } from "./sqlite.ts";
+import { EngineUnavailable } from "./unavailable.ts";
+
+const journal = await openSqliteJournal({ path: process.argv[2] ?? "" });
+setInterval(() => {
+  journal.usage().catch((error: unknown) => {
+    if (!(error instanceof EngineUnavailable)) throw error;
+  });
+}, 100);
+let head = await patiently(() => journal.head());
+for (;;) {
+  const batch = nextBatch(journal, head);
+  const { kind } = await journal.append(head.index, batch);
+  const stored = kind === "appended" || (await patiently(() => journal.read(batch.index)));
+  if (stored === undefined) continue;
+  head = headOf(batch);
+  writeSync(1, `${head.index} ${head.batchId}\n`);
+}

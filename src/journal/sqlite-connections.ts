@@ -1,0 +1,246 @@
+// The two connections of a SQLite journal, each in a thread of its own, and what becomes of them when their files do not.
+//
+// N1  The first halt of kind fsync_failed or engine_failed stops the journal as a whole (E7).
+// N2  Where the log or its index was deleted (somebody "cleared up"), all is copied into the database and both
+//     connections are closed and opened again. What was acknowledged before that was noticed is lost only if every
+//     process that has the journal open dies within that second.
+// N3  Other programs have to close the journal too before it can be opened again (F2 of `sqlite-files.ts`). Masters that
+//     append nothing close first. The one that appends goes on meanwhile: each append is in the database before it counts.
+// N4  A database that was deleted or moved is a halt. What it holds is saved beside its place first.
+
+import { realpath } from "node:fs/promises";
+import { delay } from "../lib/abort.ts";
+import type { Clock } from "../lib/clock.ts";
+import { programOf } from "../lib/proc.ts";
+import { startThread } from "../lib/thread.ts";
+import { JournalHalt } from "./halt.ts";
+import type { EngineWarning } from "./journal.ts";
+import {
+  ThreadCaller,
+  type CallKind,
+  type Calls,
+  type OpenAsk,
+  type Opened,
+} from "./sqlite-calls.ts";
+import { filesAt, othersAt, removeImpostors, type JournalFiles } from "./sqlite-files.ts";
+import { EngineUnavailable } from "./unavailable.ts";
+
+/** How long most calls may take. */
+export const callMs = 60_000;
+/** Trims, verification and copies of a large journal take as long as they take. */
+export const longMs = 2 ** 31 - 1;
+/** Who has appended within this time leads, or is about to. */
+const appendsMs = 5_000;
+const againMs = 200;
+/** How long it is told that files were deleted, after that was mended. */
+const toldMs = 600_000;
+
+interface Threads {
+  readonly writer: ThreadCaller;
+  readonly reader: ThreadCaller;
+  readonly opened: Opened;
+  readonly files: JournalFiles;
+}
+
+export class SqliteConnections {
+  readonly #ask: OpenAsk;
+  readonly #clock: Clock;
+  #threads: Threads;
+  #underWay = 0;
+  #onIdle = () => {};
+  /** While the connections are closed and opened again. */
+  #away: EngineUnavailable | undefined;
+  #stopped: JournalHalt | undefined;
+  #renewal: Promise<void> | undefined;
+  #appendedAt = -Infinity;
+  /** N2: files that are gone by name, and since when they are back; undefined while all is well. */
+  #deleted: { readonly names: string; readonly backAt: number | undefined } | undefined;
+
+  static async open(ask: OpenAsk, clock: Clock): Promise<SqliteConnections> {
+    const threads = await openThreads(ask, clock);
+    return new SqliteConnections({ ...ask, journalId: threads.opened.journalId }, clock, threads);
+  }
+
+  private constructor(ask: OpenAsk, clock: Clock, threads: Threads) {
+    this.#ask = ask;
+    this.#clock = clock;
+    this.#threads = threads;
+  }
+
+  get opened(): Opened {
+    return this.#threads.opened;
+  }
+
+  async call<K extends CallKind>(
+    kind: K,
+    ask: Calls[K]["ask"],
+    limitMs: number = callMs,
+  ): Promise<Calls[K]["answer"]> {
+    const trouble = this.#stopped ?? this.#away;
+    if (trouble) throw trouble;
+    this.#underWay++;
+    try {
+      const answer = await this.#send(kind, ask, limitMs);
+      if (kind === "append") await this.#appended();
+      return answer;
+    } finally {
+      this.#underWay--;
+      if (this.#underWay === 0) this.#onIdle();
+    }
+  }
+
+  /** Looks whether all files are where they were; halts if the database is not. */
+  async look(): Promise<void> {
+    if (this.#away || this.#stopped) return;
+    const { files } = this.#threads;
+    const found = await filesAt(this.#ask.path);
+    if (found.database !== files.database) throw await this.#lost(found.database !== undefined);
+    const gone = [
+      ...(found.log === files.log ? [] : ["journal.db-wal"]),
+      ...(found.index === files.index ? [] : ["journal.db-shm"]),
+    ];
+    if (gone.length === 0) return;
+    this.#deleted = { names: gone.join(" and "), backAt: undefined };
+    this.#renewal ??= this.#renew().finally(() => {
+      this.#renewal = undefined;
+    });
+    await this.#renewal;
+  }
+
+  get warnings(): readonly EngineWarning[] {
+    if (!this.#deleted) return [];
+    const { names, backAt } = this.#deleted;
+    const what = `${names} was deleted or replaced while this master used it.`;
+    if (backAt === undefined) return [stillDeleted(what, this.#ask.path)];
+    if (this.#clock.now() - backAt > toldMs) return [];
+    const text = `${what} All that it held was saved.`;
+    const todo = "Leave the files beside journal.db alone: they are a part of it.";
+    return [{ kind: "files_restored", text, todo }];
+  }
+
+  async close(reason: JournalHalt): Promise<void> {
+    this.#stopped ??= reason;
+    await this.#renewal;
+    await closeThreads(this.#threads);
+  }
+
+  async #send<K extends CallKind>(
+    kind: K,
+    ask: Calls[K]["ask"],
+    limitMs: number,
+  ): Promise<Calls[K]["answer"]> {
+    const { writer, reader } = this.#threads;
+    try {
+      return await (writerKinds.has(kind) ? writer : reader).call(kind, ask, limitMs);
+    } catch (error) {
+      const fatal = error instanceof JournalHalt && stopping.has(error.kind);
+      if (fatal) this.#stopped ??= error;
+      throw error;
+    }
+  }
+
+  /** N3. */
+  async #appended(): Promise<void> {
+    this.#appendedAt = this.#clock.now();
+    if (this.#deleted && this.#deleted.backAt === undefined)
+      await this.#send("copyLog", null, callMs);
+  }
+
+  /** N2. Leaves all as it is where it cannot be done yet: the next look tries again. */
+  async #renew(): Promise<void> {
+    const names = this.#deleted?.names ?? "";
+    const isAlone = othersAt(this.#ask.path)?.length === 0;
+    const appends = this.#clock.now() - this.#appendedAt < appendsMs;
+    if (appends && !isAlone) return void (await this.#send("copyLog", null, callMs));
+    this.#away = new EngineUnavailable(`${names} was deleted: the journal is opened again`);
+    try {
+      if (this.#underWay > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+      const { restBytes } = await this.#send("copyLog", null, callMs);
+      // Somebody reads an old state of it, so not all could be copied: closed now, the rest would be lost.
+      if (restBytes > 0) return;
+      await removeImpostors(this.#ask.path, this.#threads.files);
+      await closeThreads(this.#threads);
+      const threads = await this.#openAgain();
+      if (!threads) return;
+      this.#threads = threads;
+      this.#deleted = { names, backAt: this.#clock.now() };
+    } finally {
+      this.#away = undefined;
+    }
+  }
+
+  async #openAgain(): Promise<Threads | undefined> {
+    while (!this.#stopped) {
+      try {
+        return await openThreads(this.#ask, this.#clock);
+      } catch (error) {
+        if (error instanceof JournalHalt) this.#stopped ??= error;
+        else if (!(error instanceof EngineUnavailable)) throw error;
+        await delay(againMs);
+      }
+    }
+    return undefined;
+  }
+
+  /** N4. */
+  async #lost(isReplaced: boolean): Promise<JournalHalt> {
+    const { path } = this.#ask;
+    this.#away = new EngineUnavailable(`${path} is gone: what it held is being saved`);
+    const saved = `${path}.saved`;
+    const isSaved = await this.#send("save", { to: saved }, longMs).then(
+      () => true,
+      () => false,
+    );
+    const todo = isSaved
+      ? `Put it back, or take what was saved of it: mv ${saved} ${path}. Then restart this master`
+      : "Put it back, then restart this master";
+    this.#stopped ??= new JournalHalt("engine_failed", {
+      what: `the journal at ${path} is no longer the file that was opened`,
+      why: isReplaced ? "another file stands in its place" : "it was deleted or moved away",
+      todo,
+    });
+    return this.#stopped;
+  }
+}
+
+function stillDeleted(what: string, path: string): EngineWarning {
+  const others = othersAt(path)?.map((pid) => `${programOf(pid) ?? "unknown"}, pid ${pid}`) ?? [];
+  const who = others.join("; ") || `see fuser -v ${path}`;
+  return {
+    kind: "files_deleted",
+    text: `${what} It is made again as soon as all who have the journal open have closed it.`,
+    todo: `Masters do so by themselves within seconds; end any other program (${who}).`,
+  };
+}
+
+const writerKinds: ReadonlySet<CallKind> = new Set<CallKind>([
+  "append",
+  "head",
+  "trim",
+  "startOver",
+]);
+const stopping: ReadonlySet<string> = new Set(["fsync_failed", "engine_failed"]);
+
+async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
+  const url = new URL("./sqlite-thread.ts", import.meta.url);
+  const writer = new ThreadCaller(startThread(url, { name: "journal" }), clock);
+  const reader = new ThreadCaller(startThread(url, { name: "journal-reads" }), clock);
+  try {
+    const opened = await writer.call("open", ask, callMs);
+    await reader.call("open", { ...ask, journalId: opened.journalId }, callMs);
+    return { writer, reader, opened, files: await filesAt(ask.path) };
+  } catch (error) {
+    await closeThreads({ writer, reader });
+    throw error;
+  }
+}
+
+async function closeThreads({ writer, reader }: Pick<Threads, "writer" | "reader">): Promise<void> {
+  await reader.close(callMs);
+  await writer.close(callMs);
+}
+
+/** The index of the log, where SQLite puts its locks: beside the file itself, not beside a link to it. */
+export async function indexOf(path: string): Promise<string> {
+  return `${await realpath(path)}-shm`;
+}

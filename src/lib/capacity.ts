@@ -1,0 +1,119 @@
+// How many processors and how much memory this process may use: those of the machine, or fewer in a container or a
+// service with limits (cgroups of both versions). Node's own figures are the machine's.
+
+import { readFileSync } from "node:fs";
+import { availableParallelism, totalmem } from "node:os";
+import { join } from "node:path";
+
+export interface Capacity {
+  /** Of the machine. */
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** What the cgroup allows; undefined: no limit. */
+  readonly cgroupCpus: number | undefined;
+  readonly cgroupMemoryBytes: number | undefined;
+}
+
+/** Where groups of a controller are, and which of them is this process's. */
+interface Place {
+  readonly folder: string;
+  readonly group: string;
+}
+
+interface Limits {
+  readonly cpus: number | undefined;
+  readonly memory: number | undefined;
+}
+
+/** `root` is where /proc and /sys are looked for: for tests. */
+export function capacity(root = "/"): Capacity {
+  const machine = { cpus: availableParallelism(), memoryBytes: totalmem() };
+  const limits = placesIn(root).flatMap(({ folder, group }) =>
+    groupsAbove(group).map((above) => limitsIn(join(root, folder, above))),
+  );
+  const memory = least(limits.map((limit) => limit.memory));
+  return {
+    ...machine,
+    cgroupCpus: least(limits.map(({ cpus }) => cpus)),
+    // Version 1 says "no limit" by a number that no machine has.
+    cgroupMemoryBytes: memory !== undefined && memory < machine.memoryBytes ? memory : undefined,
+  };
+}
+
+/** What may be used of it: at least one processor, since a task needs that much unless it says otherwise. */
+export function usable(of: Capacity = capacity()): { cpus: number; memoryBytes: number } {
+  return {
+    cpus: Math.max(1, Math.min(of.cpus, of.cgroupCpus ?? of.cpus)),
+    memoryBytes: of.cgroupMemoryBytes ?? of.memoryBytes,
+  };
+}
+
+function placesIn(root: string): Place[] {
+  const own = new Map<string, string>();
+  // "4:cpu,cpuacct:/some/group"; version 2 names no controller.
+  for (const line of linesOf(join(root, "proc/self/cgroup"))) {
+    const [, controllers, group = ""] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
+    for (const controller of controllers?.split(",") ?? []) own.set(controller, group);
+  }
+  // "37 36 0:33 /some/group /sys/fs/cgroup/cpu rw,relatime - cgroup cgroup rw,cpu": a container may see a part only.
+  const mounted = linesOf(join(root, "proc/self/mountinfo")).flatMap((line): Place[] => {
+    const [, top = "", folder = "", type, options = ""] =
+      /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)/.exec(line) ?? [];
+    if (type === undefined) return [];
+    const names = type === "cgroup2" ? [""] : options.split(",");
+    const group = names.map((name) => own.get(name)).find((found) => found !== undefined);
+    return group === undefined ? [] : [{ folder, group: below(group, top) }];
+  });
+  return [...mounted, { folder: "/sys/fs/cgroup", group: "/" }];
+}
+
+/** A group as it is called below a mount that shows `top` as its root. */
+function below(group: string, top: string): string {
+  if (top === "/") return group;
+  return group === top || group.startsWith(`${top}/`) ? group.slice(top.length) : "/";
+}
+
+/** A group and those above it: the least limit of all holds. */
+function groupsAbove(group: string): string[] {
+  const parts = group.split("/").filter((part) => part !== "" && part !== "..");
+  return ["", ...parts.map((_, i) => parts.slice(0, i + 1).join("/"))];
+}
+
+function limitsIn(folder: string): Limits {
+  const number = (name: string) => Number.parseInt(textOf(join(folder, name)), 10);
+  // "max 100000" or "50000 100000": of so many microseconds, so many.
+  const [quota = "", period = ""] = textOf(join(folder, "cpu.max")).split(" ");
+  return {
+    cpus:
+      share(Number.parseInt(quota, 10), Number(period)) ??
+      share(number("cpu.cfs_quota_us"), number("cpu.cfs_period_us")),
+    memory: known(number("memory.max")) ?? known(number("memory.limit_in_bytes")),
+  };
+}
+
+function share(quota: number, period: number): number | undefined {
+  return quota > 0 && period > 0 ? quota / period : undefined;
+}
+
+/** Of "max", or of a file that is not there, comes no number. */
+function known(value: number): number | undefined {
+  return Number.isNaN(value) ? undefined : value;
+}
+
+function least(values: readonly (number | undefined)[]): number | undefined {
+  const found = values.filter((value) => value !== undefined);
+  return found.length === 0 ? undefined : Math.min(...found);
+}
+
+function linesOf(file: string): string[] {
+  return textOf(file).split("\n");
+}
+
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch {
+    // Another system, or a group without this controller.
+    return "";
+  }
+}

@@ -1,0 +1,85 @@
+// What kind of file system a folder is on: several machines may share it, which is no place for what one machine locks;
+// or it is in memory, and gone at a reboot.
+
+import { execFileSync } from "node:child_process";
+import { realpathSync, statfsSync } from "node:fs";
+
+export type FileSystem =
+  | { readonly kind: "disk" }
+  | { readonly kind: "shared" | "memory"; readonly name: string };
+
+/**
+ * By the magic number of statfs(2). On these, locks or the shared memory of WAL do not hold between
+ * machines, so two masters could both believe that they own the file.
+ */
+const shared: ReadonlyMap<number, string> = new Map([
+  [0x6969, "NFS"],
+  [0x517b, "SMB"],
+  [0xff534d42, "CIFS"],
+  [0xfe534d42, "SMB2"],
+  [0x65735546, "FUSE"],
+  [0x01021997, "9P"],
+  [0x00c36400, "Ceph"],
+  [0x0bd00bd0, "Lustre"],
+  [0x47504653, "GPFS"],
+  [0x19830326, "BeeGFS"],
+  [0x5346414f, "AFS"],
+  [0x6b414653, "AFS"],
+  [0x20030528, "OrangeFS"],
+  [0x73757245, "Coda"],
+  [0x564c, "NCP"],
+  [0x01161970, "GFS2"],
+  [0x7461636f, "OCFS2"],
+  [0xaad7aaea, "PanFS"],
+  [0xbacbacbc, "VMware shared folders"],
+  [0x786f4256, "VirtualBox shared folders"],
+]);
+
+const inMemory: ReadonlyMap<number, string> = new Map([
+  [0x01021994, "tmpfs"],
+  [0x858458f6, "ramfs"],
+]);
+
+const mountMs = 2_000;
+
+/** `folder` must be there. */
+export function fileSystemOf(folder: string): FileSystem {
+  if (process.platform === "linux") return byNumber(statfsSync(folder).type);
+  if (process.platform === "darwin") return byMounts(realpathSync(folder), mounts());
+  return { kind: "disk" };
+}
+
+/** Linux, however the number is signed. */
+export function byNumber(type: number): FileSystem {
+  const name = shared.get(type >>> 0);
+  if (name !== undefined) return { kind: "shared", name };
+  const memory = inMemory.get(type >>> 0);
+  return memory === undefined ? { kind: "disk" } : { kind: "memory", name: memory };
+}
+
+/** "/dev/disk3s5 on /System/Volumes/Data (apfs, local, journaled)" */
+const mountLine = /^.*? on (\/.*) \(([^()]+)\)$/;
+
+/**
+ * macOS, whose numbers differ from one start to the next: by what `mount` prints. What is on this machine's own disks is
+ * called "local" there; so is FUSE, which may be anything.
+ */
+export function byMounts(folder: string, printed: string): FileSystem {
+  const found = printed
+    .split("\n")
+    .map((line) => mountLine.exec(line))
+    .map((line) => ({ at: line?.[1] ?? "", words: line?.[2]?.split(", ") ?? [] }))
+    .filter(({ at }) => at !== "" && `${folder}/`.startsWith(at === "/" ? at : `${at}/`))
+    .toSorted((one, other) => other.at.length - one.at.length)[0];
+  const [name = "", ...flags] = found?.words ?? [];
+  if (!found || (flags.includes("local") && !/fuse/i.test(name))) return { kind: "disk" };
+  return { kind: "shared", name };
+}
+
+function mounts(): string {
+  try {
+    return execFileSync("/sbin/mount", { encoding: "utf8", timeout: mountMs });
+  } catch {
+    return ""; // Then nothing is known to be wrong.
+  }
+}

@@ -1,0 +1,36 @@
+// The command line that a task ran, or will run: as its job says, with its input in it.
+
+import { commandArguments, commandLine } from "../../protocol/command-line.ts";
+import { isReferenceLine } from "../../protocol/lines.ts";
+import type { Code } from "../../protocol/model.ts";
+import type { ApiContext } from "./handlers.ts";
+import { specOfRow } from "./job-rows.ts";
+import { seeJob } from "./lookup.ts";
+
+interface Shown {
+  readonly command?: string;
+}
+
+/** `line` is the input as the journal has it; empty where it is not known. */
+export function taskCommandOf(code: Code, line: Uint8Array): Shown {
+  if (code.kind !== "command") return {};
+  // The worker alone puts in what is stored, or refers to results.
+  const isKnown = line.length > 0 && !isReferenceLine(line);
+  const argv = isKnown ? commandArguments(code, Buffer.from(line).toString().trimEnd()) : code.argv;
+  return { command: commandLine(argv) };
+}
+
+export async function taskCommand(context: ApiContext, job: number, task: number): Promise<Shown> {
+  const code = await seeJob<Code>(
+    context,
+    job,
+    ({ spec }) => spec.code,
+    (row) => specOfRow(row).code,
+  );
+  if (code.kind !== "command") return {};
+  // An archive that cannot be read takes away the input alone.
+  const { bytes } = await context.master.archive
+    .inputs(job, task, 1)
+    .catch(() => ({ bytes: new Uint8Array(0) }));
+  return taskCommandOf(code, bytes);
+}

@@ -1,0 +1,81 @@
+// A master that starts looks whether others go on with its journal elsewhere. A data directory may be a copy, or an old
+// backup, while the cluster that it came from still runs: two leaders would then decide under one journal id.
+//
+//   O1. Only an answer counts. Where nobody answers, this master starts, whatever names and addresses it finds.
+//   O2. Whoever answers shares this journal if the newest batch that it names is in it. The journal is read first: it may
+//       have grown since this master read it.
+//   O3. Another process with this master's id that shares the journal is one too many: this one gives way.
+
+import { containsPosition } from "../../core/elections.ts";
+import type { State } from "../../core/state.ts";
+import type { Journal } from "../../journal/journal.ts";
+import { delay } from "../../lib/abort.ts";
+import type { JournalPosition } from "../../protocol/model.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { Loop } from "../loop/loop.ts";
+import { positionAt, whoAnswers } from "./who-answers.ts";
+import type { Answering, Asks } from "./who-answers.ts";
+
+export interface OriginalOptions extends Asks {
+  readonly journal: Pick<Journal, "head">;
+  readonly loop: Pick<Loop, "appliedIndex" | "peek">;
+  /** Has the tail look. */
+  readonly look: () => void;
+  /** Addresses beside those that the state names. */
+  readonly others: readonly string[];
+}
+
+const followMs = 5_000;
+const lookMs = 20;
+
+/** @throws SkeinError `conflict`, which names the other master */
+export async function checkNobodyElse(options: OriginalOptions): Promise<void> {
+  const { loop, others, identity, token } = options;
+  const addresses = loop.peek(({ leader, masters }) =>
+    [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
+  );
+  for (const found of await whoAnswers([...addresses, ...others], options)) {
+    const position = (await positionAt(found.address, token)) ?? positionOfOlder(found, loop);
+    if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
+    if (found.master.id === identity.id) throw sameId(found);
+  }
+}
+
+/** Masters of 0.1.0 name no incarnation: the one that led in this term here stands for it. */
+function positionOfOlder({ journal, master }: Answering, loop: OriginalOptions["loop"]) {
+  const { term } = master;
+  const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));
+  return { term, incarnation: here?.incarnation ?? "", index: journal.index };
+}
+
+/** O2. */
+async function isOurs(position: JournalPosition, options: OriginalOptions): Promise<boolean> {
+  const { journal, loop, look } = options;
+  if ((await journal.head()).index < position.index) return false;
+  const until = performance.now() + followMs;
+  while (loop.appliedIndex < position.index && performance.now() < until) {
+    look();
+    await delay(lookMs);
+  }
+  return loop.peek((state: State) => containsPosition(state, position));
+}
+
+function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
+  const what = `Master ${master.id} at ${address} (process ${master.pid}) works for this cluster`;
+  const why = `its newest batch, ${index}, is not in the journal here`;
+  const message = `${what}, and ${why}: this data directory is a copy of its own, or an older backup.`;
+  const hint =
+    "Stop that master first if this directory is to take its place. For a second cluster with the same jobs use `skein backup` and `skein restore`.";
+  return new SkeinError("conflict", message, { hint });
+}
+
+function sameId({ master, address }: Answering): SkeinError {
+  const where = `at ${address}, process ${master.pid}, with a data directory of its own`;
+  return new SkeinError(
+    "conflict",
+    `Another master ${master.id} works for this cluster: ${where}.`,
+    {
+      hint: "Give this one another --id, or stop that one first.",
+    },
+  );
+}

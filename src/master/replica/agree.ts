@@ -1,0 +1,197 @@
+// Before a master reads its journal it sees to it that journal and folder agree. They do not after an ordinary nightly copy
+// of a running directory, which reads the one some time before the other; nor after the journal alone was put back from
+// an older copy, or has lost its newest part.
+//
+//   G1. What the journal lacks and this master's history has goes back into the journal: it was acknowledged. Each batch
+//       names the hash of the one before it, so nothing is put where it does not belong.
+//   G2. Where the journal has gone another way since, or the history has a hole, the folder goes back to the last batch
+//       that both have. Else new jobs would get the outcomes of others, whose numbers are given out again.
+//   G3. Files are moved aside, not deleted. The history, by which a difference is noticed, goes last: after a crash all is
+//       done again.
+
+import { existsSync } from "node:fs";
+import { mkdir, readdir, rename } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { createState } from "../../core/state.ts";
+import type { State } from "../../core/state.ts";
+import { headOf } from "../../journal/chain.ts";
+import { JournalHalt } from "../../journal/halt.ts";
+import type { EncodedBatch, Head, Journal, StoredBatch } from "../../journal/journal.ts";
+import { EngineUnavailable } from "../../journal/unavailable.ts";
+import { systemClock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import type { Agreed } from "../archive/agreed.ts";
+import type { Archive } from "../archive/archive.ts";
+import { openArchive } from "../archive/sqlite-archive.ts";
+import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
+import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
+import { OwnHistory } from "./own-history.ts";
+import { DigestWitness, foldBatch } from "./replay.ts";
+
+export interface AgreeOptions {
+  /** The master's own folder; nothing in it is open. */
+  readonly dir: string;
+  readonly journal: Pick<
+    Journal,
+    "journalId" | "head" | "read" | "readAfter" | "append" | "trimmed"
+  >;
+  readonly log: Log;
+}
+
+/** Gives the archive, opened, where there is one: it alone knows how far it goes. */
+export async function agree(options: AgreeOptions): Promise<Archive | undefined> {
+  const { dir, journal } = options;
+  const history = await OwnHistory.open(join(dir, "history"));
+  await giveBack(options, history);
+  const common = await lastInBoth(options, history);
+  const path = join(dir, "archive.db");
+  const { journalId } = journal;
+  const archive = existsSync(path) ? await openArchive({ path, journalId }) : undefined;
+  const [newest] = await listSnapshots(join(dir, "snapshots"));
+  const had = Math.max(archive?.added ?? 0, history.last, newest?.index ?? 0);
+  if (had <= common) return archive;
+  await archive?.[Symbol.asyncDispose]();
+  return goBack(options, { history, common, had, archived: archive?.added ?? 0 });
+}
+
+interface Parting {
+  readonly history: OwnHistory;
+  /** The last batch that journal and folder both have. */
+  readonly common: number;
+  /** The last one that the folder has. */
+  readonly had: number;
+  readonly archived: number;
+}
+
+/** G2, G3. */
+async function goBack(
+  options: AgreeOptions,
+  { history, common, had, archived }: Parting,
+): Promise<Archive | undefined> {
+  const { dir, log } = options;
+  const moment = new Date(systemClock.wall()).toISOString().replaceAll(/[:.]/g, "-");
+  const aside = join(dir, `aside-${moment}`);
+  const state = archived > common ? await stateAt(options, common) : undefined;
+  if (archived > common && !state) {
+    await moveAside(dir, aside, (name) => name.startsWith("archive.db"));
+  }
+  const archive = await openAgain(options, state);
+  const isLater = (name: string) => Number(/\d+/.exec(name)?.[0] ?? 0) > common;
+  await moveAside(join(dir, "snapshots"), join(aside, "snapshots"), isLater);
+  await history.cutAfter(common, join(aside, "history"));
+  const words =
+    "the journal is not the one that this master followed: it goes on from the last batch that both have";
+  log.warn(words, { last: common, had, aside });
+  return archive;
+}
+
+async function openAgain(
+  { dir, journal }: AgreeOptions,
+  state: State | undefined,
+): Promise<Archive | undefined> {
+  const path = join(dir, "archive.db");
+  const { journalId } = journal;
+  if (!existsSync(path)) return undefined;
+  return openArchive({ path, journalId, ...(state && { takeBack: agreedOn(state) }) });
+}
+
+function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
+  const known = [...jobs.values()].map(({ number, tasks, ended }) => {
+    return { number, tasks: tasks.count, hasEnded: ended !== "" };
+  });
+  return { index, wall, nextJob, jobs: known };
+}
+
+// ── G1 ───────────────────────────────────────────────────────────────────────────────────
+
+async function giveBack({ journal, log }: AgreeOptions, history: OwnHistory): Promise<void> {
+  const before = await journal.head();
+  let head: Head = before;
+  for (;;) {
+    const batch = await history.batch(head.index + 1);
+    if (!batch || !follows(journal.journalId, head, batch)) break;
+    const result = await journal.append(head.index, encodedOf(batch));
+    if (result.kind === "unknown") throw new EngineUnavailable(result.cause.message);
+    if (result.kind === "refused") throw notTaken(batch.index, history.last, result.why);
+    if (result.kind === "conflict") {
+      // Another master may be giving back the same. A head that was not the newest is asked for again.
+      const there = await journal.read(batch.index);
+      if (!there)
+        throw new EngineUnavailable(`the journal says two things of batch ${batch.index}`);
+      if (there.hash !== batch.hash) break;
+    }
+    head = headOf(batch);
+  }
+  if (head.index === before.index) return;
+  const words = "the journal had lost batches that this master has: they are in it again";
+  log.warn(words, { first: before.index + 1, last: head.index });
+}
+
+function follows(journalId: string, head: Head, batch: StoredBatch): boolean {
+  return (
+    batch.journalId === journalId && batch.previousHash === head.hash && batch.term >= head.term
+  );
+}
+
+function encodedOf({ encoded, ...batch }: StoredBatch): EncodedBatch {
+  const { journalId, index, term, batchId, previousHash, hash } = batch;
+  return { bytes: encoded, journalId, index, term, batchId, previousHash, hash };
+}
+
+function notTaken(first: number, last: number, why: string): JournalHalt {
+  return new JournalHalt("head_went_back", {
+    what: `the journal has lost batches ${first} to ${last}, which this master has, and does not take them back`,
+    why,
+    todo: "Make room for it, then start this master again",
+  });
+}
+
+// ── G2 ───────────────────────────────────────────────────────────────────────────────────
+
+/** Up to here the folder may keep what it has; of what it knows nothing of, it has nothing wrong. */
+async function lastInBoth({ journal }: AgreeOptions, history: OwnHistory): Promise<number> {
+  const head = await journal.head();
+  const differs = async (index: number, of: "hash" | "previousHash") => {
+    const [here, there] = [await history.batch(index), await journal.read(index)];
+    if (!here || !there || here.journalId !== there.journalId) return false;
+    return here[of] !== there[of];
+  };
+  let high = Math.min(head.index, history.last);
+  if (high === 0 || !(await differs(high, "hash"))) return head.index;
+  let low = Math.max(await journal.trimmed(), history.first - 1);
+  if (await differs(low + 1, "previousHash")) return 0;
+  while (high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    if (await differs(middle, "hash")) high = middle;
+    else low = middle;
+  }
+  return low;
+}
+
+/** Undefined when neither snapshots nor journal reach there. */
+async function stateAt({ dir, journal }: AgreeOptions, index: number): Promise<State | undefined> {
+  const { journalId } = journal;
+  const wanted = { journalId, indexMax: index };
+  const { found } = await latestUsable(join(dir, "snapshots"), wanted);
+  const state = found ? decodeSnapshot(found.snapshot) : createState(journalId);
+  if (state.index < (await journal.trimmed())) return undefined;
+  const { check } = new DigestWitness();
+  while (state.index < index) {
+    for (const batch of await journal.readAfter(state.index)) {
+      if (batch.index <= index) foldBatch(state, batch, check);
+    }
+  }
+  return state;
+}
+
+async function moveAside(
+  from: string,
+  to: string,
+  isMeant: (name: string) => boolean,
+): Promise<void> {
+  const names = await readdir(from).catch(() => []); // a folder that is not there has none
+  for (const name of names.filter(isMeant)) {
+    await mkdir(to, { recursive: true });
+    await rename(join(from, name), join(to, basename(name)));
+  }
+}

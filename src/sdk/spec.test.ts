@@ -1,0 +1,67 @@
+import { describe, expect, it } from "vitest";
+import { FakeMaster } from "../client/fake-master.fixture.ts";
+import { connect, defineCommand } from "./index.ts";
+import type { SubmitOptions, TaskNeeds, TaskOptions, TaskRetry, TaskTimeouts } from "./index.ts";
+import { toSpec } from "./spec.ts";
+
+/** All that may be left out, said to be undefined: compiles only while each of these options takes that. */
+type Unset<T> = {
+  readonly [Key in keyof T as object extends Pick<T, Key> ? Key : never]-?: undefined;
+};
+
+const needs: Unset<TaskNeeds> = {
+  cpu: undefined,
+  memory: undefined,
+  gpu: undefined,
+  custom: undefined,
+  labels: undefined,
+};
+const timeouts: Unset<TaskTimeouts> = { queued: undefined, run: undefined, silence: undefined };
+const retry: Unset<TaskRetry> = {
+  attempts: undefined,
+  backoff: undefined,
+  backoffMax: undefined,
+  finalErrors: undefined,
+};
+
+describe("options that are undefined", () => {
+  it("say nothing: what the definition says holds", () => {
+    const task = defineCommand({
+      name: "pay",
+      argv: ["true"],
+      needs: { cpu: 2 },
+      timeouts: { run: "1m" },
+      retry: { attempts: 4, finalErrors: ["ValidationError"] },
+    });
+    const code = { kind: "command" as const, argv: ["true"] };
+    const unset: SubmitOptions = { needs, timeouts, retry, queue: undefined, key: undefined };
+    expect(toSpec(task, code, unset)).toEqual(toSpec(task, code, {}));
+    expect(toSpec(task, code, unset)).toMatchObject({
+      needs: { amounts: { cpu: 2_000 } },
+      timeouts: { runMs: 60_000 },
+      retry: { attempts: 4, finalErrors: ["ValidationError"] },
+    });
+  });
+
+  it("are taken by a definition too", () => {
+    const policy: Pick<TaskOptions<unknown, unknown, unknown>, "needs" | "retry" | "setup"> = {
+      needs: { ...needs, labels: { required: undefined, preferred: undefined } },
+      retry,
+      setup: undefined,
+    };
+    const { retry: given } = defineCommand({ name: "a", argv: ["a"], retry: policy.retry }).policy;
+    expect(given).toEqual(retry);
+  });
+});
+
+describe("connect with retryMs 0", () => {
+  it("asks once", async () => {
+    const master = await new FakeMaster().start();
+    await master[Symbol.asyncDispose]();
+    const connecting = connect({ url: master.url, token: "secret", retryMs: 0 });
+    await expect(connecting).rejects.toMatchObject({
+      code: "unreachable",
+      message: expect.not.stringContaining("tries") as string,
+    });
+  });
+});

@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { FakeMaster } from "../client/fake-master.fixture.ts";
+import { connect, defineCommand } from "./index.ts";
+import type { JobHandle, Outcome } from "./index.ts";
+import { wholeOutcomes } from "./whole.ts";
+
+test("results of a job that the cluster has forgotten are said to be gone", async () => {
+  await using master = await new FakeMaster().start();
+  await using skein = await connect({ url: master.url, token: "secret" });
+  const job: JobHandle<unknown> = await skein.map(defineCommand({ name: "a", argv: ["a"] }), [1]);
+  const gone = "00dead0000000000";
+  master.hooks.push(({ path }, response) => {
+    const fake = master.jobs.get(job.id);
+    if (!fake || path !== `/v1/jobs/${job.id}`) return false;
+    response.end(JSON.stringify({ ...(master.view(fake) as object), retryOf: gone }));
+    return true;
+  });
+  await expect(job.results({ whole: true })).rejects.toMatchObject({
+    code: "not_found",
+    message: `Job ${gone}, which job ${job.id} retries, is no longer kept.`,
+  });
+  expect(await job.results()).toEqual([1]);
+});
+
+test("tasks that a retry never got, because it was cancelled while it was made, are as they were", async () => {
+  const ended = { attempt: 1, reason: "error", runMs: 1, logBytes: 0 };
+  const error = { name: "Error", message: "no" };
+  const jobs: Readonly<Record<string, readonly Outcome<string>[]>> = {
+    // In the order in which they ended.
+    a: [
+      { ...ended, task: 2, state: "failed", error },
+      { ...ended, task: 0, state: "succeeded", value: "zero" },
+      { ...ended, task: 1, state: "failed", error },
+    ],
+    b: [{ ...ended, task: 0, state: "succeeded", value: "one" }],
+  };
+  async function* outcomesOf(job: string) {
+    yield* jobs[job] ?? [];
+  }
+  const outcomes: Outcome<string>[] = [];
+  for await (const outcome of wholeOutcomes(["a", "b"], outcomesOf)) outcomes.push(outcome);
+  expect(outcomes).toMatchObject([
+    { task: 0, value: "zero", ranAs: { job: "a", task: 0 } },
+    { task: 1, value: "one", ranAs: { job: "b", task: 0 } },
+    { task: 2, state: "failed", ranAs: { job: "a", task: 2 } },
+  ]);
+});

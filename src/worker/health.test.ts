@@ -1,0 +1,98 @@
+import { beforeEach, expect, test } from "vitest";
+import { HandClock } from "../lib/hand-clock.fixture.ts";
+import { silentLog } from "../lib/log.ts";
+import { jobOf } from "./agent.fixture.ts";
+import type { Slot, SlotHandlers } from "./executor.ts";
+import { Health } from "./health.ts";
+
+let clock: HandClock;
+let health: Health;
+/** Slots that were started: the job's number, 0 for a trial. */
+let started: { job: number; handlers: SlotHandlers }[];
+let changes: boolean[];
+
+beforeEach(() => {
+  clock = new HandClock();
+  started = [];
+  changes = [];
+  const slot: Slot = { id: 1, pid: 1, give() {}, drop() {}, cancel() {}, stop() {} };
+  const executor = {
+    start(job: { number: number }, _id: number, handlers: SlotHandlers) {
+      started.push({ job: job.number, handlers });
+      return slot;
+    },
+  };
+  const onChange = (ails: boolean): void => void changes.push(ails);
+  health = new Health({ clock, executor, log: silentLog, onChange });
+});
+
+function start(): SlotHandlers {
+  const none = () => {};
+  const handlers = { onReady: none, onOutcomes: none, onDropped: none, onStarted: none };
+  health.start(jobOf(1), 1, { ...handlers, onProgress: none, onExit: none });
+  return last();
+}
+function last(): SlotHandlers {
+  const { handlers } = started.at(-1) ?? {};
+  if (!handlers) throw new Error("no slot was started");
+  return handlers;
+}
+const trials = (): number => started.filter(({ job }) => job === 0).length;
+const gone = "could not be started: spawn /old/node ENOENT";
+const ailment = "/old/node is gone; start the worker again with the Node that is there";
+
+test("a worker whose slots all fail says why, and is well again by itself", () => {
+  start().onExit(gone);
+  expect(trials()).toBe(0);
+  start().onExit(gone);
+  expect(trials()).toBe(1);
+  expect(changes).toEqual([]);
+  last().onExit(gone);
+  expect([health.ailing, changes]).toEqual([ailment, [true]]);
+  clock.pass(5_000);
+  expect(trials()).toBe(2);
+  last().onExit(gone);
+  clock.pass(5_000);
+  last().onReady();
+  expect(health.ailing).toBe(ailment);
+  last().onOutcomes([]);
+  last().onExit("idle");
+  expect([health.ailing, changes]).toEqual([undefined, [true, false]]);
+  clock.pass(60_000);
+  expect(trials()).toBe(3);
+});
+
+test("a job whose slots fail alone is no illness of the worker", () => {
+  start().onExit("its code could not be had");
+  start().onExit("its code could not be had");
+  last().onOutcomes([]);
+  expect([health.ailing, changes, trials()]).toEqual([undefined, [], 1]);
+});
+
+test("a slot that gives back its work, and runs none, is a doubt too", () => {
+  for (let i = 0; i < 2; i++) {
+    const slot = start();
+    slot.onReady();
+    slot.onDropped([{ task: 0, attempt: 1 }]);
+    slot.onExit("a command's folder could not be made");
+  }
+  expect(trials()).toBe(1);
+});
+
+test("slots that were ready may end as they like", () => {
+  for (let i = 0; i < 5; i++) {
+    const slot = start();
+    slot.onReady();
+    slot.onExit("idle");
+  }
+  expect(trials()).toBe(0);
+});
+
+test("a worker that ends makes no more trials", () => {
+  start().onExit(gone);
+  start().onExit(gone);
+  health.stop();
+  last().onExit("killed");
+  clock.pass(60_000);
+  expect([trials(), changes]).toEqual([1, []]);
+});

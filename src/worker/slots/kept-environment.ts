@@ -1,0 +1,31 @@
+// What of a worker's environment its commands see: where programs and certificates are, which GPUs were given to this
+// worker, by which proxy the world is reached. Tokens and a developer's settings stay outside, unless an operator
+// names them.
+
+/** Names of further variables, with commas: `skein worker --pass-env` sets it, and `skein up` hands it on. */
+export const passEnvName = "SKEIN_PASS_ENV";
+
+const names = new Set([
+  ...["PATH", "HOME", "USER", "LOGNAME", "SHELL", "LANG", "LC_ALL", "LC_CTYPE", "TZ"],
+  ...["LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH"],
+  ...["SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"],
+  ...["REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"],
+  // Without them all commands of a machine take its first GPU.
+  ...["CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"],
+]);
+const proxies = new Set(["http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy"]);
+
+export function keptEnvironment(env: NodeJS.ProcessEnv): Record<string, string> {
+  const passed = new Set(env[passEnvName]?.split(",").map((name) => name.trim()));
+  const kept: Record<string, string> = {};
+  for (const [name, value] of Object.entries(env)) {
+    if (value !== undefined && (passed.has(name) || isKept(name, value))) kept[name] = value;
+  }
+  return kept;
+}
+
+function isKept(name: string, value: string): boolean {
+  if (names.has(name) || name.startsWith("NVIDIA_")) return true;
+  // One with a password in its address is a secret.
+  return proxies.has(name.toLowerCase()) && !value.includes("@");
+}

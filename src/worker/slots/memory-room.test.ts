@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { MemoryRoom } from "./memory-room.ts";
+
+/** A process of which so much is kept and so much is garbage, and how often that was collected. */
+function trial(limit: number) {
+  const process = { kept: 50, garbage: 0, collections: 0 };
+  const room = new MemoryRoom(limit, {
+    resident: () => process.kept + process.garbage,
+    kept: () => {
+      process.collections++;
+      process.garbage = 0;
+      return process.kept;
+    },
+  });
+  return { process, room };
+}
+
+test("a slot is used up when half of its memory is kept, not when it is full of garbage", () => {
+  const { process, room } = trial(1_000);
+  expect(room.isUsedUp()).toBe(false);
+  process.garbage = 900;
+  expect(room.isUsedUp()).toBe(false);
+  process.kept = 499;
+  expect(room.isUsedUp()).toBe(false);
+  process.kept = 501;
+  process.garbage = 200;
+  expect(room.isUsedUp()).toBe(true);
+});
+
+test("what the first task keeps is needed by all, and no reason to replace a slot after each", () => {
+  const { process, room } = trial(1_000);
+  process.kept = 700;
+  expect(room.isUsedUp()).toBe(false);
+  process.kept = 840;
+  expect(room.isUsedUp()).toBe(false);
+  process.kept = 990;
+  expect(room.isUsedUp()).toBe(true);
+});
+
+test("tasks that leave garbage alone do not pay for a collection each", () => {
+  const { process, room } = trial(1_000);
+  process.kept = 490;
+  for (let task = 0; task < 1_000; task++) {
+    process.garbage += 1;
+    expect(room.isUsedUp()).toBe(false);
+  }
+  expect(process.collections).toBeLessThan(10);
+});

@@ -1,0 +1,90 @@
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { onceAllRead, RealPipes, type Piped } from "./real-pipes.ts";
+
+let folder: string;
+const { PATH } = process.env;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "skein-pipes-"));
+});
+afterEach(() => {
+  process.env.PATH = PATH;
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function printed({ child, stdout, stderr }: Piped): Promise<string> {
+  const chunks: Buffer[] = [];
+  for (const stream of [stdout, stderr]) stream.on("data", (chunk: Buffer) => chunks.push(chunk));
+  await new Promise<void>((resolve) => {
+    child.on("exit", () => onceAllRead([stdout, stderr], resolve));
+  });
+  return Buffer.concat(chunks).toString("utf8");
+}
+
+test("no name of a pipe stays in the folder", async () => {
+  const pipes = new RealPipes();
+  const piped = pipes.spawn("/bin/sh", ["-c", "echo hi > /dev/stdout"], {
+    folder,
+    stdin: "ignore",
+  });
+  expect(readdirSync(folder)).toEqual([]);
+  expect(await printed(piped)).toBe("hi\n");
+  pipes.close();
+});
+
+test("where no pipe can be made, a process prints all the same, and it is said", async () => {
+  process.env.PATH = folder;
+  const missing: Error[] = [];
+  const pipes = new RealPipes((error) => missing.push(error));
+  for (let n = 0; n < 2; n++) {
+    const piped = pipes.spawn("/bin/sh", ["-c", "echo hi"], { folder, stdin: "ignore" });
+    expect(await printed(piped)).toBe("hi\n");
+  }
+  expect(missing.length).toBe(1);
+});
+
+test("a program that is not there leaves no descriptor open", async () => {
+  const pipes = new RealPipes();
+  const open = () => readdirSync("/proc/self/fd").length;
+  const start = async () => {
+    const { child } = pipes.spawn(join(folder, "none"), [], { folder, stdin: "ignore" });
+    await new Promise((resolve) => child.on("error", resolve));
+  };
+  await start();
+  const before = open();
+  await start();
+  expect(open()).toBe(before - 4);
+  pipes.close();
+});
+
+test("what is printed is read to its end, however long its reader pauses", async () => {
+  const pipes = new RealPipes();
+  const { child, stdout, stderr } = pipes.spawn("/bin/sh", ["-c", "echo a; sleep 0.1; echo b"], {
+    folder,
+    stdin: "ignore",
+  });
+  let bytes = 0;
+  stdout.on("data", (chunk: Buffer) => {
+    bytes += chunk.length;
+    pauseOnce(stdout);
+  });
+  stderr.resume();
+  await new Promise<void>((resolve) => {
+    child.on("exit", () => onceAllRead([stdout, stderr], resolve));
+  });
+  expect(bytes).toBe(4);
+  pipes.close();
+});
+
+const paused = new Set<Readable>();
+function pauseOnce(stream: Readable): void {
+  if (paused.has(stream)) return;
+  paused.add(stream);
+  stream.pause();
+  // Longer than a silent process is waited for.
+  setTimeout(() => stream.resume(), 700);
+}

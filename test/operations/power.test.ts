@@ -1,0 +1,39 @@
+// Ordinary events in a year of a machine: it loses its power, boots again, has another name. Work that was
+// acknowledged goes on, and each task has one outcome, its own.
+
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { processesIn } from "../processes/tools.ts";
+import { LoopDisk, mayPlugIn } from "../tools/loop-disk.ts";
+import { Machine, mayBoot } from "../tools/machine.ts";
+
+test.skipIf(!mayBoot)(
+  "a machine that loses its power takes every process with it (needs root and namespaces)",
+  async () => {
+    const data = mkdtempSync(join(tmpdir(), "skein-power-"));
+    await using machine = await Machine.boot();
+    const up = machine.start(["up", "--data", data, "--workers", "1"]);
+    await up.says(/master ready|ready/);
+    const run = await machine.skein("run", "--data", data, "--", "hostname");
+    expect([run.child.exitCode, run.stdout]).toEqual([0, "box\n"]);
+    await machine.powerOff();
+    expect(processesIn(data)).toEqual([]);
+    rmSync(data, { recursive: true });
+  },
+);
+
+test.skipIf(!mayPlugIn)(
+  "a disk that loses its power keeps what was fsynced (needs root and loop devices)",
+  async () => {
+    await using disk = LoopDisk.make(32);
+    const [safe, lost] = [join(disk.path, "safe"), join(disk.path, "lost")];
+    writeFileSync(safe, "safe", { flush: true });
+    writeFileSync(lost, "lost");
+    await disk.losePower();
+    disk.mount();
+    expect(readFileSync(safe, "utf8")).toBe("safe");
+    expect(existsSync(lost) && readFileSync(lost, "utf8")).not.toBe("lost");
+  },
+);

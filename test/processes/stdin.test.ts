@@ -1,0 +1,86 @@
+// What `skein run` does with its stdin, as shells and programs give it.
+
+import { execFile, spawn } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startTestCluster } from "../../src/testing/cluster.ts";
+import type { TestCluster } from "../../src/testing/cluster.ts";
+
+const main = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
+let cluster: TestCluster;
+let folder = "";
+beforeAll(async () => {
+  cluster = await startTestCluster();
+  folder = await mkdtemp(join(tmpdir(), "skein-stdin-"));
+});
+afterAll(async () => {
+  await cluster[Symbol.asyncDispose]();
+  await rm(folder, { recursive: true });
+});
+
+const env = () => ({ ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });
+
+/** A script in which `skein` is this version's. */
+async function shell(script: string) {
+  const text = `skein() { "${process.execPath}" "${main}" "$@"; }\n${script}`;
+  const { stdout, stderr } = await promisify(execFile)("bash", ["-c", text], {
+    cwd: folder,
+    env: env(),
+  });
+  return { stdout, stderr };
+}
+
+test("a command reads what is piped into it, a file or a here-document, byte by byte", async () => {
+  const bytes = randomBytes(17 * 2 ** 20);
+  await writeFile(join(folder, "large"), bytes);
+  const sum = createHash("sha256").update(bytes).digest("hex");
+  const { stdout } = await shell(`
+    cat large | skein run -- sha256sum
+    skein run -- sha256sum < large
+    skein run -- tr a-z A-Z <<< hello`);
+  expect(stdout).toBe(`${sum}  -\n${sum}  -\nHELLO\n`);
+});
+
+test("each attempt has stdin from its beginning, and so has a retry of the job", async () => {
+  const { stdout } = await shell(`
+    echo again | skein run --attempts 2 --backoff 1ms -- sh -c 'cat; exit 1' || true
+    J=$(echo later | skein run -d -- sh -c 'cat; exit 1' 2>/dev/null)
+    skein job get $J --wait > /dev/null
+    N=$(skein job retry $J --json | grep '"id"' | cut -d'"' -f4)
+    skein job get $N --wait > /dev/null
+    skein logs $N`);
+  expect(stdout).toBe("again\nagain\nlater\n");
+});
+
+test("a loop that reads a file keeps its lines", async () => {
+  await writeFile(join(folder, "list"), "a\nb\n");
+  const { stdout, stderr } = await shell(
+    "while read -r name; do skein run -- echo $name; done < list",
+  );
+  expect(stdout).toBe("a\nb\n");
+  expect(stderr.match(/stdin is not sent/g)).toHaveLength(1);
+});
+
+test("a loop that reads a pipe is told where its lines went", async () => {
+  const { stdout, stderr } = await shell(
+    "printf 'a\\nb\\n' | while read -r name; do skein run -- cat; done",
+  );
+  expect([stdout, stderr]).toEqual([
+    "b\n",
+    expect.stringContaining("In a loop that reads it add -n"),
+  ]);
+});
+
+test("a pipe that nobody closes does not keep a command waiting", async () => {
+  const child = spawn(process.execPath, [main, "run", "--", "echo", "hi"], { env: env() });
+  let text = "";
+  child.stdout.on("data", (chunk) => (text += String(chunk)));
+  child.stderr.on("data", (chunk) => (text += String(chunk)));
+  const code = await new Promise((resolve) => child.on("close", resolve));
+  expect([code, text]).toEqual([0, "hi\n"]);
+});

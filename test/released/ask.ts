@@ -1,0 +1,67 @@
+/** What a cluster says of all that it keeps, as documents that versions of Skein can be compared by. */
+import { hash } from "node:crypto";
+
+export interface Place {
+  readonly url: string;
+  readonly token: string;
+}
+
+type Items = { readonly items: readonly Readonly<Record<string, unknown>>[] };
+
+/** Answers by their question. What changes by itself, and sentences, which may be put better, are left out. */
+export async function askAll(place: Place): Promise<Record<string, unknown>> {
+  const answers: Record<string, unknown> = {};
+  const ask = async <T>(path: string): Promise<T> =>
+    JSON.parse(await (await get(place, path)).text(), shortened) as T;
+  const jobs = (await ask<Items>("/v1/jobs?limit=1000")).items;
+  // One that runs changes when its worker stays away.
+  const quiet = jobs.filter(({ state }) => state !== "running");
+  answers["jobs"] = quiet;
+  for (const { id, state } of quiet) {
+    const job = `/v1/jobs/${String(id)}`;
+    answers[job] = await ask(job);
+    answers[`${job}/tasks`] = (await ask<Items>(`${job}/tasks?limit=20`)).items;
+    answers[`${job}/tasks/0`] = await ask(`${job}/tasks/0`);
+    answers[`${job}/attempts`] = without(
+      (await ask<Items>(`${job}/attempts?limit=20`)).items,
+      "state",
+    );
+    answers[`${job}/logs`] = (await ask<Items>(`${job}/logs`)).items;
+    if (state === "succeeded") {
+      answers[`${job}/results`] = shortened("", await (await get(place, `${job}/results`)).text());
+    }
+  }
+  const away = ["state", "connected", "used", "assigned", "running", "fault", "lastHour"];
+  answers["workers"] = without((await ask<Items>("/v1/workers")).items, ...away);
+  answers["queues"] = without(
+    (await ask<Items>("/v1/queues")).items,
+    "assigned",
+    "waiting",
+    "jobs",
+  );
+  const events = (await ask<Items>("/v1/events?limit=1000")).items;
+  const old = events.filter(({ id }) => Number(String(id).split(".")[0]) < eventsUpTo);
+  answers["events"] = without(old, "text");
+  return answers;
+}
+
+/** Long texts by their hash, so that a file of answers can be read. */
+function shortened(_: string, value: unknown): unknown {
+  if (typeof value !== "string" || value.length < 300) return value;
+  return `${value.slice(0, 20)}… sha256 ${hash("sha256", value)}`;
+}
+
+/** What was there before a master started on the data. */
+const eventsUpTo = 39;
+
+async function get({ url, token }: Place, path: string): Promise<Response> {
+  const response = await fetch(url + path, { headers: { authorization: `Bearer ${token}` } });
+  if (response.ok) return response;
+  throw new Error(`${path}: ${response.status} ${await response.text()}`);
+}
+
+function without(items: Items["items"], ...names: readonly string[]): Items["items"] {
+  return items.map((item) =>
+    Object.fromEntries(Object.entries(item).filter(([name]) => !names.includes(name))),
+  );
+}

@@ -1,0 +1,30 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ProcessCluster } from "../processes/process-cluster.ts";
+import { askAll } from "./ask.ts";
+
+/** The data directory of a cluster that the first version left in the middle of its work, and what it said of it. */
+const first = join(import.meta.dirname, "0.1.0");
+/** In it: the numbers 1 to 50 to be squared, in a queue that is paused. */
+const paused = "b1349661b1dc4ef5";
+
+test("a data directory of the first version opens whole, and its cluster goes on working", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "skein-released-"));
+  execFileSync("tar", ["xzf", join(first, "data.tar.gz"), "-C", dir]);
+  const before = JSON.parse(readFileSync(join(first, "answers.json"), "utf8")) as object;
+  await using cluster = await ProcessCluster.start({ workers: 0, cpus: 4, dir });
+  const now = await askAll(cluster);
+  // There may be more fields today, and none less.
+  for (const [question, answer] of Object.entries(before)) {
+    expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
+  }
+
+  cluster.startWorker("new");
+  await using skein = await cluster.connect();
+  await skein.client.setQueue("night", { paused: false });
+  const squares = await skein.job(paused).results();
+  expect(squares).toEqual(Array.from({ length: 50 }, (_, n) => (n + 1) ** 2));
+});

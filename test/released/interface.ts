@@ -1,0 +1,110 @@
+/** All that people and programs may lean on, a line each, so that versions can be compared. */
+import type { Command } from "commander";
+
+type Json = Readonly<Record<string, unknown>>;
+
+export interface Interface {
+  /** What is there. A later version has each of these lines too. */
+  readonly offers: readonly string[];
+  /** What a request must hold. A later version asks for nothing more. */
+  readonly asks: readonly string[];
+}
+
+/** `skein job list --filter <x>`: commands with their arguments and flags. */
+export function commandLines(command: Command, path = command.name()): string[] {
+  const { registeredArguments, options, commands } = command;
+  const words = registeredArguments.map((one) => `${path} argument ${one.name()}`);
+  const flags = options.flatMap(({ short, long, required, optional, defaultValue }) => {
+    const value = required ? " VALUE" : optional ? " [VALUE]" : "";
+    const names = [short, long].filter((name) => name !== undefined && name !== null);
+    const standard = JSON.stringify(defaultValue) as string | undefined;
+    return [
+      ...names.map((name) => `${path} ${name}${value}`),
+      ...(standard === undefined ? [] : [`${path} ${long ?? ""} is ${standard} unless given`]),
+    ];
+  });
+  const below = commands.flatMap((one) => commandLines(one, `${path} ${one.name()}`));
+  return [path, ...words, ...flags, ...below];
+}
+
+/** Routes with what they take, down to each field, and what they answer. */
+export function routeLines(openapi: Json): Interface {
+  const offers: string[] = [];
+  const asks: string[] = [];
+  for (const [path, methods] of Object.entries(openapi["paths"] as Record<string, Json>)) {
+    for (const [method, given] of Object.entries(methods)) {
+      const operation = given as Operation;
+      const route = `${method.toUpperCase()} ${path}`;
+      offers.push(route);
+      for (const { name, schema, required } of operation.parameters ?? []) {
+        offers.push(...fields(schema, `${route} ?${name}`, true));
+        if (required) asks.push(`${route} ?${name}`);
+      }
+      const bodies = [["takes", operation.requestBody] as const];
+      const answers = Object.entries(operation.responses ?? {});
+      for (const [what, { content = {} } = {}] of [...bodies, ...answers]) {
+        for (const [type, { schema }] of Object.entries(content)) {
+          const place = `${route} ${what} ${type}`;
+          const isInput = what === "takes";
+          offers.push(place, ...fields(schema, place, isInput));
+          if (isInput) asks.push(...requiredIn(schema, place));
+        }
+      }
+    }
+  }
+  return { offers: [...new Set(offers)], asks: [...new Set(asks)] };
+}
+
+interface Operation {
+  readonly parameters?: readonly { name: string; schema?: Schema; required?: boolean }[];
+  readonly requestBody?: Body;
+  readonly responses?: Readonly<Record<string, Body>>;
+}
+interface Body {
+  readonly content?: Readonly<Record<string, { readonly schema?: Schema }>>;
+}
+interface Schema {
+  readonly type?: string;
+  readonly const?: unknown;
+  readonly enum?: readonly unknown[];
+  readonly default?: unknown;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
+  readonly additionalProperties?: Schema | boolean;
+  readonly items?: Schema;
+  readonly anyOf?: readonly Schema[];
+  readonly oneOf?: readonly Schema[];
+}
+
+function fields(schema: Schema | undefined, place: string, isInput: boolean): string[] {
+  if (!schema) return [];
+  const { type, properties = {}, additionalProperties, items, anyOf = [], oneOf = [] } = schema;
+  const lines = type === undefined ? [] : [`${place} is ${type}`];
+  // What may be sent is still taken. What is answered may be more than before.
+  const values = schema.enum ?? (schema.const === undefined ? [] : [schema.const]);
+  if (isInput) lines.push(...values.map((value) => `${place} may be ${JSON.stringify(value)}`));
+  if (isInput && schema.default !== undefined) {
+    lines.push(`${place} is ${JSON.stringify(schema.default)} unless given`);
+  }
+  const inner = Object.entries(properties).flatMap(([name, one]) =>
+    fields(one, `${place} .${name}`, isInput),
+  );
+  const any = typeof additionalProperties === "object" ? additionalProperties : undefined;
+  const others = [...fields(any, `${place} .*`, isInput), ...fields(items, `${place} []`, isInput)];
+  return [
+    ...lines,
+    ...inner,
+    ...others,
+    ...[...anyOf, ...oneOf].flatMap((one) => fields(one, place, isInput)),
+  ];
+}
+
+function requiredIn(schema: Schema | undefined, place: string): string[] {
+  if (!schema) return [];
+  const own = (schema.required ?? []).map((name) => `${place} .${name}`);
+  const inner = Object.entries(schema.properties ?? {}).flatMap(([name, one]) =>
+    requiredIn(one, `${place} .${name}`),
+  );
+  const choices = [...(schema.anyOf ?? []), ...(schema.oneOf ?? [])];
+  return [...own, ...inner, ...choices.flatMap((one) => requiredIn(one, place))];
+}

@@ -1,0 +1,63 @@
+/** Programs that a document shows, as a project of their own: they must compile and run as they stand there. */
+import { execFile } from "node:child_process";
+import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Files of all blocks of TypeScript; each begins with a comment that names it. */
+export function programsIn(document: string): ReadonlyMap<string, string> {
+  const blocks = [...document.matchAll(/```ts\n(.*?)```/gs)].map(([, block = ""]) => block);
+  const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.ts)\n/m).slice(1));
+  const names = pieces.filter((_, i) => i % 2 === 0);
+  return new Map(names.map((name, i) => [name, pieces[i * 2 + 1] ?? ""]));
+}
+
+export interface Project extends AsyncDisposable {
+  readonly folder: string;
+  /** What the compiler says; "" when all is well. */
+  compile(): Promise<string>;
+  /** Runs one file to its end. */
+  run(file: string, env?: Readonly<Record<string, string>>): Promise<string>;
+}
+
+/** A folder with these files in which the package is installed. */
+export async function projectOf(files: ReadonlyMap<string, string>): Promise<Project> {
+  const folder = await mkdtemp(join(tmpdir(), "skein-document-"));
+  await mkdir(join(folder, "node_modules"));
+  await symlink(root, join(folder, "node_modules", "skein"));
+  await writeFile(join(folder, "package.json"), '{ "type": "module" }');
+  for (const [name, text] of files) await writeFile(join(folder, name), text);
+  const compilerOptions = {
+    target: "es2023",
+    lib: ["es2023", "esnext.disposable"],
+    module: "nodenext",
+    strict: true,
+    noEmit: true,
+    allowImportingTsExtensions: true,
+    skipLibCheck: true,
+    types: ["node"],
+    typeRoots: [join(root, "node_modules", "@types")],
+  };
+  await writeFile(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+  const said = (
+    tool: string,
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ) =>
+    new Promise<string>((resolve) => {
+      const file = join(root, "node_modules", ".bin", tool);
+      const options = { cwd: folder, env: { ...process.env, ...env } };
+      execFile(file, args, options, (error, stdout, stderr) =>
+        resolve(stdout + stderr + (error && tool !== "tsc" ? `exit ${String(error.code)}\n` : "")),
+      );
+    });
+  return {
+    folder,
+    compile: () => said("tsc", ["-p", folder]),
+    run: (file, env) => said("tsx", [file], env),
+    [Symbol.asyncDispose]: () => rm(folder, { recursive: true, force: true }),
+  };
+}

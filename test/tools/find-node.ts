@@ -1,0 +1,35 @@
+// Other versions of Node, to test what users have: as the binaries that the npm registry has. They are kept in the
+// cache folder of this repository, and nothing is installed outside it.
+
+import { spawnSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+/** The major versions that Skein is tested on. */
+export const nodeMajors: readonly number[] = [20, 24, 26];
+
+const cache = fileURLToPath(new URL("../../.cache/node", import.meta.url));
+
+/**
+ * The path of a Node of a major version: the one that runs this if it is of that version, else the newest that there
+ * was when it was fetched. Throws, and says what npm said, when there is none for this machine.
+ */
+export function findNode(major: number): string {
+  if (process.versions.node.startsWith(`${major}.`)) return process.execPath;
+  const name = `node-${process.platform}-${process.arch}`;
+  const folder = join(cache, String(major));
+  const binary = join(folder, "node_modules", name, "bin", "node");
+  if (runs(binary)) return binary;
+  mkdirSync(folder, { recursive: true });
+  const quiet = ["--no-audit", "--no-fund", "--no-save", "--ignore-scripts", "--prefer-offline"];
+  const args = ["install", ...quiet, "--prefix", folder, `${name}@${major}`];
+  const npm = spawnSync("npm", args, { encoding: "utf8", timeout: 300_000 });
+  if (runs(binary)) return binary;
+  const why = npm.error?.message ?? npm.stderr.trim();
+  throw new Error(`Node ${major} cannot be had: npm ${args.join(" ")}\n${why}`);
+}
+
+function runs(binary: string): boolean {
+  return spawnSync(binary, ["--version"], { stdio: "ignore" }).status === 0;
+}
