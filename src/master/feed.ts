@@ -1,4 +1,5 @@
-// From effects to the archive and to those who follow a job (A2): the same on every master, in batch order.
+// Passes a batch's effects to the archive and to clients that follow a job. Every master does this, in batch
+// order (A2).
 
 import type { Effect } from "../core/effect.ts";
 import type { Note } from "../core/note.ts";
@@ -75,7 +76,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
   }
 }
 
-/** Why the worker was declared lost: said of each attempt, since the worker may come back and be lost again. */
+/** Why the worker was declared lost. Each attempt stores it, because the worker may be lost again later. */
 function lossOf(state: State, { reason, worker }: EndedAttempt): Uint8Array | null {
   const why = state.workers.get(worker)?.lostReason;
   if (reason !== endReasons.workerLost.code || !why) return null;
@@ -97,7 +98,7 @@ function workerId(state: State, number: number): string {
   return state.workers.get(number)?.info.id ?? "";
 }
 
-/** Rings for those who follow; after the archive was fed, so that a reader who looks there finds it. */
+/** Notifies followers. Call this after `feedArchive`, so that they find the batch in the archive. */
 export function ringHub(state: State, batch: FedBatch, hub: Hub): void {
   hub.batch(batch.effects);
   if (hub.size === 0) return;

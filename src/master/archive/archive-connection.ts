@@ -1,9 +1,8 @@
-// The database of an archive: its tables, and what is checked when it is opened. Inside the thread
-// only.
+// Opens the archive's database: checks its owner, configures it, and migrates its tables.
 //
-// Q1  The `DatabaseSync` lives as long as its statements: @photostructure/sqlite does not keep it
-//     alive for them, and a statement of a collected database crashes the process.
-// Q2  One process at a time: the lock is exclusive, which also spares the shared memory of the WAL.
+// - The `DatabaseSync` must live as long as its statements. @photostructure/sqlite does not keep it alive for
+//   them, and using a statement of a collected database crashes the process.
+// - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { isSqliteNoSpace } from "../../lib/no-space.ts";
@@ -19,14 +18,14 @@ export interface Connection {
 export interface OpenArchiveAsk {
   readonly path: string;
   readonly journalId: string;
-  /** Tests only: SQLite then says that the disk is full. */
+  /** For tests: SQLite reports a full disk beyond this many pages. */
   readonly pagesMax?: number;
-  /** What lies after that was never so: the journal has gone another way. */
+  /** Discards everything after this point, because the journal has diverged from the archive. */
   readonly takeBack?: Agreed;
 }
 
 const applicationId = 0x534b4152; // "SKAR"
-/** Measured, a block of 1,100 bytes: 4 KiB 5.1 µs of CPU, 16 KiB 3.5, 64 KiB 3.3, more written. */
+/** Measured CPU per 1,100-byte block: 5.1 µs at 4 KiB, 3.5 at 16 KiB, 3.3 at 64 KiB (which writes more). */
 const pageBytes = 16_384;
 
 export function openConnection(ask: OpenArchiveAsk): Connection {
@@ -65,16 +64,16 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
 
 function configure(db: DatabaseSyncInstance, { pagesMax }: OpenArchiveAsk): void {
   db.exec(`PRAGMA page_size = ${pageBytes}`);
-  db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Both only before the first table.
+  db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Like page_size, this must precede the first table.
   db.exec("PRAGMA locking_mode = EXCLUSIVE");
   db.exec("PRAGMA journal_mode = WAL");
-  db.exec("PRAGMA synchronous = FULL"); // R2: what is committed is fsynced.
+  db.exec("PRAGMA synchronous = FULL"); // The watermark relies on an fsync at every commit.
   db.exec("PRAGMA fullfsync = ON");
   db.exec("PRAGMA checkpoint_fullfsync = ON");
   db.exec("PRAGMA wal_autocheckpoint = 1000"); // 16 MiB
   db.exec("PRAGMA journal_size_limit = 67108864");
   db.exec("PRAGMA cache_size = -32768");
-  // Read back, not assumed: some builds default to less.
+  // Read the settings back, because some SQLite builds default to weaker ones.
   const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
   if (settings.join() !== "wal,2") {
     throw new StoreTrouble("failed", {
@@ -93,7 +92,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: OpenArchiv
     for (const [place, sql] of layouts.entries()) {
       if (place < version) continue;
       db.exec(sql);
-      // What later layouts are made from stands there before them.
+      // Later layouts read the rows of `meta`, so insert them now.
       if (place === 0) begin(db, journalId);
     }
     if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
@@ -125,7 +124,7 @@ export function single(db: DatabaseSyncInstance, sql: string): unknown {
   return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
 }
 
-/** What SQLite's result codes mean for the archive at `path`. */
+/** Translates an SQLite error on the archive at `path` into a StoreTrouble. */
 export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
   if (cause instanceof StoreTrouble) return cause;
   const code =

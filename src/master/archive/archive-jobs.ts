@@ -1,10 +1,9 @@
-// Jobs in the archive: their rows, the tags they are found by, and the counts of each (R6).
+// The jobs table, the tags that jobs are looked up by, and the number of jobs for each tag.
 //
-// Changes are held until `flush`, at the end of a transaction or before a read: a job that is
-// created and ends within one is written once.
+// Changes are buffered until `flush`, which runs before a commit or a read. A job that is created and ends
+// between two flushes is therefore written only once.
 //
-//   N1  tags.n0 … n3 count the jobs of a tag by state: the number of its rows in `tagged`. Both
-//       change in one transaction.
+// tags.n0 … n3 always equal the tag's number of rows in `tagged`, by state. Both change in one transaction.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import type { JobView } from "../../protocol/views.ts";
@@ -19,7 +18,7 @@ const columns =
   "number, id, queue, labels, state, retired, created, ended, ended_index, bytes, json, " +
   "failures, task, principal";
 
-/** A row as the driver gives it. */
+/** A row as the driver returns it. */
 interface StoredJob {
   number: number;
   id: string;
@@ -40,9 +39,9 @@ interface StoredJob {
 interface Held {
   readonly row: StoredJob;
   readonly isNew: boolean;
-  /** The state its tags stand under on the disk; undefined when it has none yet. */
+  /** The state that the job is tagged with on disk. Undefined if it has no tags yet. */
   readonly taggedAs: number | undefined;
-  /** What it counts for in the total. */
+  /** The job's bytes that the total already includes. */
   readonly counted: number;
 }
 
@@ -69,7 +68,7 @@ export class JobTable implements JobsKnown {
     this.drop();
   }
 
-  /** Of all jobs, as far as it was flushed. Kept in `meta` with every transaction. */
+  /** The size of all jobs as of the last flush. Every commit stores it in `meta`. */
   get bytes(): number {
     return this.#total;
   }
@@ -110,7 +109,7 @@ export class JobTable implements JobsKnown {
     if (row) row.retired = 1;
   }
 
-  /** It is in the state again, ended or not: what came of it later is not so. */
+  /** Undoes a job's retirement, and its end too unless `hasEnded`. */
   reopen(number: number, hasEnded: boolean): void {
     const row = this.#find(number);
     if (!row) return;
@@ -129,12 +128,12 @@ export class JobTable implements JobsKnown {
     return row ? row.failures++ : 0;
   }
 
-  /** Counts towards what pruning the job frees. */
+  /** Adds to the number of bytes that pruning the job will free. */
   addBytes(job: number, bytes: number): void {
     this.#bytes.set(job, (this.#bytes.get(job) ?? 0) + bytes);
   }
 
-  /** Forgets what was not flushed: the transaction is rolled back. */
+  /** Discards buffered changes after a rollback. */
   drop(): void {
     this.#held.clear();
     this.#bytes.clear();
@@ -142,7 +141,7 @@ export class JobTable implements JobsKnown {
     this.#total = Number(single(this.#connection.db, "SELECT value FROM meta WHERE key = 'bytes'"));
   }
 
-  /** A job that was created while this archive was not there (A6): its final view says enough. */
+  /** Builds the row from the final JSON, for a job that was created in a batch this archive skipped. */
   #fromView(number: number, json: string): StoredJob | undefined {
     const view = JSON.parse(json) as Partial<JobView>;
     if (typeof view.id !== "string" || typeof view.queue !== "string") return undefined;
@@ -187,7 +186,7 @@ export class JobTable implements JobsKnown {
     }
     this.#held.clear();
     for (const [name, n] of counts) this.#count(name, n);
-    // Every value of a label is a tag: the ids of old ones need not be remembered.
+    // Every label value is a tag, so the cache needs a bound.
     if (this.#tagIds.size > 10_000) this.#tagIds.clear();
   }
 
@@ -236,7 +235,7 @@ export class JobTable implements JobsKnown {
   byPrefix(prefix: string): readonly JobRow[] {
     this.flush();
     const { byId } = this.#statements;
-    // "g" is behind every hex digit.
+    // "g" sorts after every hex digit.
     const rows = byId.all(prefix, `${prefix}g`, archiveLimits.jobsMatchedMax) as StoredJob[];
     return rows.map(toRow);
   }
@@ -249,7 +248,7 @@ export class JobTable implements JobsKnown {
 
   // ── pruning ──────────────────────────────────────────────────────────────────────────────
 
-  /** The retired job that ended first, but before all others one that is half pruned. */
+  /** The next job to prune: a half-pruned one, or otherwise the retired job that ended first. */
   oldestRetired(): { number: number; half: boolean; ended: number; bytes: number } | undefined {
     this.flush();
     const { halfPruned, oldest } = this.#statements;
@@ -259,7 +258,7 @@ export class JobTable implements JobsKnown {
     return { number, half: row.retired === 2, ended: ended ?? 0, bytes };
   }
 
-  /** From here on nobody finds it; its blocks and lines can go in slices. */
+  /** Hides a job from lookups, so that its blocks and inputs can be deleted in slices. */
   hide(number: number): void {
     const row = this.#statements.byNumber.get(number) as StoredJob | undefined;
     if (!row || row.retired === 2) return;
@@ -270,7 +269,7 @@ export class JobTable implements JobsKnown {
         name,
         [0, 1, 2, 3].map((state) => (state === row.state ? -1 : 0)),
       );
-      // A label that no job has any more is forgotten: there may be as many as jobs.
+      // Drop unused tags: there can be as many label values as jobs.
       if (Number(this.#statements.dropTag.run(id).changes) > 0) this.#tagIds.delete(name);
     }
     this.#statements.hide.run(number);
@@ -314,7 +313,7 @@ function prepareAll({ db }: Connection) {
   };
 }
 
-/** Every combination that a query can name, so that each is one scan of `tagged`. */
+/** Every combination of queue and one label, so that a query for any of them is one scan of `tagged`. */
 function tagsOf(queue: string, labels: Labels): string[] {
   const texts = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
   return [

@@ -1,9 +1,9 @@
-// The tables of an archive, one layout after the other: a new one is made by all of them, an old one by those it
-// has not had yet. What stands here never changes; a change is one more layout.
+// The archive's schema as a list of migrations. A new archive runs all of them, and an older one runs those
+// that it lacks. Never edit a layout; add another.
 //
-// Positions are packed into row ids, so that the big tables need no index for their own order:
-// blocks.at = index × 2^20 + n (more entries than a batch has bytes), inputs.at = job × 2^24 +
-// first.
+// Positions are packed into row ids, so that the large tables are ordered without an index:
+// - blocks.at = index × 2^20 + n (a batch has fewer than 2^20 entries)
+// - inputs.at = job × 2^24 + first
 
 const first = `
   CREATE TABLE meta (key TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID;
@@ -43,7 +43,7 @@ const first = `
   CREATE INDEX attempts_task ON attempts (job, task);
 `;
 
-/** The timeline. at = index × 2^20 + n; many: 1 of jobs and attempts, 0 of all else. */
+/** Adds the timeline. at = index × 2^20 + n. `many` is 1 for job and attempt events, and 0 for the rest. */
 const timeline = `
   ALTER TABLE jobs ADD COLUMN failures INTEGER NOT NULL DEFAULT 0;
   CREATE TABLE timeline (
@@ -61,7 +61,7 @@ const timeline = `
   INSERT INTO meta (key, value) VALUES ('timeline_memory', '[]');
 `;
 
-/** Jobs by more than queue and label; one index holds all that a list is asked by, so that it is looked at alone. */
+/** Lets jobs be filtered by more than queue and label. One covering index holds every filter column. */
 const listed = `
   ALTER TABLE jobs ADD COLUMN task TEXT NOT NULL DEFAULT '';
   ALTER TABLE jobs ADD COLUMN principal TEXT NOT NULL DEFAULT '';
@@ -70,7 +70,7 @@ const listed = `
   CREATE INDEX jobs_listed ON jobs (created, state, retired, ended, queue, task, principal);
 `;
 
-/** Attempts of a worker, and those of a job in the order recorded. */
+/** Indexes attempts by worker and by job, in recorded order. */
 const attempts = `
   CREATE INDEX blocks_worker ON blocks (worker) WHERE worker <> '';
   CREATE INDEX attempts_worker ON attempts (worker);

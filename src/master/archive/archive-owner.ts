@@ -1,9 +1,9 @@
-// An archive that goes over to another journal, when a cluster is restored under a new id.
+// Reassigns an archive to another journal, when a cluster is restored under a new id.
 
 import { DatabaseSync } from "@photostructure/sqlite";
 import { checkJournalId } from "../../journal/batch.ts";
 
-/** No archive may be open on the file. One that is of a third journal stays so, and is refused when it is opened. */
+/** The file must not be open. An archive of a third journal is left unchanged, so opening it later fails. */
 export function giveArchive(
   path: string,
   { from, to }: { readonly from: string; readonly to: string },
@@ -14,7 +14,7 @@ export function giveArchive(
   }
   const db = new DatabaseSync(path, { timeout: 0 });
   try {
-    // Without a statement of its own: one that is not collected yet would keep the file open.
+    // No prepared statement here: it would keep the file open until it is garbage collected.
     db.exec(`UPDATE meta SET value = '${to}' WHERE key = 'journal_id' AND value = '${from}'`);
   } finally {
     db.close();

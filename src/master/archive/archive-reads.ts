@@ -1,4 +1,4 @@
-// Reading blocks, results, lines and attempts of a job. Inside the thread only.
+// The SQL that reads a job's blocks, results, inputs and attempts.
 
 import { ranTasksOf } from "./ran-tasks.ts";
 import type { RanTask } from "./ran-tasks.ts";
@@ -33,7 +33,7 @@ interface StoredBlock {
   readonly block: Uint8Array;
 }
 
-/** Row ids of blocks and lines: see archive-connection.ts. BigInt, because they pass 2^53. */
+/** Row ids pack a position (see layouts.ts). They are BigInts because they can exceed 2^53. */
 export function blockAt({ index, n }: Position): bigint {
   return (BigInt(index) << 20n) | BigInt(n);
 }
@@ -42,10 +42,10 @@ export function inputAt(job: number, first: number): bigint {
   return (BigInt(job) << 24n) | BigInt(first);
 }
 
-/** Values that one page of results may hold while it is being made. */
+/** The limit on value bytes held in memory while one page of results is built. */
 const pageBytesMax = 16 * 1024 * 1024;
 
-/** So many numbers to a task. */
+/** A set of tasks is sparse when its numbers are further apart than this on average. */
 const sparseFrom = 32;
 
 export class ArchiveReads {
@@ -75,13 +75,13 @@ export class ArchiveReads {
       const columns = decodeOutcomes(block);
       for (let i = 0; i < columns.count; i++) {
         const place = (columns.tasks[i] ?? 0) - query.from;
-        // The first recorded stands, should a task be in two blocks after all (K3).
+        // If a task appears in two blocks, the outcome that was recorded first wins (K3).
         if (place < 0 || place >= count || found[place]) continue;
         const item = outcomeItem(columns, i);
         found[place] = query.values === false ? { ...item, value: nothing } : item;
         bytes += found[place].value.length;
       }
-      // Too much for one answer, whatever of it will be given: half the tasks then.
+      // The values are too large to hold at once, so retry with half as many tasks.
       if (bytes > pageBytesMax && count > 1) {
         return this.results(job, { ...query, count: Math.ceil(count / 2) });
       }
@@ -105,7 +105,7 @@ export class ArchiveReads {
       const place = columns.tasks.indexOf(task);
       if (place < 0) continue;
       const item = outcomeItem(columns, place);
-      // Only its own value goes to the other thread, not the block around it.
+      // Copy the value, so that the whole block is not sent to the main thread with it.
       const outcome = { ...item, value: item.value.slice(), index: idx, n, wall, worker };
       return { outcome, attempts: attempts.map(toAttempt) };
     }
@@ -114,7 +114,7 @@ export class ArchiveReads {
 
   ranTasks(job: number, tasks: readonly number[]): RanTask[] {
     const [first, last] = [Math.min(...tasks), Math.max(...tasks)];
-    // Far apart are tasks that somebody filtered, mostly those that failed: few blocks have any of them.
+    // Sparse tasks come from a filter, usually for failures, and few blocks contain failures.
     const isSparse = last - first > sparseFrom * tasks.length;
     const found = isSparse ? ranTasksOf(this.failures(job).blocks(), tasks) : [];
     const known = new Set(found.map(({ task }) => task));
@@ -146,7 +146,7 @@ export class ArchiveReads {
     return { first, count: next - first, bytes: joined(parts, bytes) };
   }
 
-  /** What was recorded of a job's attempts behind a place, which is moved behind what is read: see kept-ends.ts. */
+  /** Reads a job's attempt ends after `place`, and advances `place` past them. See `EndsReader`. */
   endsAfter(job: number, place: EndsPlace, ends: number, wants = (_worker: string) => true): Ends {
     const { blocksAfter, attemptsAfter } = this.#statements;
     place.isEnd = true;
@@ -178,7 +178,7 @@ export class ArchiveReads {
     });
   }
 
-  /** Attempts that failed, and blocks in which not all succeeded. */
+  /** The job's attempt rows, and its blocks in which some task did not succeed. */
   failures(job: number): EndRows {
     const { unsuccessfulAfter, attemptsAfter } = this.#statements;
     return {
@@ -220,7 +220,7 @@ export class ArchiveReads {
     });
   }
 
-  /** In pieces: an iterator of the driver that is left open would hold up writes. */
+  /** Reads in pages, because a driver iterator that is left open would block writes. */
   *#blocksDown({ of, terms }: AttemptsQuery, before: AttemptsPlace): Generator<AttemptBlock> {
     const { workerBlocks, jobBlocks, unsuccessfulBlocks } = this.#statements;
     const failed = terms.some(
@@ -268,7 +268,7 @@ interface JobTask {
   readonly task: number;
 }
 
-/** A block that is only passed takes as long as so many ends that are read. */
+/** Skipping a block takes about as long as reading this many ends. */
 const endsSkipped = 16;
 const blocksAtOnce = 32;
 const rowsAtOnce = 256;

@@ -1,9 +1,7 @@
-// Writing to an archive's database: one open transaction at a time, begun with the first event in
-// it. Inside the thread only.
+// Writes to the archive's database. One transaction is open at a time, and the first write begins it.
 //
-//   W1  The watermark is committed together with what it stands for.
-//   W2  After `rollBack` the store is as it was at the last commit; whoever called it still has
-//       what was added since, and adds it again.
+// - The watermark is committed in the same transaction as the batches that it covers.
+// - `rollBack` returns the store to the last commit. The caller must keep later batches and add them again.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { single, type Connection } from "./archive-connection.ts";
@@ -77,7 +75,7 @@ export class ArchiveStore {
     if (!this.connection.db.isTransaction) this.connection.db.exec("BEGIN IMMEDIATE");
   }
 
-  /** Nothing but the watermark would be committed. */
+  /** True if a commit would only move the watermark. */
   get idle(): boolean {
     return !this.connection.db.isTransaction;
   }
@@ -131,7 +129,7 @@ export class ArchiveStore {
       case "retired":
         return this.jobs.retire(event.job);
       case "note":
-        return undefined; // a row of the timeline and nothing else
+        return undefined; // A note only becomes a timeline row.
       default:
         return event satisfies never;
     }
@@ -148,10 +146,7 @@ export class ArchiveStore {
     return Number(single(this.connection.db, sql) ?? 0);
   }
 
-  /**
-   * Removes up to `rows` rows of each kind of a hidden job, oldest first; true once nothing of it
-   * is left but its own row.
-   */
+  /** Deletes up to `rows` rows of a hidden job from each table. Returns true when only its job row is left. */
   removeSlice(job: number, rows: number): boolean {
     const { removeBlocks, removeInputs, removeAttempts } = this.#statements;
     const gone = [
@@ -172,7 +167,7 @@ export class ArchiveStore {
   }
 }
 
-/** What an attempt is counted as, beyond its error. */
+/** The size that an attempt counts for, not including its error. */
 const attemptBytes = 64;
 
 function prepareAll({ db }: Connection) {

@@ -1,10 +1,10 @@
-// The archive's thread: owns the database and decides when to commit.
+// The archive's thread. It owns the database, serves reads, and decides when to commit.
 //
-//   T1  What was added is held in memory until it is committed, so that a full disk loses nothing:
-//       the transaction is rolled back, and tried again with all of it until there is space.
-//   T2  Any other failure of a write ends the archive: what the disk then holds is known only after
-//       it is opened again (J5). Calls are refused with the reason.
-//   T3  Pruning works in slices and lets other messages pass in between.
+// - Batches stay in memory until they are committed, so a full disk loses nothing. The transaction is rolled
+//   back and retried until there is space.
+// - Any other write failure stops the archive, because the disk's contents are unknown until the file is
+//   reopened (J5). Later calls are rejected with the reason.
+// - Pruning works in slices and handles other messages in between.
 
 import { parentPort } from "node:worker_threads";
 import { endReasons } from "../../protocol/model.ts";
@@ -28,10 +28,10 @@ const port = parentPort;
 
 const commitMs = 100;
 const commitBytes = 4 * 1024 * 1024;
-/** Batches without events only move the watermark: that need not be fsynced ten times a second. */
+/** Batches without events only move the watermark, which does not need ten fsyncs a second. */
 const idleCommitMs = 2_000;
 const retryMs = 500;
-/** A slice of pruning: a few milliseconds, also with blocks of a megabyte. */
+/** A slice of pruning takes a few milliseconds, even with blocks of a megabyte. */
 const sliceRows = 64;
 const slicePages = 64;
 
@@ -40,13 +40,13 @@ type Pending = { readonly bytes: Uint8Array } | { readonly skip: IndexRange };
 let store: ArchiveStore | undefined;
 let reads: ArchiveReads | undefined;
 let ends: KeptEnds | undefined;
-/** Added and not committed (T1). */
+/** Everything that was added but is not committed yet. */
 let pending: Pending[] = [];
 let pendingBytes = 0;
 let timer: NodeJS.Timeout | undefined;
 let timerAt = 0;
 let trouble: StoreTrouble | undefined;
-/** The last one that the other side was told: a retry that fails again is no news. */
+/** The trouble that was last reported, so that a failed retry is not reported again. */
 let said: StoreTrouble["trouble"] | undefined;
 
 type Handlers = {
@@ -119,7 +119,7 @@ const handlers: Handlers = {
   copy({ path }) {
     commit();
     if (trouble) throw trouble;
-    // Not inside a transaction; it reads as one. What is added meanwhile waits.
+    // VACUUM cannot run inside a transaction. Batches that arrive meanwhile wait.
     opened().connection.db.prepare("VACUUM INTO ?").run(path);
     return null;
   },
@@ -171,7 +171,7 @@ function committed(into: ArchiveStore): void {
   pendingBytes = 0;
 }
 
-/** Runs a write; false when it failed, and then everything since the last commit is undone. */
+/** Runs a write. If it fails, rolls back to the last commit and returns false. */
 function attempt(step: () => void): boolean {
   try {
     step();
@@ -191,7 +191,7 @@ function attempt(step: () => void): boolean {
   }
 }
 
-/** T1: all of it again. */
+/** Writes everything that is pending again after the disk was full. */
 function retry(): void {
   timer = undefined;
   const into = store;
@@ -240,7 +240,7 @@ function opened(): ArchiveStore {
   return store;
 }
 
-/** While what was added is not in the database, a read would not see it (R4). */
+/** Throws while there is trouble, because a read would miss the batches that were rolled back. */
 function reader(): ArchiveReads {
   opened();
   if (trouble) throw trouble;
@@ -254,7 +254,7 @@ function kept(): KeptEnds {
   return ends;
 }
 
-/** Blocks in which all succeeded need not be read for those that did not: mostly few are left. */
+/** A query that excludes successes can skip the blocks in which every task succeeded, which is most of them. */
 async function endedInOrder(job: number, query: EndedInOrderQuery): Promise<EndedInOrder> {
   const ofFew = query.codes.includes(endReasons.succeeded.code)
     ? undefined
@@ -262,7 +262,7 @@ async function endedInOrder(job: number, query: EndedInOrderQuery): Promise<Ende
   return ofFew ?? kept().draw(job, () => inOrder(query));
 }
 
-/** Rows of jobs are held back until a commit; a read of them writes what is held first. */
+/** Job rows are buffered until a commit, so a read writes them first. */
 function afterFlush<T>(read: (opened: ArchiveStore) => T): T {
   reader();
   const from = opened();
@@ -284,7 +284,7 @@ async function prune(query: PruneQuery): Promise<Pruned> {
     if (!oldest) break;
     const old = query.endedBefore !== undefined && oldest.ended < query.endedBefore;
     const much = query.bytesMax !== undefined && into.jobs.bytes > query.bytesMax;
-    // One that is half pruned is hidden already: it goes in any case.
+    // A half-pruned job is already hidden, so always finish it.
     if (!oldest.half && !old && !much) break;
     let done = false;
     const slice = () => {
@@ -321,7 +321,7 @@ async function pruneRows(rowsMax: number): Promise<void> {
   }
 }
 
-/** Pages are given back outside of the transaction of what is added. */
+/** Returns free pages to the file system, outside the transaction that adds batches. */
 async function shrink(): Promise<void> {
   for (;;) {
     reader();

@@ -1,8 +1,8 @@
-// What was added, as bytes: how it goes from the loop to the archive's thread. One buffer a turn is
-// handed over instead of a thousand small objects copied: that costs the loop a memcpy.
+// Encodes added batches for the trip from the loop to the archive's thread. Transferring one buffer costs the
+// loop a memcpy, which is much less than cloning a thousand small objects.
 //
-//   add     varint index, wall, count of events, events
-//   event   kind byte, then its fields: varints, and texts and bytes after their length
+//   batch   varints for index, wall and event count, then the events
+//   event   a kind byte, then its fields: varints, and length-prefixed strings and bytes
 
 import { ByteReader, type ByteWriter } from "../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../protocol/event.ts";
@@ -137,7 +137,7 @@ function readJob(reader: ByteReader, number: number): ArchiveEvent {
   const task = readText(reader);
   const by = readText(reader);
   const json = readText(reader);
-  // Written from the same type a moment ago, by this process.
+  // This process has just written the JSON from the same type.
   const labels = JSON.parse(readText(reader)) as Labels;
   return { kind: "job", number, id, queue, labels, task, by, json, created: reader.varint() };
 }
@@ -159,7 +159,7 @@ function writeBytes(writer: ByteWriter, value: Uint8Array): void {
 
 function readText(reader: ByteReader): string {
   const { buffer, byteOffset, length } = readBytes(reader);
-  // For short texts several times as fast as a TextDecoder.
+  // For short strings, this is several times as fast as a TextDecoder.
   return Buffer.from(buffer, byteOffset, length).toString();
 }
 

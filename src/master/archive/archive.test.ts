@@ -34,8 +34,8 @@ describe.each([
 ])("an archive in %s", (name, make) => {
   const cases = [...archiveCases, ...listCases, ...timelineCases];
   test.each(cases.map((each) => [each.name, each] as const))("%s", async (title, each) => {
-    // Nothing calls `commit` on this one by itself.
-    if (name === "memory" && title.startsWith("R2: the watermark is said")) {
+    // This case needs an archive that commits by itself.
+    if (name === "memory" && title.startsWith("the watermark is reported")) {
       await each.run({ open: async () => new MemoryArchive() });
     } else await each.run(make());
   });
@@ -61,7 +61,7 @@ const states = ["succeeded", "failed", "cancelled"] as const;
 const jobsMax = 4;
 const job = fc.integer({ min: 1, max: jobsMax });
 const farTasks = [255, 256, 257, 2047, 2048, 131_071, 131_072, 1_048_576, 9_999_999];
-/** Few tasks near each other, and some far away, so that blocks stand in bins of all sizes. */
+/** A few nearby tasks and some distant ones, so that blocks land in bins of all sizes. */
 const task = fc.oneof(fc.integer({ min: 0, max: 30 }), fc.constantFrom(...farTasks));
 const bytes = fc.uint8Array({ maxLength: 20 }).map((raw) => raw.map((byte) => (byte % 90) + 33));
 
@@ -175,7 +175,7 @@ interface Known {
   retired: boolean;
 }
 
-/** Turns what chance says into events that a master could have recorded. */
+/** Turns random values into events that a master could have recorded. */
 class Scenario {
   readonly #known = new Map<number, Known>();
 
@@ -188,7 +188,7 @@ class Scenario {
       const labels = { a: String(number % 2), ...(code > 1 ? { b: "x" } : {}) };
       return [jobEvent(number, { queue, labels, created: number * 7 })];
     }
-    // Nothing is recorded of a job that has left the state; it may be pruned already.
+    // A retired job gets no more events, and may already be pruned.
     if (state.retired) return [];
     if (seed.what === 0) {
       state.retired = state.ended;
@@ -224,7 +224,7 @@ class Scenario {
   }
 }
 
-/** Asked at the end, so that nothing that went wrong on the way stays unseen. */
+/** Every kind of read. These run last, to expose any difference that the random steps missed. */
 function allQuestions(): Step[] {
   const steps: Step[] = [{ kind: "prune", bytesMax: 1e9 }];
   const is = { kind: "is", field: "worker", values: ["w1", "w32"] } as const;
@@ -316,7 +316,7 @@ test("any history gives the same answers as the naive model", async () => {
   );
 });
 
-/** Bytes as numbers, whichever class of view they come in. */
+/** Converts bytes to numbers, so that Buffer and Uint8Array compare equal. */
 function plain(value: unknown): unknown {
   return JSON.parse(
     JSON.stringify(value, (_, each: unknown) => (ArrayBuffer.isView(each) ? bytesAs(each) : each)),

@@ -1,22 +1,20 @@
-// The archive of one master: what happened to jobs, on disk, for readers who come later (A2).
+// The contract of a master's archive, which keeps on disk what happened to jobs (A2).
 //
 //     loop ──add(index, wall, events)──▶ archive ──watermark──▶ loop (snapshots, trims wait for it)
 //     API  ──blocks, results, task, jobs …──▶ archive
 //
-// Results leave the heap as soon as they are applied; from then on they are read here. Each master
-// feeds its own archive, in the order of the journal, and never asks another's.
+// Results leave the heap as soon as they are applied, and are read from here afterward. Each master feeds its
+// own archive in journal order, and never reads another master's.
 //
-//   R1  Every index is added once, in order: index = added + 1, with no events or many. Indexes up
-//       to `added` are skipped, so a master that replays its journal after a restart adds all
-//       again.
-//   R2  `watermark` is an index up to which everything survives a power failure. It never falls.
-//   R3  `add` never waits and never throws for the disk's sake; `queuedBytes` is what it costs.
-//   R4  A read sees all that was added before it was asked.
-//   R5  Blocks, input lines and JSON come back byte for byte as they were added (K2).
-//   R6  Totals are counted, not estimated, and what a page leaves out is said (E2, P8).
+// - Every index is added once and in order, even if it has no events. Indexes up to `added` are ignored, so a
+//   restarted master can add everything that it replays.
+// - Everything up to `watermark` survives a power failure. The watermark never falls.
+// - `add` never waits, and never throws because of the disk. `queuedBytes` shows the memory that this costs.
+// - A read sees everything that was added before the read was requested.
+// - Blocks, input lines and JSON come back byte for byte as they were added.
+// - Totals are exact, and a page reports what it leaves out.
 //
-// `memory-archive.ts` is the reference, `sqlite-archive.ts` the one in use; `conformance.ts` holds
-// both to this.
+// sqlite-archive.ts is the implementation. Tests compare it with a reference implementation in memory.
 
 import type { Term } from "../../protocol/filter.ts";
 import type { JobId, JobNumber, TaskNumber } from "../../protocol/ids.ts";
@@ -52,11 +50,11 @@ export interface JobCreated {
   readonly task: string;
   readonly by: string;
   readonly created: number;
-  /** What of the job's view does not change. */
+  /** The job's JSON at the time of its creation. */
   readonly json: string;
 }
 
-/** Tasks first … first + count - 1: their lines, verbatim. */
+/** The input lines of tasks first … first + count - 1, verbatim. */
 export interface InputsAdded {
   readonly kind: "inputs";
   readonly job: JobNumber;
@@ -65,12 +63,12 @@ export interface InputsAdded {
   readonly bytes: Uint8Array;
 }
 
-/** A block of outcomes, recorded as entry `n` of the batch. A task stands in one block. */
+/** A block of outcomes, recorded as entry `n` of the batch. Each task appears in one block. */
 export interface OutcomesRecorded {
   readonly kind: "outcomes";
   readonly job: JobNumber;
   readonly n: number;
-  /** Empty where no worker was concerned. */
+  /** Empty if no worker was involved. */
   readonly worker: string;
   readonly block: Uint8Array;
 }
@@ -85,7 +83,7 @@ export interface AttemptEnded {
   /** An end reason's code. */
   readonly code: number;
   readonly charged: boolean;
-  /** Wall clock; 0 when it never started, or nobody knows. */
+  /** Wall clock time. 0 if the attempt never started or the time is unknown. */
   readonly started: number;
   readonly micros: number;
   readonly logBytes: number;
@@ -96,7 +94,7 @@ export interface JobEnded {
   readonly kind: "jobEnded";
   readonly job: JobNumber;
   readonly state: FinalState;
-  /** The whole of the job's view, final. */
+  /** The job's final JSON. */
   readonly json: string;
 }
 
@@ -105,7 +103,7 @@ export interface JobRetired {
   readonly job: JobNumber;
 }
 
-/** A row of the timeline that follows from nothing else here: see docs/events.md. */
+/** A timeline row that cannot be derived from the other events. See docs/events.md. */
 export interface Noted extends Omit<Said, "kind"> {
   readonly kind: "note";
   readonly about: EventKind;
@@ -124,15 +122,15 @@ export interface TaskRange {
 
 export interface ResultsQuery {
   readonly from: TaskNumber;
-  /** At most 4,096 are looked at in one go. */
+  /** The number of tasks. One read covers at most 4,096. */
   readonly count: number;
-  /** Bytes of values; at least one item is given. */
+  /** The limit on the values' total size. The first item is returned even if it is larger. */
   readonly bytesMax?: number;
   /** False leaves values out. */
   readonly values?: boolean;
 }
 
-/** Of the tasks from … next - 1: those with an outcome in their order, and those without. */
+/** Covers tasks from … next - 1. `items` are the outcomes in task order, and `missing` the tasks without one. */
 export interface ResultsPage {
   readonly items: readonly OutcomeItem[];
   readonly missing: readonly TaskRange[];
@@ -141,7 +139,7 @@ export interface ResultsPage {
 
 export interface RecordedOutcome extends OutcomeItem, Position {
   readonly worker: string;
-  /** Of the batch that recorded it. */
+  /** Wall clock time of the batch that recorded the outcome. */
   readonly wall: number;
 }
 
@@ -152,7 +150,7 @@ export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task
 
 export interface TaskRecord {
   readonly outcome: RecordedOutcome | undefined;
-  /** In the order recorded; not the one that `outcome` is of. */
+  /** The attempts in recorded order, except the one that produced `outcome`. */
   readonly attempts: readonly AttemptRecord[];
 }
 
@@ -162,9 +160,9 @@ export interface InputLines extends TaskRange {
 
 export interface EndedTasksQuery {
   readonly states: readonly FinalState[];
-  /** Where the page before ended; from the beginning without. */
+  /** Where the previous page ended. Omit it to start at the beginning. */
   readonly after?: Position;
-  /** A page ends with the block in which this many are reached. */
+  /** A page ends with the block that brings it to this many tasks. */
   readonly limit: number;
 }
 
@@ -176,27 +174,27 @@ export interface EndedTask {
 
 export interface EndedTasks {
   readonly tasks: readonly EndedTask[];
-  /** Undefined when these were the last. */
+  /** Undefined on the last page. */
   readonly next: Position | undefined;
 }
 
 export interface EndedInOrderQuery {
-  /** Of the end reasons that fit. */
+  /** The end reason codes to match. */
   readonly codes: readonly number[];
-  /** Terms on the worker; all must hold. */
+  /** Filter terms on the worker. All must match. */
   readonly workers: readonly Term[];
   readonly from: TaskNumber;
   readonly limit: number;
 }
 
-/** An ended task with where it ran, and how long; its code without the stored bit. */
+/** An ended task with its worker and run time. `code` does not include the stored bit. */
 export interface EndedRun extends EndedTask, RanTask {}
 
 export interface EndedInOrder {
   readonly tasks: readonly EndedRun[];
-  /** The next one that fits. */
+  /** The first matching task after this page. */
   readonly next: TaskNumber | undefined;
-  /** Of all that fit, wherever the page begins. */
+  /** The number of matches on all pages. */
   readonly total: number;
 }
 
@@ -204,9 +202,9 @@ export interface EndedInOrder {
 export interface StreamQuery {
   readonly from: number;
   readonly to: number;
-  /** More are given as cells of time. */
+  /** With more attempts than this, the picture has cells instead of bars. */
   readonly barsMax: number;
-  /** Attempts that run now, of which the archive knows nothing. */
+  /** The running attempts, which the archive does not know about. */
   readonly live: readonly LiveRun[];
   readonly now: number;
   /** How many attempts of this job a worker runs at once, where that is known. */
@@ -226,7 +224,7 @@ export interface ErrorGroup {
   readonly reason: string;
   readonly message: string;
   readonly count: number;
-  /** The first that was recorded. */
+  /** The first recorded occurrence. */
   readonly first: {
     readonly task: number;
     readonly attempt: number;
@@ -238,7 +236,7 @@ export interface ErrorGroup {
 export interface ErrorGroups {
   /** The largest first. */
   readonly groups: readonly ErrorGroup[];
-  /** Ends that were looked at; there may be more. */
+  /** The number of failures examined. There may be more unless `complete` is true. */
   readonly looked: number;
   readonly complete: boolean;
 }
@@ -250,32 +248,31 @@ export interface JobRow {
   readonly labels: Labels;
   readonly task: string;
   readonly by: string;
-  /** Null until it has ended. */
+  /** Null until the job has ended. */
   readonly state: FinalState | null;
   readonly created: number;
   readonly ended: number | null;
-  /** Index of the batch that ended it. */
+  /** The index of the batch that ended the job. */
   readonly endedIndex: number | null;
   readonly retired: boolean;
-  /** As given when it was created, or, once it has ended, then. */
+  /** The job's JSON as created, replaced by the final JSON when the job ends. */
   readonly json: string;
 }
 
 export interface JobsQuery {
   readonly limit: number;
   readonly order: "newest" | "oldest";
-  /** Beyond this one, in that order, only. */
+  /** Returns only the jobs that follow this one in `order`. */
   readonly beyond?: JobNumber;
-  /** Any of these; whatever they are without. */
+  /** The states to match. Omit it to match every state. */
   readonly states?: readonly (FinalState | "unfinished")[];
-  /** Terms on queue, task, label.*, by, created and ended; all must hold. */
+  /** Filter terms on queue, task, label.*, by, created and ended. All must match. */
   readonly terms: readonly Term[];
 }
 
 export interface JobsPage {
-  /** In the order asked for. */
   readonly items: readonly JobRow[];
-  /** Of all that fit the query, whatever `beyond` and `limit` say. */
+  /** The number of matches on all pages. */
   readonly total: number;
 }
 
@@ -284,20 +281,18 @@ export interface TimelineRow extends Position, Said {
   readonly wall: number;
 }
 
-/** A term of a filter; `job` is the beginning of an id. */
-
 export interface TimelineQuery {
   /** Rows before this position only. */
   readonly before?: Position;
   readonly limit: number;
-  /** On kind, job, worker, queue, master and at; all must hold. */
+  /** Filter terms on kind, job (an id prefix), worker, queue, master and at. All must match. */
   readonly terms: readonly Term[];
 }
 
 export interface TimelinePage {
   /** Newest first. */
   readonly rows: readonly TimelineRow[];
-  /** Of all that fit the query, wherever the page begins. */
+  /** The number of matches on all pages. */
   readonly total: number;
   readonly floor: Position;
 }
@@ -305,18 +300,18 @@ export interface TimelinePage {
 export interface TimelineSpan {
   /** Oldest first. */
   readonly rows: readonly TimelineRow[];
-  /** All rows up to here were given, or are missing. */
+  /** Every row up to this position has been returned or is missing. */
   readonly through: Position;
   /** Rows up to here may be missing. */
   readonly floor: Position;
 }
 
 export interface PruneQuery {
-  /** Rows of the timeline of either sort: the oldest go until there are no more. */
+  /** The number of timeline rows to keep. Job events and other events each get this many. */
   readonly rowsMax?: number;
-  /** Retired jobs that ended before this (wall clock) go. */
+  /** Deletes retired jobs that ended before this wall clock time. */
   readonly endedBefore?: number;
-  /** Then the retired jobs that ended first go, until the archive holds no more than this. */
+  /** Deletes further retired jobs, earliest end first, until the archive is no larger than this. */
   readonly bytesMax?: number;
 }
 
@@ -327,7 +322,7 @@ export interface Pruned {
 
 export interface ArchiveUsage {
   readonly jobs: number;
-  /** Of what was added and not pruned. */
+  /** The size of everything that was added and not pruned. */
   readonly bytes: number;
   readonly fileBytes: number;
 }
@@ -340,53 +335,50 @@ export interface IndexRange {
 
 export interface Archive {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
-  /** Goes on after `index` without what came before: noted for ever in `lacks` (A6). */
+  /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
   skipTo(index: number): void;
-  /** What was skipped when this archive began or went on. */
+  /** The ranges of batches that were skipped. */
   readonly lacks: readonly IndexRange[];
   readonly added: number;
   readonly watermark: number;
   /** Bytes in memory that are not on the disk yet. */
   readonly queuedBytes: number;
-  /** Full: it goes on by itself. Anything else: open it again. */
+  /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
   readonly trouble: StoreTrouble | undefined;
-  /** Both return a function that ends it. */
+  /** Both methods return a function that unsubscribes. */
   onWatermark(listener: (watermark: number) => void): () => void;
   onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void;
-  /** Resolves once the watermark is at what was `added` when it was called. */
+  /** Resolves when everything that was added before the call is durable. */
   flush(): Promise<void>;
 
-  /** Blocks after a position in the order recorded; at least one if there is any. */
+  /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
   results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
   task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
-  /** Exact lines; fewer when they are too many for one answer (8 MiB) or not there: see `count`. */
+  /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
   inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
   endedTasks(job: JobNumber, query: EndedTasksQuery): Promise<EndedTasks>;
-  /** By their numbers. */
+  /** Ended tasks in the order of their numbers. */
   endedInOrder(job: JobNumber, query: EndedInOrderQuery): Promise<EndedInOrder>;
-  /** Of those of the tasks that have an outcome, in no order. */
+  /** Where and how long these tasks ran, in any order. Tasks without an outcome are left out. */
   ranTasks(job: JobNumber, tasks: readonly TaskNumber[]): Promise<readonly RanTask[]>;
-  /**
-   * For pictures of a job: see task-stream.ts and run-picture.ts. Each looks at all that is recorded of it. The stream
-   * comes as the JSON of a `StreamView`.
-   */
+  /** The job's task stream, as the JSON of a `StreamView`. */
   stream(job: JobNumber, query: StreamQuery): Promise<Uint8Array>;
   codes(job: JobNumber, count: number): Promise<Uint8Array>;
   errors(job: JobNumber, lookMax: number): Promise<ErrorGroups>;
-  /** Rows after a position, at most so many. */
+  /** Up to `limit` timeline rows after a position. */
   timelineAfter(after: Position, limit: number): Promise<TimelineSpan>;
   timeline(query: TimelineQuery): Promise<TimelinePage>;
-  /** Of a job or a worker, newest first. */
+  /** The ended attempts of a job or a worker, newest first. */
   endedAttempts(query: AttemptsQuery): Promise<EndedAttempts>;
-  /** By number, or by id or the beginning of one: all that fit, at most 11. */
+  /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
 
-  /** In slices: other calls pass in between. Only retired jobs ever go. */
+  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */
   prune(query: PruneQuery): Promise<Pruned>;
   usage(): Promise<ArchiveUsage>;
-  /** All that was added when it is called, as a file of its own, for another master (A6). Not of one in memory. */
+  /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
   copyTo?(path: string): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

@@ -1,11 +1,10 @@
-// Which blocks may hold the outcome of a task? Blocks come in the order recorded, each over some
-// range of tasks. Every block stands in the smallest bin that holds its whole range (bins of 2^8,
-// 2^11, 2^14, 2^17, 2^20 tasks, and one of all), so a range of tasks is answered by one short scan
-// a size: the scheme that genome browsers use for features on a chromosome (Kent et al. 2002, "The
-// Human Genome Browser at UCSC").
+// Finds the blocks that may hold a task's outcome. Each block covers some range of tasks, and is filed in the
+// smallest bin that contains that range. Bins span 2^8, 2^11, 2^14, 2^17 or 2^20 tasks, and one spans all. A
+// lookup is then one short scan for each bin size. Genome browsers use this scheme for features on a
+// chromosome (Kent et al. 2002, "The Human Genome Browser at UCSC").
 
 const shifts = [8, 11, 14, 17, 20] as const;
-/** More tasks than a job can have (limits.tasksPerJobMax < 2^24), so that bins of sizes differ. */
+/** Bin numbers reserved for each size. They cannot run out, because limits.tasksPerJobMax < 2^24. */
 const perSize = 2 ** 17;
 
 export function binOf(first: number, last: number): number {
@@ -20,7 +19,7 @@ export interface BinRange {
   readonly to: number;
 }
 
-/** All bins in which a block with one of these tasks may stand. */
+/** All bins that may contain a block with one of these tasks. */
 export function binsOver(first: number, last: number): readonly BinRange[] {
   const ranges = shifts.map((shift, size) => ({
     from: size * perSize + (first >>> shift),

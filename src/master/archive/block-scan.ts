@@ -1,4 +1,4 @@
-// What the archive must know of a block of outcomes to find it again, without decoding its values.
+// Extracts the task range and final states of an outcome block, without decoding its values.
 
 import { ByteReader } from "../../protocol/varint.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
@@ -18,7 +18,7 @@ export function stateBit(state: FinalState): number {
   return 1 << finalStates.indexOf(state);
 }
 
-/** Per code without the stored bit. */
+/** Indexed by end reason code, without the stored bit. */
 const bitOfCode = Uint8Array.from({ length: storedBit }, (_, code) =>
   stateBit(endReason(code).state),
 );

@@ -1,4 +1,4 @@
-// What every archive must do when it is asked for lists: see archive.ts, R6, and ended-attempts.ts.
+// Conformance cases for an archive's lists of jobs, tasks and attempts.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { parseFilter } from "../../protocol/filter.ts";
@@ -13,7 +13,7 @@ const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
 export const listCases: readonly ArchiveCase[] = [
   {
-    name: "R6: jobs are listed newest first, with the total of all that fit",
+    name: "jobs are listed newest first, with the total of all that fit",
     async run({ open }) {
       await using archive = await open();
       for (let number = 1; number <= 12; number++) {
@@ -48,7 +48,7 @@ export const listCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R6: jobs are found by every term and its opposite, in both orders",
+    name: "jobs are found by every term and its opposite, in both orders",
     async run({ open }) {
       await using archive = await open();
       for (let number = 1; number <= 12; number++) {
@@ -124,7 +124,7 @@ export const listCases: readonly ArchiveCase[] = [
           .map((task) => task);
       const inBlocks = (tasks: number[]) =>
         tasks.toSorted((a, b) => Math.floor(b / 10) - Math.floor(a / 10) || order(a) - order(b));
-      // Of one batch: outcomes before attempts, the last first.
+      // Within a batch, outcomes come before attempt rows, and the last comes first.
       const order = (task: number) => [1, 0, 2][task % 10] ?? 9;
       deepEqual(await all({ job: 1 }), inBlocks(expected(1, () => true)));
       deepEqual(await all({ job: 2 }, "", 1), inBlocks(expected(2, () => true)));
@@ -151,7 +151,7 @@ export const listCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R6: ended tasks are given in their order, by how they ended and where they ran",
+    name: "ended tasks are given in their order, by how they ended and where they ran",
     async run({ open }) {
       await using archive = await open();
       archive.add(1, 5, [jobEvent(1)]);
@@ -198,12 +198,12 @@ export const listCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R6: ended tasks are all counted and in their order, however many there are",
+    name: "ended tasks are all counted and in their order, however many there are",
     async run({ open }) {
       await using archive = await open();
       archive.add(1, 5, [jobEvent(1)]);
       const [blocks, size] = [60, 2_000];
-      // The last come first, and those of a block lie far apart.
+      // The highest tasks end first, and the tasks of one block are far apart.
       for (let index = 2; index < blocks + 2; index++) {
         const items = Array.from({ length: size }, (_, i) =>
           outcome(i * blocks + blocks + 1 - index, "", i % 2),

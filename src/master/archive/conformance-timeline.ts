@@ -1,4 +1,4 @@
-// What every archive must do with the timeline: see docs/events.md for T1 … T5 and the floor.
+// Conformance cases for an archive's timeline. docs/events.md has the rules.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { endReasons } from "../../protocol/model.ts";
@@ -119,7 +119,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       archive.add(2, 2_000, [noteEvent("x"), job(1), noteEvent("y")]);
       await archive.flush();
       archive.add(3, 3_000, [noteEvent("z")]);
-      // What was not flushed may be lost; the same batch then makes the same rows.
+      // Unflushed batches may be lost. Adding them again must produce the same rows.
       await archive[Symbol.asyncDispose]();
       await using again = await open();
       if (again.added < 3) again.add(3, 3_000, [noteEvent("z")]);
@@ -215,7 +215,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       await archive[Symbol.asyncDispose]();
       await using again = await open();
       const { rows, floor } = await again.timelineAfter(start, 10);
-      // Of a job that it never heard of it cannot tell.
+      // A job that the archive never saw gets no row.
       deepEqual([rows.map(idOf), floor], [["1.1", "10.1"], { index: 10, n: 0 }]);
     },
   },

@@ -1,4 +1,4 @@
-// What every archive must do, as a list of cases without a test runner: see archive.ts for R1 … R6.
+// Conformance cases for the contract in archive.ts. They do not depend on a test runner.
 
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { parseFilter } from "../../protocol/filter.ts";
@@ -41,7 +41,7 @@ export function outcomesEvent(job: number, n: number, items: readonly OutcomeIte
   return { kind: "outcomes", job, n, worker: "w1", block: encodeOutcomes(items) };
 }
 
-/** Numbers of a page, and the total. */
+/** The job numbers on a page, and the total. */
 export async function listed(
   archive: Archive,
   filter: string,
@@ -65,7 +65,7 @@ const start = { index: 0, n: 0 };
 
 export const archiveCases: readonly ArchiveCase[] = [
   {
-    name: "R1: what was added is skipped when it is added again, also after it was opened again",
+    name: "what was added is skipped when it is added again, also after it was opened again",
     async run({ open }) {
       const batches: readonly ArchiveEvent[][] = [
         [jobEvent(1)],
@@ -98,7 +98,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R1: an index that leaves others out is refused, unless they were skipped by name",
+    name: "an index that leaves others out is refused, unless they were skipped by name",
     async run({ open }) {
       const archive = await open();
       archive.add(1, 5, [jobEvent(1)]);
@@ -115,7 +115,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R2: the watermark is said, and reaches what was added by itself",
+    name: "the watermark is reported, and reaches what was added by itself",
     async run({ open }) {
       await using archive = await open();
       const said: number[] = [];
@@ -134,7 +134,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R3, R4: bytes may be used again after add, and a read sees what was added before it",
+    name: "bytes may be used again after add, and a read sees what was added before it",
     async run({ open }) {
       await using archive = await open();
       const bytes = bytesOf("1\n22\n333\n");
@@ -151,7 +151,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "R5: lines of inputs come back exactly, over parts, and no more than are there",
+    name: "lines of inputs come back exactly, over parts, and no more than are there",
     async run({ open }) {
       await using archive = await open();
       const lines = ["1\n", '"ä\\n"\n', '@{"stored":1}\n', "\n", "[ 1 ,2]\n"];

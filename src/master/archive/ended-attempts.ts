@@ -1,6 +1,6 @@
-// Attempts that ended, newest first: of a job or of a worker. They stand in two places: those that became their
-// task's outcome in blocks, the others in rows; both in the order recorded, and merged by the wall clock of their
-// batches. Pure: the archive on disk and the one in memory give the rows, and this merges, filters and cuts pages.
+// Pages of the ended attempts of a job or a worker, newest first. Attempts that became their task's outcome
+// are stored in blocks, and the others in rows. This file merges the two by the wall clock time of their
+// batches, and filters them. It does no I/O.
 
 import { holds } from "../../protocol/filter.ts";
 import type { Term } from "../../protocol/filter.ts";
@@ -10,14 +10,14 @@ import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 
 export interface AttemptsQuery {
   readonly of: { readonly job: number } | { readonly worker: string };
-  /** On state, worker and reason; all must hold. */
+  /** Filter terms on state, worker and reason. All must match. */
   readonly terms: readonly Term[];
   readonly limit: number;
-  /** Where the page before ended. */
+  /** Where the previous page ended. */
   readonly before?: AttemptsPlace | undefined;
 }
 
-/** What comes later in time has been given: of this block the outcomes from `item` on, and rows from `seq` on. */
+/** A cursor. Earlier pages covered this block from `item` on, all later blocks, and the rows from `seq` on. */
 export interface AttemptsPlace {
   readonly index: number;
   readonly n: number;
@@ -33,7 +33,7 @@ export interface EndedAttempt {
   /** An end reason's code. */
   readonly code: number;
   readonly charged: boolean;
-  /** Wall clock; 0 when it never started, or nobody knows. */
+  /** Wall clock time. 0 if the attempt never started or the time is unknown. */
   readonly started: number;
   readonly ended: number;
   readonly micros: number;
@@ -44,7 +44,7 @@ export interface EndedAttempt {
 
 export interface EndedAttempts {
   readonly items: readonly EndedAttempt[];
-  /** Undefined when these were the last. */
+  /** Undefined on the last page. */
   readonly next: AttemptsPlace | undefined;
 }
 
@@ -61,13 +61,13 @@ export interface AttemptRow extends EndedAttempt {
   readonly seq: number;
 }
 
-/** Both newest first, from a place on. */
+/** Both iterators start at the cursor and run from newest to oldest. */
 export interface AttemptSources {
   readonly blocks: Iterator<AttemptBlock>;
   readonly rows: Iterator<AttemptRow>;
 }
 
-/** One page looks at so many, however few fit. */
+/** One page examines at most this many attempts, even if few of them match. */
 const lookedMax = 50_000;
 
 export const newestPlace: AttemptsPlace = {
@@ -119,7 +119,7 @@ function* outcomesDown(
     const columns = decodeOutcomes(block);
     const isFirst = index === before.index && n === before.n;
     for (let item = (isFirst ? before.item : columns.count) - 1; item >= 0; item--) {
-      // What the master ended itself was no attempt.
+      // Attempt 0 means that the master ended the task without an attempt.
       if ((columns.attempts[item] ?? 0) === 0) continue;
       yield { item: fromOutcome(found, columns, item), place: { index, n, item } };
     }
@@ -146,12 +146,12 @@ function fromOutcome(
     ended: wall,
     micros,
     logBytes,
-    // Not the block around it.
+    // Copy the value, so that it does not carry the whole block along.
     error: failed ? value.slice() : null,
   };
 }
 
-/** How an attempt ended: as a task may, or without its task having ended by it. */
+/** The state of an ended attempt. Unlike a task, an attempt can also be lost or given back. */
 export function attemptStateOf(
   code: number,
 ): "succeeded" | "failed" | "cancelled" | "lost" | "given_back" {

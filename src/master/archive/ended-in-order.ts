@@ -1,5 +1,4 @@
-// Tasks of a job that have ended, in the order of their numbers and not of their ends: for a list that somebody filters by
-// how they ended and where they ran.
+// Lists a job's ended tasks in the order of their numbers, filtered by end reason and worker.
 
 import { holds } from "../../protocol/filter.ts";
 import { outcomeCount } from "../../protocol/outcome-block.ts";
@@ -7,10 +6,10 @@ import type { EndedInOrder, EndedInOrderQuery, EndedRun } from "./archive.ts";
 import { drawn, endsOf } from "./run-columns.ts";
 import type { EndRows, Picture } from "./run-columns.ts";
 
-/** Beyond a page and the next task: so many are put in order at once. */
+/** This many matches may pile up beyond a page before they are sorted and cut. */
 const spare = 1_024;
 
-/** Keeps of all that fit no more than a page needs. */
+/** Counts all matches, but keeps only those that the page needs. */
 export function inOrder({ codes, workers, from, limit }: EndedInOrderQuery): Picture<EndedInOrder> {
   const fitsCode = new Set(codes);
   const fitsWorker = new Map<string, boolean>();
@@ -45,10 +44,10 @@ export function inOrder({ codes, workers, from, limit }: EndedInOrderQuery): Pic
   };
 }
 
-/** Outcomes that are looked at in one go. */
+/** The most outcomes that are examined without a pause. */
 const fewMax = 100_000;
 
-/** From some of a job's blocks, where these are few: undefined where they are not. */
+/** Builds the page from these blocks. Returns undefined if they hold too many outcomes. */
 export function fewInOrder(
   blocks: ReturnType<EndRows["blocks"]>,
   query: EndedInOrderQuery,

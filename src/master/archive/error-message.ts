@@ -1,6 +1,6 @@
-// What an error says: of the JSON that a failed outcome or attempt carries.
+// Extracts the message from the error JSON of a failed outcome or attempt.
 
-/** Undefined where it carries none, as the hash of a stored value. */
+/** Returns undefined if the value has no message, for example because it is the hash of a stored payload. */
 export function errorMessage(value: Uint8Array | null): string | undefined {
   if (value === null || value.length === 0) return undefined;
   try {

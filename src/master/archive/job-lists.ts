@@ -1,8 +1,8 @@
-// Pages of jobs with exact totals (R6), from what was flushed. Inside the thread only.
+// Pages of jobs with exact totals. Only flushed rows are visible here.
 //
-// What most people ask by (state, one queue, one label) has its tag: a page is one short scan for each state, the
-// total a sum of counts (N1 in archive-jobs.ts). Anything else looks at one index that holds all that is asked by,
-// and at the tags of the labels named; rows themselves are read for the page alone.
+// The common filters (state, one queue, one label) have a tag. A page is then one short scan for each state,
+// and the total is a sum of the tag's counts. Other filters scan a covering index, plus the tags of any
+// labels that they name. Full rows are read only for the page itself.
 
 import { labelPrefix } from "../../protocol/filter.ts";
 import type { IsTerm, Term } from "../../protocol/filter.ts";
@@ -78,7 +78,7 @@ export class JobLists {
   }
 }
 
-/** The tag that says all of the terms; undefined where none does. */
+/** The tag that expresses all of the terms, if there is one. */
 function tagOf(terms: readonly Term[]): string | undefined {
   let queue: string | undefined;
   let label: string | undefined;
@@ -97,7 +97,7 @@ function labelText({ field }: IsTerm, value = ""): string {
   return `${field.slice(labelPrefix.length)}=${value}`;
 }
 
-/** What jobs are found by together: a queue, a label, both, or nothing but their state. */
+/** The name of the tag for a queue, a label, both, or neither. */
 export function tagName(queue: string | undefined, label: string | undefined): string {
   if (queue === undefined && label === undefined) return "";
   return `${queue ?? ""}\n${label ?? ""}`;
@@ -111,12 +111,12 @@ const columnOf: Readonly<Record<string, string>> = {
   ended: "ended",
 };
 
-/** What holds as 1 and else is 0, never null: so that NOT is the opposite (F2). */
+/** SQL that evaluates to 1 or 0 and never to null, so that NOT gives the exact opposite. */
 function condition(term: Term): { readonly sql: string; readonly values: readonly Value[] } {
   const column = columnOf[term.field];
   if (term.kind !== "is") {
     const than = term.kind === "after" ? ">" : "<";
-    // A column that may be null is asked in a way that no index helps; `created` never is.
+    // `ifnull` prevents the use of an index, so skip it for `created`, which is never null.
     const sql = column === "created" ? `(created ${than} ?)` : `ifnull(${column} ${than} ?, 0)`;
     return { sql, values: [term.at] };
   }
@@ -124,7 +124,7 @@ function condition(term: Term): { readonly sql: string; readonly values: readonl
   if (column !== undefined) return { sql: `(${column} IN (${marks}))`, values: term.values };
   const named = `SELECT id FROM tags WHERE name IN (${marks})`;
   return {
-    // The plus: by this index, not by its own.
+    // The unary plus keeps SQLite on jobs_listed instead of looking rows up by number.
     sql: `(+number IN (SELECT number FROM tagged WHERE tag IN (${named})))`,
     values: term.values.map((value) => tagName(undefined, labelText(term, value))),
   };

@@ -7,7 +7,7 @@ import type { Ends, Picture } from "./run-columns.ts";
 class Recorded implements EndsReader {
   count = 30_000;
   read = 0;
-  /** The most that was read without a pause. */
+  /** The most rows that were read without a pause. */
   longest = 0;
 
   endsAfter(_job: number, place: EndsPlace, ends: number): Ends {
@@ -24,7 +24,7 @@ class Recorded implements EndsReader {
   }
 }
 
-/** How many tasks it was shown, if they were 0, 1, 2 …; else NaN. */
+/** Counts the tasks that it receives. The result is NaN unless they arrive as 0, 1, 2 … */
 function counting(): Picture<number> {
   let count = 0;
   return {

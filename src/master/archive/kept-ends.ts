@@ -1,10 +1,10 @@
-// Pictures of a job, drawn from what is recorded of its attempts. Blocks are only ever added to a job: what was read is kept
-// as columns, so that a picture that is asked for again costs the rows that came since.
+// Caches the ends of a job's attempts as columns, and draws pictures from them. A job's rows are append-only,
+// so redrawing a picture reads only the new rows.
 //
-//   C1  What is kept is what a new read would give: `drop` when rows go or a transaction is rolled back.
-//   C2  Kept columns are bounded: of a job the first `rowsMax` ends, and of all jobs as many as two such have. What
-//       a job has beyond them is read anew for each picture.
-//   C3  However much there is to draw, others get their turn every few milliseconds.
+// - The cache must equal a fresh read. Call `drop` when rows are deleted or a transaction is rolled back.
+// - The cache holds the first `rowsMax` ends of a job, and about twice that for all jobs together. Later ends
+//   are read again for each picture.
+// - Drawing yields to other work every few milliseconds.
 
 import type { Position } from "../../protocol/outcome-stream.ts";
 import { RunColumns } from "./run-columns.ts";
@@ -13,49 +13,49 @@ import type { Ends, Picture } from "./run-columns.ts";
 export interface EndsPlace {
   block: Position;
   attempt: number;
-  /** Nothing stood behind it when it was last read to here. */
+  /** True if the last read found nothing after this place. */
   isEnd: boolean;
 }
 
 export interface EndsReader {
   /**
-   * From that place on, of either sort of row as many as have so many ends; moves it behind what was read. Outcomes of
-   * workers that are not wanted are left out.
+   * Reads about `ends` outcomes and as many attempt rows after `place`, and advances `place` past them. Skips
+   * the outcomes of workers that `wants` rejects.
    */
   endsAfter(job: number, place: EndsPlace, ends: number, wants?: Picture<unknown>["wants"]): Ends;
 }
 
-/** Columns grow by doubling: this fills them, but for what one read may add. */
+/** Columns grow by doubling. This nearly fills 2^20 rows, and leaves room for one more read. */
 export const rowsMax = 1_000_000;
-/** Rows that there is room for in the columns of all jobs. */
+/** The limit on the total column capacity of all jobs. */
 const keptRowsMax = 2 * 2 ** 20;
-/** Some milliseconds each. */
+/** Each of these steps takes a few milliseconds. */
 const readAtOnce = 8_192;
 const shownAtOnce = 65_536;
 
 interface Kept {
   readonly columns: RunColumns;
-  /** Where the next read goes on. */
+  /** Where the next read continues. */
   readonly place: EndsPlace;
 }
 
 export class KeptEnds {
   readonly #reader: EndsReader;
   readonly #pause: () => Promise<void>;
-  /** The one that was looked at last stands last. */
+  /** Ordered from least to most recently used. */
   readonly #kept = new Map<number, Kept>();
   readonly #drawing = new Map<number, Promise<unknown>>();
 
-  /** `pause` lets others do something; it rejects when nothing may be read any more. */
+  /** `pause` yields to other work. It rejects if the archive can no longer be read. */
   constructor(reader: EndsReader, pause: () => Promise<void>) {
     this.#reader = reader;
     this.#pause = pause;
   }
 
-  /** Of all that was recorded before it was asked. `begin` is called again when rows went meanwhile. */
+  /** Draws everything that was recorded before the call. Calls `begin` again if rows are deleted meanwhile. */
   async draw<T>(job: number, begin: () => Picture<T>): Promise<T> {
     for (let other = this.#drawing.get(job); other; other = this.#drawing.get(job)) {
-      // oxlint-disable-next-line no-await-in-loop -- one after the other; its trouble is told to who asked it
+      // oxlint-disable-next-line no-await-in-loop -- one drawing at a time; its own caller gets its error
       await other.catch(() => {});
     }
     const drawing = this.#draw(job, begin);
@@ -63,7 +63,7 @@ export class KeptEnds {
     try {
       return await drawing;
     } catch (error) {
-      // Read in part, and nobody knows which.
+      // A failed read leaves the columns in an unknown state.
       this.#kept.delete(job);
       throw error;
     } finally {
@@ -75,12 +75,12 @@ export class KeptEnds {
   async #draw<T>(job: number, begin: () => Picture<T>): Promise<T> {
     for (;;) {
       const picture = begin();
-      // oxlint-disable-next-line no-await-in-loop -- again only when it was in vain
+      // oxlint-disable-next-line no-await-in-loop -- repeats only if the picture went stale
       if (await this.#show(job, picture)) return picture.done();
     }
   }
 
-  /** False when rows went meanwhile: what was shown is not true then (C1). */
+  /** Feeds the job's ends to a picture. Returns false if a `drop` made the picture stale. */
   async #show(job: number, { take, wants }: Picture<unknown>): Promise<boolean> {
     const kept = this.#kept.get(job) ?? { columns: new RunColumns(), place: beginning() };
     this.#kept.delete(job);
@@ -112,7 +112,7 @@ export class KeptEnds {
     else this.#kept.delete(job);
   }
 
-  /** What is being drawn stays: it would begin anew. */
+  /** Evicts the least recently used jobs. A job that is being drawn stays, or its drawing would restart. */
   #shrink(): void {
     let rows = 0;
     for (const { columns } of this.#kept.values()) rows += columns.capacity;

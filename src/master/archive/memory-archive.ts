@@ -1,6 +1,6 @@
-// The reference archive: plain maps, everything computed by looking at everything. For tests and
-// the simulator. What is committed stays in a `MemoryArchiveDisk`, from which a new archive can be
-// opened as after a crash; what is not committed dies with the archive.
+// The reference archive for tests. It uses plain maps and answers every read by a full scan. Committed
+// batches stay in a `MemoryArchiveDisk`, and opening a new archive on that disk simulates a restart after a
+// crash.
 
 import { holds, labelOf, labelPrefix } from "../../protocol/filter.ts";
 import { splitLines } from "../../protocol/lines.ts";
@@ -159,7 +159,7 @@ export class MemoryArchive implements Archive {
         return;
       }
       case "note":
-        return; // a row of the timeline and nothing else
+        return; // A note only becomes a timeline row.
       default:
         event satisfies never;
     }
@@ -366,7 +366,7 @@ export class MemoryArchive implements Archive {
   }
 
   onTrouble(): () => void {
-    return () => {}; // memory has none
+    return () => {}; // Memory never has trouble.
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -385,7 +385,7 @@ function valueOf(row: JobRow, field: string): string | number | null | undefined
   return { queue, task, by, created, ended }[field];
 }
 
-/** Bytes as they are now: whoever added them may use their memory again. */
+/** Copies an event's bytes, because the caller may reuse its buffers. */
 function copied(event: ArchiveEvent): ArchiveEvent {
   if (event.kind === "inputs") return { ...event, bytes: event.bytes.slice() };
   if (event.kind === "outcomes") return { ...event, block: event.block.slice() };

@@ -10,7 +10,7 @@ import { TimelineMaker } from "./timeline-maker.ts";
 import type { KnownJob } from "./timeline-maker.ts";
 import { afterIndex, higher, isBefore } from "./timeline-order.ts";
 
-/** Rows are made again from what was added; that they were pruned is remembered. */
+/** Rows are rebuilt from the added batches, so the disk only remembers which ones were pruned. */
 export class MemoryTimelineDisk {
   floor: Position = { index: 0, n: 0 };
   readonly pruned = new Set<string>();

@@ -1,6 +1,6 @@
-// R1 of archives: every index once, in order.
+// Checks that an archive receives every index once and in order.
 
-/** False when this index is there already; throws when one before it is missing, which is a bug. */
+/** Returns false if the index was already added. Throws if an earlier one is missing, which is a bug. */
 export function checkNext(added: number, index: number): boolean {
   if (index <= added) return false;
   if (index === added + 1) return true;

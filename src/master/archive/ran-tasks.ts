@@ -1,4 +1,4 @@
-// Where tasks that have ended ran, how long, and what went wrong: for lists, which show many of them and no values.
+// The worker, run time and error message of ended tasks, for lists that show no result values.
 
 import type { TaskNumber } from "../../protocol/ids.ts";
 import { decodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
@@ -6,16 +6,16 @@ import { errorMessage } from "./error-message.ts";
 
 export interface RanTask {
   readonly task: TaskNumber;
-  /** The id; empty of one that ended without having run. */
+  /** The worker's id. Empty if the task ended without running. */
   readonly worker: string;
   readonly micros: number;
-  /** The beginning of what its error says; absent of one that succeeded. */
+  /** The start of the error message. Absent if the task succeeded. */
   readonly message?: string;
 }
 
 const messageCharsMax = 300;
 
-/** In no order; those without an outcome are left out. */
+/** Returns the tasks in any order, and leaves out those without an outcome. */
 export function ranTasksOf(
   blocks: Iterable<{ readonly block: Uint8Array; readonly worker: string }>,
   tasks: readonly TaskNumber[],

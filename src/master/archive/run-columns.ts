@@ -1,4 +1,4 @@
-// The ends of a job's attempts, as pictures look at them: one after the other, from rows as they are read, or from columns.
+// The input of every picture: the ends of a job's attempts, streamed from database rows or cached columns.
 
 import { decodeOutcomes, storedBit } from "../../protocol/outcome-block.ts";
 import type { AttemptRecord } from "./archive.ts";
@@ -13,12 +13,12 @@ export interface EndRows {
   attempts(): Iterable<AttemptRecord & { readonly task: number }>;
 }
 
-/** In no order; of one task the outcome that was recorded first comes first. Times in wall clock ms. */
+/** Ends come in any order, except that a task's outcomes come as recorded. Times are wall clock ms. */
 export interface Ends {
   each(take: TakeEnd): void;
 }
 
-/** `start` 0: it never ran. `isOutcome`: it was the end of its task. */
+/** `start` is 0 if the attempt never ran. `isOutcome` is true if it ended its task. */
 export type TakeEnd = (
   worker: string,
   task: number,
@@ -29,11 +29,11 @@ export type TakeEnd = (
   isOutcome: boolean,
 ) => void;
 
-/** What is made of ends that it is shown one after the other: all at once, or with pauses in between. */
+/** A fold over ends. `take` receives them one at a time, possibly with pauses, and `done` returns the result. */
 export interface Picture<T> {
   readonly take: TakeEnd;
   readonly done: () => T;
-  /** Outcomes of other workers may be left out, which spares reading them. */
+  /** Selects the workers of interest, so that the outcomes of the others need not be decoded. */
   readonly wants?: (worker: string) => boolean;
 }
 
@@ -42,7 +42,7 @@ export function drawn<T>(ends: Ends, { take, done }: Picture<T>): T {
   return done();
 }
 
-/** Reads the rows anew each time; keeps nothing. */
+/** Reads the rows again on every `each`, and caches nothing. */
 export function endsOf(rows: EndRows): Ends {
   return {
     each(take) {
@@ -50,14 +50,14 @@ export function endsOf(rows: EndRows): Ends {
         const columns = decodeOutcomes(block);
         for (let i = 0; i < columns.count; i++) {
           const attempt = columns.attempts[i] ?? 0;
-          // Ended by the master, before anybody ran it.
+          // Attempt 0 means that the master ended the task before it ran.
           const start = attempt === 0 ? 0 : wall - (columns.micros[i] ?? 0) / 1_000;
           const code = (columns.codes[i] ?? 0) & ~storedBit;
           take(worker, columns.tasks[i] ?? 0, attempt, start, wall, code, true);
         }
       }
       for (const { task, attempt, worker, code, started, ended, micros } of rows.attempts()) {
-        // Of one that was lost only its assignment is known.
+        // A lost attempt has no run time, only the time of its assignment.
         const start = micros > 0 ? ended - micros / 1_000 : started;
         take(worker, task, attempt, start, ended, code & ~storedBit, false);
       }
@@ -67,10 +67,10 @@ export function endsOf(rows: EndRows): Ends {
 
 const rowsFirst = 1_024;
 
-/** Ends as columns, of about 30 bytes: row `i` of each is one attempt. */
+/** Ends as columns. Row `i` is one attempt and takes about 30 bytes. */
 export class RunColumns implements Ends {
   count = 0;
-  /** Names, by their number in the column. */
+  /** Worker names, indexed by the numbers in the `worker` column. */
   readonly workers: string[] = [];
   readonly #numbers = new Map<string, number>();
   worker = new Uint32Array(rowsFirst);

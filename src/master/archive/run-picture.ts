@@ -1,5 +1,4 @@
-// What the archive knows of a job's attempts, condensed for pictures: how each task ended, and which errors there were;
-// who ran what when is in task-stream.ts. Inside the archive's thread; what is kept between two looks is in kept-ends.ts.
+// Two summaries of a job's attempts: how each task ended, and which errors occurred.
 
 import { endReason } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";
@@ -21,25 +20,25 @@ export function codesPicture(count: number): Picture<Uint8Array> {
   const codes = new Uint8Array(count).fill(noCode);
   return {
     take(_worker, task, _attempt, _start, _end, code, isOutcome) {
-      // The first recorded stands (K3).
+      // The outcome that was recorded first wins.
       if (isOutcome && codes[task] === noCode) codes[task] = code;
     },
     done: () => codes,
   };
 }
 
-// ── which errors there were ──────────────────────────────────────────────────────────────
+// ── which errors occurred ────────────────────────────────────────────────────────────────
 
-/** Groups kept; errors of further ones are counted under one that says so. */
+/** Beyond this many groups, new errors are counted under "(others)". */
 const groupsMax = 200;
 
-/** Failed attempts, those that were tried again included. */
+/** Groups failed and lost attempts by error, including those that were retried. */
 export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
   const groups = new Map<string, ErrorGroup & { count: number }>();
   let looked = 0;
   const take = (code: number, value: Uint8Array, first: ErrorGroup["first"]): boolean => {
     const state = attemptStateOf(plain(code));
-    // Given back unstarted: nothing went wrong.
+    // Canceled and returned attempts are not errors.
     if (state !== "failed" && state !== "lost") return true;
     const { name, text } = endReason(plain(code));
     if (looked === lookMax) return false;

@@ -1,5 +1,4 @@
-// What only the archive on a disk can meet: full and damaged disks, killed processes, foreign
-// files.
+// Failures that only an archive on disk can have: full or damaged disks, killed processes, foreign files.
 
 import { DatabaseSync } from "@photostructure/sqlite";
 import { execFileSync, spawn } from "node:child_process";
@@ -46,7 +45,7 @@ async function open(pagesMax?: number): Promise<Archive> {
   return archive;
 }
 
-/** A job whose line of input does not compress into anything. */
+/** A job with one input line of the given length. */
 function bulk(number: number, length: number): ArchiveEvent[] {
   const bytes = new Uint8Array(length).fill(97);
   bytes[length - 1] = 10;
@@ -105,7 +104,7 @@ test("damage inside the file is a trouble that says what to do, not a wrong answ
   });
 });
 
-test("a full disk stops the watermark, refuses reads, and loses nothing (T1)", async () => {
+test("a full disk stops the watermark, refuses reads, and loses nothing", async () => {
   const archive = await open(60);
   const full = troubleOf(archive);
   const batches = 40;
@@ -151,7 +150,7 @@ test("once a full disk has space again it goes on", async ({ skip }) => {
   }
 });
 
-test("a killed process leaves all up to its watermark, and whole batches only (R2)", async () => {
+test("a killed process leaves all up to its watermark, and whole batches only", async () => {
   const here = dirname(fileURLToPath(import.meta.url));
   const url = (file: string) => JSON.stringify(pathToFileURL(join(here, file)).href);
   const script = join(dir, "child.mts");
@@ -193,7 +192,7 @@ test("a killed process leaves all up to its watermark, and whole batches only (R
   }
 });
 
-test("a job created before the archive began is known once it has ended (A6)", async () => {
+test("a job created before the archive began is known once it has ended", async () => {
   const archive = await open();
   archive.skipTo(100);
   const json = JSON.stringify({
@@ -231,11 +230,11 @@ function tinyDisk(): string | undefined {
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=6m", "tmpfs", at], { stdio: "ignore" });
     return at;
   } catch {
-    return undefined; // no right to mount in this container
+    return undefined; // This container may not mount file systems.
   }
 }
 
-/** As the first version left it: two jobs, four batches. */
+/** Writes an archive in the first layout, with two jobs and four batches. */
 function firstLayout(): void {
   const old = new DatabaseSync(path);
   old.exec("PRAGMA application_id = 0x534b4152");

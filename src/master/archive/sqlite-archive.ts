@@ -1,6 +1,5 @@
-// The archive in use: SQLite in a thread of its own. This side owns the thread, packs what is
-// added, and keeps the figures that the loop looks at. The rules are in archive.ts, the SQL in
-// archive-store.ts.
+// The main thread's side of the archive, which runs SQLite in a thread of its own. This file starts the
+// thread, encodes added batches, and tracks the watermark and the queued bytes. archive.ts has the contract.
 
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -68,9 +67,9 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** Above this the thread gets what is packed at once. */
+/** The buffer is sent to the thread as soon as it reaches this size. */
 const packBytesMax = 1024 * 1024;
-/** Else it waits so long for more: waking a thread costs more than what a small batch holds. */
+/** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
 const gatherMs = 5;
 
 class SqliteArchive implements Archive {
@@ -130,7 +129,7 @@ class SqliteArchive implements Archive {
     if (!this.#isDead()) this.#post({ kind: "skip", range });
   }
 
-  /** After all but a full disk it must be opened again; what is added meanwhile is not kept. */
+  /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
   #isDead(): boolean {
     return this.trouble !== undefined && this.trouble.trouble !== "full";
   }
@@ -140,7 +139,7 @@ class SqliteArchive implements Archive {
     this.#sending = undefined;
     if (this.#packed.length === 0) return;
     const bytes = this.#packed.done();
-    // Starting at the size of the last one saves growing step by step.
+    // Starting at the previous size avoids growing the buffer step by step.
     this.#packed = new ByteWriter(Math.min(packBytesMax, Math.max(4_096, bytes.length)));
     this.#sentBytes += bytes.length;
     this.#post({ kind: "add", bytes }, [bytes.buffer as ArrayBuffer]);
@@ -153,7 +152,7 @@ class SqliteArchive implements Archive {
   #call<K extends CallKind>(call: K, ask: Calls[K]["ask"]): Promise<Calls[K]["answer"]> {
     const refused = this.#gone || (this.#isDead() && call !== "close");
     if (refused) return Promise.reject(this.trouble ?? closed());
-    this.#send(); // R4
+    this.#send(); // A read must see everything that was added before it.
     const id = ++this.#lastCall;
     return new Promise((resolve, reject) => {
       // The thread's handler of this kind is typed by the same table.
@@ -290,7 +289,7 @@ class SqliteArchive implements Archive {
 
   async #close(): Promise<void> {
     await this.#call("close", null).catch(() => {
-      // Dead already, or never open: ending the thread is all that is left.
+      // The archive is already dead or never opened, so only the thread is left to stop.
     });
     await this.#thread.terminate();
     await this.#exited;

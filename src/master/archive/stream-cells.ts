@@ -1,16 +1,16 @@
-// Cells of the task stream, where there are too many bars: how many attempts of a worker ran in a span of time, on average,
-// and the worst end among them.
+// Cells replace the task stream's bars when there are too many. A cell covers one worker and a span of time.
+// It holds the average number of running attempts and the worst end among them.
 
 import type { PictureState } from "../../protocol/picture-states.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { byName } from "./stream-lanes.ts";
 
-/** Spans of time that from … to is cut into. */
+/** The number of cells across the time window. */
 const cellsWide = 400;
-/** Of all workers together. */
+/** The limit on cells for all workers together. */
 const cellsMax = 40_000;
 
-/** The worst last; what still runs hides that others succeeded. */
+/** States from best to worst. A running attempt outranks a successful one. */
 const byRank: readonly PictureState[] = [
   "succeeded",
   "given_back",
@@ -24,7 +24,7 @@ const rankOf = Uint8Array.from(pictureStates, (state) => Math.max(0, byRank.inde
 const running = byRank.indexOf("running");
 
 interface Row {
-  /** Run time of all attempts in each cell, in ms; more than the cell is wide when several ran at once. */
+  /** The total run time in each cell, in ms. It exceeds the cell's width if attempts overlap. */
   readonly busy: Float64Array;
   readonly rank: Uint8Array;
 }
@@ -41,7 +41,7 @@ export class Cells {
     this.#ms = Math.max(1, (to - from) / cellsWide);
   }
 
-  /** `state` is its number in `pictureStates`. */
+  /** `state` is an index into `pictureStates`. */
   add(worker: string, start: number, end: number, state: number): void {
     const { busy, rank } = this.#rowOf(worker);
     const ms = this.#ms;
@@ -52,7 +52,7 @@ export class Cells {
     for (let cell = Math.floor(begin / ms); cell <= last; cell++) {
       const part = Math.min(over, (cell + 1) * ms) - Math.max(begin, cell * ms);
       busy[cell] = (busy[cell] ?? 0) + Math.max(0, part);
-      // Where it ended, or all along while it has not.
+      // An ended attempt marks only its last cell. A running attempt marks all of its cells.
       if ((cell === last || own === running) && own > (rank[cell] ?? 0)) rank[cell] = own;
     }
   }
@@ -65,9 +65,9 @@ export class Cells {
     return row;
   }
 
-  /** A lane for each worker, by name; only cells in which something ran. */
+  /** Returns one lane for each worker, sorted by name, and leaves out empty cells. */
   done() {
-    // Many workers have wider cells, so that the picture does not grow with them.
+    // With many workers, merge neighboring cells to bound the picture's size.
     const per = Math.ceil((this.#rows.size * cellsWide) / cellsMax);
     const most = this.#rows.size * Math.ceil(cellsWide / per);
     const [lane, cell] = [new Uint32Array(most), new Uint32Array(most)];

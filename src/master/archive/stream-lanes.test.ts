@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { RunColumns } from "./run-columns.ts";
 import { inLanes } from "./stream-lanes.ts";
 
-/** Ends and run times in ms, as recorded of one worker. */
+/** One worker's recorded end times and run times, in ms. */
 type Recorded = readonly (readonly [end: number, took: number])[];
 
 function laid(recorded: Recorded, slots?: number) {
@@ -22,8 +22,8 @@ function laid(recorded: Recorded, slots?: number) {
 }
 
 /**
- * Of a worker with four slots on a busy machine, whose tasks slept 10 to 30 ms one after the other: ends were reported
- * together, and so seem to have been at once.
+ * Recorded from a worker with four slots on a busy machine. Its tasks slept 10 to 30 ms each. Their ends were
+ * reported together, so they appear to be simultaneous.
  */
 const measured: Recorded = [
   [857, [22, 21, 17, 16, 14, 12]],
@@ -70,7 +70,7 @@ test("bars that did run at once have a lane each, as long as a worker has slots 
 });
 
 test("what cannot have run on its slots is shown all the same, in lanes beyond them", () => {
-  // Lost with its worker: only when they were sent there is known.
+  // These attempts were lost with their worker, so only their assignment times are known.
   const lost = [9_000, 9_000, 9_000].map((took) => [10_000, took] as const);
   const { lanes, bars } = laid(lost, 1);
   expect(lanes).toBe(3);

@@ -1,29 +1,30 @@
-// Bars of the task stream in lanes, one for each slot of a worker. Slots are not recorded, and ends are known as late as
-// their batch was: short tasks that ran one after the other seem to have run at once.
+// Arranges the task stream's bars in lanes, one for each slot of a worker. Slots are not recorded, and an end
+// carries the time of its batch. Short tasks that ran in sequence therefore appear to overlap.
 //
-//   L1  A worker has no more lanes than it has slots for this job, where that is known and `lateMs` allows it.
-//   L2  Bars of a lane do not overlap: one that would is moved back to where the next begins. That is nearer to the
-//       truth, since nothing ends later than it is recorded to. Its length, which the worker measured, stays.
+// - A worker gets no more lanes than it has slots for this job, if that number is known and `lateMs` allows
+//   it.
+// - Bars in a lane do not overlap. A bar is moved earlier until it ends where the next one begins. That is
+//   closer to the truth, because ends are only ever recorded late. The bar keeps its measured length.
 
 import type { RunColumns } from "./run-columns.ts";
 
 export interface Lanes {
-  /** By the worker's name, with numbers in it as numbers; slots by when they were first used. */
+  /** Workers are in natural order of their names, and a worker's slots in order of first use. */
   readonly lanes: { readonly worker: string; readonly slot: number }[];
-  /** Rows of the columns lane by lane, each from its first bar to its last … */
+  /** Row numbers of the columns, sorted by lane and then by time. */
   readonly order: Uint32Array;
-  /** … and the lane of each. */
+  /** The lane of each element of `order`. */
   readonly lane: Uint32Array;
 }
 
-/** So much overlap is none while a worker may have a free slot. */
+/** An overlap this small does not open a new lane, even if the worker has a free slot. */
 const toleranceMs = 5;
-/** As late as an end may be recorded on a busy cluster. */
+/** The longest expected delay in recording an end on a busy cluster. */
 const lateMs = 1_000;
-/** Of one worker; what overlaps more lies on top of another. */
+/** The limit on lanes for one worker. Further bars overlap. */
 const lanesMax = 256;
 
-/** Moves bars in `runs` (L2). `slots`: how many attempts of this job each worker runs at once. */
+/** Shifts the times in `runs` in place. `slots` is how many attempts of this job each worker runs at once. */
 export function inLanes(runs: RunColumns, slots: ReadonlyMap<string, number>): Lanes {
   const lanes: { worker: string; slot: number }[] = [];
   const order = new Uint32Array(runs.count);
@@ -45,7 +46,7 @@ export function inLanes(runs: RunColumns, slots: ReadonlyMap<string, number>): L
 const collator = new Intl.Collator("en", { numeric: true });
 export const byName = (a: string, b: string): number => collator.compare(a, b);
 
-/** Rows of each worker in the order in which they ended; those of one batch as the worker told them. */
+/** Each worker's rows, sorted by end time. Rows of one batch stay in the order reported. */
 function byWorker({ count, workers, worker, end }: RunColumns) {
   const all = workers.map((name) => ({ worker: name, rows: [] as number[] }));
   for (let row = 0; row < count; row++) all[worker[row] ?? 0]?.rows.push(row);
@@ -53,9 +54,9 @@ function byWorker({ count, workers, worker, end }: RunColumns) {
   return all.sort((a, b) => byName(a.worker, b.worker));
 }
 
-/** From the last bar to the first, each before the one that begins next. */
+/** Assigns one worker's bars to lanes, working backward from the last bar. */
 function place({ start, end }: RunColumns, rows: readonly number[], slots: number): number[][] {
-  /** Where the bars of each lane begin that stand in it so far. */
+  /** The start of the earliest bar placed in each lane so far. */
   const begins: number[] = [];
   const lanes: number[][] = [];
   for (const row of rows.toReversed()) {
@@ -79,7 +80,7 @@ function place({ start, end }: RunColumns, rows: readonly number[], slots: numbe
     .sort((a, b) => (start[a[0] ?? 0] ?? 0) - (start[b[0] ?? 0] ?? 0));
 }
 
-/** The lane that is free for the shortest time after `ended`, or, where none is, from the latest moment on. */
+/** Picks the lane with the smallest gap after `ended`, or otherwise the one with the smallest overlap. */
 function latest(begins: readonly number[], ended: number): number {
   let best = 0;
   for (let lane = 1; lane < begins.length; lane++) {

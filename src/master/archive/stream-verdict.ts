@@ -1,12 +1,12 @@
-// The task stream in words: how much of the slots' time nothing ran, and what held the end up.
+// Summarizes the task stream in words: how idle the slots were, and which workers had stragglers.
 
 import type { NumberColumn } from "../../lib/json-bytes.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import type { PictureState } from "../../protocol/picture-states.ts";
 
-/** A straggler takes so many times the median … */
+/** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;
-/** … and at least this long. */
+/** A straggler also takes longer than this. */
 const stragglerMs = 1_000;
 const namesMax = 3;
 
@@ -21,7 +21,7 @@ interface Bars {
 const numberOf = (state: PictureState): number => pictureStates.indexOf(state);
 const [failed, lost, givenBack] = [numberOf("failed"), numberOf("lost"), numberOf("given_back")];
 
-/** `ms`: how long the window is. */
+/** `ms` is the length of the time window. */
 export function verdictOfBars(
   bars: Bars,
   lanes: readonly { readonly worker: string }[],
@@ -78,7 +78,7 @@ function spoken(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }
 
-/** Of cells only the load is known: how far each worker was below its own most. */
+/** Cells record only load, so idle time is measured against each worker's own peak. */
 export function verdictOfCells(
   { ms, lane, running }: { ms: number; lane: NumberColumn; running: NumberColumn },
   span: number,

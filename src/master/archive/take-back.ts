@@ -1,5 +1,5 @@
-// An archive that has seen more than its journal holds goes back to where the two agree, as if the rest had never been
-// added. Done when it is opened, inside the thread.
+// Rewinds an archive that is ahead of its journal to the last batch on which the two agree. This runs while
+// the archive is being opened.
 
 import type { Agreed } from "./agreed.ts";
 import type { Connection } from "./archive-connection.ts";
@@ -15,14 +15,14 @@ export function takeBack(connection: Connection, to: Agreed): void {
   const next = blockAt({ index: to.index + 1, n: 0 });
   run("DELETE FROM blocks WHERE at >= ?", next);
   run("DELETE FROM timeline WHERE at >= ?", next);
-  // Attempts have no index; they have the wall clock of their batch.
+  // Attempt rows store their batch's wall clock time, but not its index.
   run("DELETE FROM attempts WHERE ended > ?", to.wall);
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
   removeLater(store, to.nextJob);
   for (const { number, tasks, hasEnded } of to.jobs) {
     store.jobs.reopen(number, hasEnded);
-    // Inputs that a job was given later may come again in other portions.
+    // Later inputs may arrive again, split into different parts.
     const [from, end] = [inputAt(number, tasks), inputAt(number + 1, 0)];
     run("DELETE FROM inputs WHERE at >= ? AND at < ?", from, end);
   }
@@ -37,7 +37,7 @@ export function takeBack(connection: Connection, to: Agreed): void {
 
 const sliceRows = 1_000;
 
-/** Jobs that were not there yet: their numbers are given out again. */
+/** Removes the jobs that were created later, because their numbers will be reused. */
 function removeLater(store: ArchiveStore, nextJob: number): void {
   const later = store.connection.db.prepare("SELECT number, bytes FROM jobs WHERE number >= ?");
   for (const { number, bytes } of later.all(nextJob) as { number: number; bytes: number }[]) {

@@ -6,7 +6,7 @@ import { drawn } from "./run-columns.ts";
 import type { Ends } from "./run-columns.ts";
 import { streamPicture } from "./task-stream.ts";
 
-/** One attempt of a second after the other on each worker; each worker's eighth failed. */
+/** Each worker runs one-second attempts in sequence, and its eighth attempt fails. */
 function crowded(workers: number, seconds: number): Ends {
   return {
     each(take) {

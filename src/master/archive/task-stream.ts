@@ -1,6 +1,6 @@
-// The task stream of a job: what ran when, a row per slot and a bar per attempt (Dask's task stream is where the picture
-// comes from). Made in the archive's thread, down to the bytes of the answer: of 50,000 bars they are more than a megabyte,
-// which the master's loop only hands on.
+// A job's task stream, modeled on Dask's: one row for each slot and one bar for each attempt. The archive's
+// thread also serializes the response, because 50,000 bars take more than a megabyte. The main thread only
+// forwards the bytes.
 
 import { jsonBytes } from "../../lib/json-bytes.ts";
 import type { InColumns } from "../../lib/json-bytes.ts";
@@ -14,9 +14,9 @@ import { Cells } from "./stream-cells.ts";
 import { inLanes } from "./stream-lanes.ts";
 import { verdictOfBars, verdictOfCells } from "./stream-verdict.ts";
 
-/** In the place of an end reason's code. */
+/** Replaces the end reason code for a running attempt. */
 const stillRuns = 0xff;
-/** Numbers in `pictureStates` by code. */
+/** Maps an end reason code to an index into `pictureStates`. */
 const stateOf = Uint8Array.from({ length: 256 }, (_, code) =>
   pictureStates.indexOf(code === stillRuns ? "running" : attemptStateOf(code)),
 );
@@ -54,7 +54,7 @@ function cellsOf(runs: RunColumns, query: StreamQuery): Cells {
   return cells;
 }
 
-/** Loops over columns instead of their `map` and `from`: a fifth of the time. */
+/** A plain loop takes a fifth of the time of the typed arrays' `map` and `from`. */
 function barsOf(runs: RunColumns, { from, to, slots }: StreamQuery) {
   const { lanes, order, lane } = inLanes(runs, slots);
   const { count } = runs;

@@ -1,5 +1,5 @@
-// Rows of the timeline out of what is added to an archive (docs/events.md, T1 … T5). Pure but for its memory of how
-// many rows there were lately, which is committed with the watermark.
+// Derives timeline rows from archive events (see docs/events.md). The only state is the number of recent rows
+// of each kind, which is committed with the watermark.
 
 import { eventKinds, isEventKind } from "../../protocol/event.ts";
 import type { EventKind } from "../../protocol/event.ts";
@@ -11,7 +11,7 @@ import { bitOf, scanBlock, stateBit } from "./block-scan.ts";
 import { createdWords, endedWords, failedWords, leftWords, manyWords } from "./timeline-words.ts";
 import type { Said } from "./timeline-words.ts";
 
-/** What the archive knows of a job that rows name. */
+/** The fields of a job that timeline rows need. */
 export interface KnownJob {
   readonly id: string;
   readonly queue: string;
@@ -19,7 +19,7 @@ export interface KnownJob {
 
 export interface JobsKnown {
   job(number: number): KnownJob | undefined;
-  /** Counts one more failed attempt of a job: how many it had before. */
+  /** Counts one more failed attempt for a job, and returns the previous count. */
   failedBefore(number: number): number;
 }
 
@@ -29,13 +29,13 @@ interface Window {
   left: number;
 }
 
-/** Failed attempts of a job that are shown though its task tries again. */
+/** For each job, the timeline shows this many failed attempts that were retried. */
 const retriesShown = 3;
 
 export class TimelineMaker {
   readonly #jobs: JobsKnown;
   readonly #windows = new Map<EventKind, Window>();
-  /** Kinds whose window has left rows out. */
+  /** The number of kinds whose current window has dropped rows. */
   #full = 0;
   #rows: TimelineRow[] = [];
   #at = { index: 0, wall: 0 };
@@ -55,7 +55,7 @@ export class TimelineMaker {
     if (this.#full > 0) this.#turn();
   }
 
-  /** After the event is written, so that the job it names is known. */
+  /** Call this after the event is stored, so that its job can be looked up. */
   event(event: ArchiveEvent): void {
     switch (event.kind) {
       case "note": {
@@ -98,7 +98,7 @@ export class TimelineMaker {
         const job = this.#jobs.job(number);
         const { task, attempt, code, value } = outcomeItem(columns, i);
         const plain = code & ~storedBit;
-        // A payload in place of the words says nothing here.
+        // The value of a stored payload is a reference, not the error itself.
         const error = plain === code ? value : null;
         return (
           job &&
@@ -108,7 +108,7 @@ export class TimelineMaker {
     }
   }
 
-  /** T4. `words` are made only for what is shown; none: it is no row after all. */
+  /** Adds a row unless its kind is over the rate limit. `words` is called lazily and may decline the row. */
   #say(kind: EventKind, words: () => Said | undefined): void {
     const window = this.#windowOf(kind);
     if (window.rows >= limits.timelineRowsMax) {
@@ -137,7 +137,7 @@ export class TimelineMaker {
     return made;
   }
 
-  /** What windows that are over have left out is told by the first batch after them. */
+  /** Reports how many rows each expired window dropped. */
   #turn(): void {
     const now = Math.floor(this.#at.wall / limits.timelineWindowMs);
     for (const kind of eventKinds) {
@@ -149,7 +149,7 @@ export class TimelineMaker {
     }
   }
 
-  // ── its memory ───────────────────────────────────────────────────────────────────────────
+  // ── saving and restoring the windows ─────────────────────────────────────────────────────
 
   memory(): string {
     return JSON.stringify([...this.#windows].map(([kind, w]) => [kind, w.window, w.rows, w.left]));
@@ -158,7 +158,7 @@ export class TimelineMaker {
   recall(memory: string): void {
     this.#windows.clear();
     this.#full = 0;
-    // Written above, by this version or one near it.
+    // `memory()` wrote this JSON, possibly in a version with other event kinds.
     for (const [kind, window, rows, left] of JSON.parse(memory) as [
       string,
       number,

@@ -1,4 +1,4 @@
-// Positions in the timeline: `index.n`, n from 1; `index.0` is before all rows of that batch.
+// Compares timeline positions. In `index.n`, rows count from 1, so `index.0` precedes all rows of its batch.
 
 import type { Position } from "../../protocol/outcome-stream.ts";
 
@@ -10,7 +10,7 @@ export function higher(a: Position, b: Position): Position {
   return isBefore(a, b) ? b : a;
 }
 
-/** Behind every row of a batch. */
+/** The position after every row of a batch. */
 export function afterIndex(index: number): Position {
   return { index: index + 1, n: 0 };
 }

@@ -1,4 +1,4 @@
-// The timeline's table. Inside the thread only.
+// The SQL that writes, reads and prunes the timeline.
 
 import type { Term } from "../../protocol/filter.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
@@ -17,7 +17,7 @@ type StoredRow = Omit<TimelineRow, "index"> & { readonly idx: number };
 export class TimelineTable {
   readonly #connection: Connection;
   readonly #statements: ReturnType<typeof prepareAll>;
-  /** As committed; the maker's. */
+  /** The TimelineMaker's state as of the last commit. */
   memory = "[]";
   #floor: Position = { index: 0, n: 0 };
   #floorMoved = false;
@@ -28,7 +28,7 @@ export class TimelineTable {
     this.drop();
   }
 
-  /** Goes back to what is committed. */
+  /** Reloads the committed state after a rollback. */
   drop(): void {
     this.memory = String(this.#meta("timeline_memory"));
     this.#floor = parsed(String(this.#meta("timeline_floor")));
@@ -57,7 +57,7 @@ export class TimelineTable {
     this.#floorMoved = true;
   }
 
-  /** Part of the transaction that is committed next (T5). */
+  /** Stores the maker's state and the floor in the transaction that is about to commit. */
   commit(memory: string): void {
     const { setMeta } = this.#statements;
     if (memory !== this.memory) setMeta.run(memory, "timeline_memory");
@@ -88,7 +88,7 @@ export class TimelineTable {
     };
   }
 
-  /** Removes some of the oldest rows of a sort of which there are too many; true while there may be more. */
+  /** Deletes a slice of the oldest job events or other events over `rowsMax`. Returns false when done. */
   pruneSlice(rowsMax: number, slice: number): boolean {
     for (const many of [0, 1]) {
       const { kept } = this.#statements.count.get(many) as { kept: number };
@@ -130,7 +130,7 @@ function whereOf(terms: readonly Term[]): { sql: string; values: (string | numbe
     if (!fields.has(term.field)) throw new TypeError(`no column for ${term.field}`);
     const each = term.values.map((value) => {
       if (term.field !== "job") return values.push(value) && `${term.field} = ?`;
-      // Ids are hex digits: "g" is behind every one. The first part lets the index be used.
+      // "g" sorts after every hex digit. `job <> ''` lets SQLite use the partial index.
       return values.push(value, `${value}g`) && "(job <> '' AND job >= ? AND job < ?)";
     });
     return `${not}(${each.join(" OR ")})`;

@@ -1,4 +1,4 @@
-// What rows of the timeline say. Pure: the same words on every master.
+// The texts of timeline rows. The functions are pure, so every master writes the same text.
 
 import type { Note, QueueFacts } from "../../core/note.ts";
 import { stoppedText } from "../../core/explain/stopped.ts";
@@ -6,12 +6,12 @@ import type { EventKind, EventLevel } from "../../protocol/event.ts";
 import { endReason } from "../../protocol/model.ts";
 import type { JobView } from "../../protocol/views.ts";
 
-/** A row without its place. */
+/** A timeline row without its position and time. */
 export interface Said {
   readonly kind: EventKind;
   readonly level: EventLevel;
   readonly text: string;
-  /** Ids; empty where none is concerned. */
+  /** This id and the next three are empty where they do not apply. */
   readonly job: string;
   readonly worker: string;
   readonly queue: string;
@@ -22,7 +22,7 @@ const nobody = { job: "", worker: "", queue: "", master: "" };
 
 // ── notes ────────────────────────────────────────────────────────────────────────────────
 
-/** `job` is the id of the job that the note is about, its queue beside it. */
+/** `job` is the job that the note is about. Its fields are empty if there is none. */
 export function noteWords(note: Note, job: { readonly id: string; readonly queue: string }): Said {
   const kind = note.about;
   switch (note.about) {
@@ -87,7 +87,6 @@ function held(tasks: number): string {
   return tasks === 0 ? "" : `; it held ${counted(tasks, "task")}`;
 }
 
-/** Why a whole job is stopped: the reasons speak of tasks. */
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): Said {
   const changes =
     before === null
@@ -146,9 +145,9 @@ export interface FailedAttempt {
   readonly attempt: number;
   readonly code: number;
   readonly worker: string;
-  /** What a failed outcome carries: a TaskError as JSON. */
+  /** A TaskError as JSON. */
   readonly error: Uint8Array | null;
-  /** The task has failed; else it tries again. */
+  /** True if the task has failed, and false if it will be retried. */
   readonly last: boolean;
 }
 
@@ -173,7 +172,7 @@ function messageOf(error: Uint8Array | null): string {
     const line = typeof message === "string" ? (message.split("\n", 1)[0] ?? "") : "";
     return line.length > messageMax ? `${line.slice(0, messageMax)}…` : line;
   } catch {
-    return ""; // A worker's own words: what cannot be read is on the task's page as it is.
+    return ""; // The worker sent something unparsable. The task's page shows it verbatim.
   }
 }
 

@@ -1,11 +1,11 @@
-// What can be wrong with the files that a master keeps for itself: archive, history, snapshots. The
-// message says what happened, why that matters and what to do.
+// Errors in the files that a master keeps for itself: archive, history and snapshots. Each message states
+// what happened, why, and what to do.
 
 import { isNoSpace } from "../../lib/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export type TroubleKind =
-  /** Bytes are not what was written. */
+  /** The bytes differ from those that were written. */
   | "corrupt"
   /** The files belong to another journal, or to another program. */
   | "foreign"
@@ -13,13 +13,13 @@ export type TroubleKind =
   | "version"
   /** Another process has them open. */
   | "in_use"
-  /** No space is left; it goes on by itself once there is some. */
+  /** The disk is full. The store resumes by itself when there is space. */
   | "full"
-  /** The disk, or the thread that writes, failed: open it again and replay the journal. */
+  /** The disk or the writing thread failed. Reopen the store and replay the journal. */
   | "failed"
-  /** It was closed by us. */
+  /** This process closed the store. */
   | "closed"
-  /** What was asked for was pruned away, or never was here. */
+  /** The requested data was pruned or was never stored here. */
   | "gone";
 
 export interface TroubleReason {
@@ -55,7 +55,7 @@ const codes = {
   gone: "not_found",
 } as const satisfies Record<TroubleKind, string>;
 
-/** A trouble as plain data, to cross a thread. */
+/** A StoreTrouble as plain data, which can be sent between threads. */
 export interface PlainTrouble extends TroubleReason {
   readonly trouble: TroubleKind;
 }
@@ -72,7 +72,7 @@ export function describeCause(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);
 }
 
-/** What the file system said, in our words. */
+/** Translates a file system error into a StoreTrouble. */
 export function diskTrouble(cause: unknown, what: string): StoreTrouble {
   if (cause instanceof StoreTrouble) return cause;
   const why = describeCause(cause);

@@ -1,7 +1,8 @@
-// A backup of a running cluster, taken from any master without stopping it: its newest snapshot, its archive as of
-// now, its history, and the payloads that the state at the end of that history names. It is verified by folding.
+// Backs up a running cluster from any master. A backup holds that master's newest snapshot, its archive, its
+// history, and the payloads that the final state refers to. Folding the history verifies it.
 //
-// The order matters: the archive is never behind the snapshot, and the history never behind the archive.
+// Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
+// behind the archive.
 
 import { mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -19,14 +20,14 @@ import { pack } from "./pack.ts";
 
 export interface BackupOptions {
   readonly file: string;
-  /** Of masters: the first that can gives all its files; payloads come from whoever has them. */
+  /** The masters' addresses. The first that can supplies all files. Payloads may come from any of them. */
   readonly addresses: readonly string[];
   readonly token: string;
   readonly journalId: string;
   readonly onStep?: (what: string) => void;
 }
 
-/** What a backup says of itself, at its end. */
+/** The metadata at the end of a backup file. */
 export interface BackupEnd {
   readonly format: 1;
   readonly journalId: string;
@@ -43,7 +44,7 @@ export interface BackedUp extends BackupEnd {
   readonly bytes: number;
 }
 
-/** Making the copy of the archive may take as long as writing it does. */
+/** The master copies its whole archive before it starts to respond. */
 const archiveBeginMs = 10 * 60_000;
 const historyTries = 100;
 const historyMs = 100;
@@ -58,7 +59,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
       try {
         return await collect({ ...options, source }, work);
       } catch (error) {
-        // Files of two masters do not fit together: the next one gives all of them anew.
+        // Files from two masters do not fit together, so start over with the next master.
         if (!(error instanceof SkeinError && another.has(error.code))) throw error;
         failures.push(error);
       }
@@ -72,12 +73,12 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   throw new SkeinError("unreachable", message, { hint: lookAtMasters });
 }
 
-/** Another master may do better. */
+/** The errors after which another master is tried. */
 const another: ReadonlySet<ErrorCode> = new Set(["unreachable", "stalled"]);
 const lookAtMasters = "`skein master list` shows which masters live.";
 
 interface Source extends BackupOptions {
-  /** The master that gives its files. */
+  /** The address of the master that supplies the files. */
   readonly source: string;
 }
 
@@ -118,7 +119,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   return { ...end, bytes: await pack(options.file, files, end) };
 }
 
-/** Segments that hold what follows the snapshot, up to what the archive has. */
+/** Fetches the segments from the snapshot's index up to at least the archive's. */
 async function takeHistory(
   options: Source,
   folder: string,
@@ -127,7 +128,7 @@ async function takeHistory(
 ): Promise<string[]> {
   for (let tries = 0; tries < historyTries; tries++) {
     const listed = (await historyOf(options)).filter(({ last }) => last >= from);
-    // One that is sealed while it is copied is asked for by a name that is gone: all are listed anew.
+    // Sealing renames a segment. If that happens during the copy, list the segments again.
     if ((listed.at(-1)?.last ?? 0) >= upTo && (await takeSegments(options, folder, listed))) {
       return listed.map(({ name }) => name);
     }
@@ -183,7 +184,7 @@ async function takePayloads(
   return lacks;
 }
 
-/** False when the master has no such file; rejects when it is cut. */
+/** Returns false if the master has no such file. Rejects if the download is cut short. */
 async function fetchTo(
   { source, token }: Source,
   path: string,
@@ -194,7 +195,7 @@ async function fetchTo(
   const answer = await getFromPeer(source, path, get).catch(gone(source));
   const { status, headers, body } = answer;
   if (status !== 200) {
-    body.on("error", () => {}); // what is left of it matters no more
+    body.on("error", () => {}); // The rest of the body is not needed.
     body.destroy();
     if (status === 404 || status === 503) return false;
     throw new SkeinError("unreachable", `${source} answered ${path} with ${status}.`);
@@ -214,7 +215,7 @@ async function fetchTo(
   }
 }
 
-/** A connection that fails says nothing of the disk here, unlike other system errors. */
+/** Wraps connection errors, so that they are not mistaken for errors of the local disk. */
 function gone(source: string): (cause: unknown) => never {
   return (cause) => {
     if (cause instanceof SkeinError) throw cause;
@@ -225,7 +226,7 @@ function gone(source: string): (cause: unknown) => never {
 }
 
 async function* piecesOf(body: Readable, source: string): AsyncGenerator<Uint8Array> {
-  const pieces = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>; // a stream without an encoding
+  const pieces = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>; // The stream has no encoding.
   try {
     for (;;) {
       const next = await pieces.next().catch(gone(source));

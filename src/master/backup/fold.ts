@@ -1,4 +1,4 @@
-// The state at the end of what a backup holds: its snapshot, and every batch of its history after that.
+// Computes a backup's final state by applying its history to its snapshot.
 
 import { createState } from "../../core/state.ts";
 import type { State } from "../../core/state.ts";
@@ -16,7 +16,7 @@ import { readSnapshot } from "../snapshots/snapshots.ts";
 
 export interface Folded {
   readonly state: State;
-  /** The batch it stands at. */
+  /** The last batch that the state includes. */
   readonly last: StoredBatch;
 }
 
@@ -24,11 +24,11 @@ export interface FoldOptions {
   readonly snapshot: string | undefined;
   readonly history: string;
   readonly journalId: string;
-  /** Fed with what it lacks. */
+  /** If given, this archive receives the batches that it lacks. */
   readonly archive?: Archive;
 }
 
-/** Every batch is checked: its bytes, its place, its chain, and the digests in it. */
+/** Also verifies each batch's checksum, index, hash chain and digests. */
 export async function foldAll(options: FoldOptions): Promise<Folded> {
   const { journalId, archive } = options;
   const state =
@@ -60,8 +60,8 @@ async function* batchesIn(folder: string, journalId: string): AsyncGenerator<Sto
   for (const segment of await listSegments(folder)) {
     for (const { bytes } of await readSegment(segment)) {
       const batch = decodeBatch(bytes);
-      if (before && batch.index <= before.index) continue; // a segment that was sealed meanwhile
-      // What was pruned or lost long ago makes a gap; what follows the snapshot is checked again when folded.
+      if (before && batch.index <= before.index) continue; // A segment can be both plain and sealed.
+      // Old batches may have gaps from pruning or loss. Folding rejects any gap after the snapshot.
       if (before?.index === batch.index - 1) checkNext(journalId, headOf(before), batch);
       before = batch;
       yield batch;

@@ -1,13 +1,13 @@
-// A backup as one file: files one after the other, each with its hash, and at the end what they are.
+// The backup file format: a sequence of files, each with its hash, followed by metadata.
 //
 //     magic   8 bytes "SKEINBK1"
-//     file    u32 length of a header (big-endian), header {"name", "size"}, the bytes, their SHA-256 (32 bytes)
+//     file    u32 header length (big-endian), header {"name", "size"}, the bytes, their SHA-256 (32 bytes)
 //     …
-//     end     u32 length, {"end": …}: what the backup says of itself
-//     hash    32 bytes: SHA-256 of the end's header and of all hashes before it
+//     end     u32 length, {"end": …} with the backup's metadata
+//     hash    32 bytes: SHA-256 of all earlier hashes and the end's header
 //
-//   B1  A file without its end is no backup: it was cut, or never finished.
-//   B2  Nothing is taken out before its hash was seen to be right; names are names, never paths out of the folder.
+// - A file without the end record is rejected, because it was truncated or never finished.
+// - Unpacking succeeds only if every hash matches, and never writes outside the target folder.
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -23,7 +23,7 @@ const headerBytesMax = 1024 * 1024;
 const sliceBytes = 1024 * 1024;
 const namePattern = /^(?:[a-z]+\/)?[A-Za-z0-9][A-Za-z0-9.-]*$/;
 
-/** Writes `files` (name → path) and the end; the file has its name only once it is whole and fsynced. */
+/** Writes `files` (name → path) and `end`. The backup gets its final name only after it is fsynced. */
 export async function pack(
   to: string,
   files: ReadonlyMap<string, string>,
@@ -39,7 +39,7 @@ export async function pack(
       await handle.appendFile(headerOf({ name, size }));
       const hash = createHash("sha256");
       for await (const piece of createReadStream(path, { highWaterMark: sliceBytes })) {
-        hash.update(piece as Buffer); // a stream without an encoding gives buffers
+        hash.update(piece as Buffer); // A stream without an encoding yields buffers.
         await handle.appendFile(piece as Buffer);
       }
       const digest = hash.digest();
@@ -59,17 +59,17 @@ export async function pack(
   return (await stat(to)).size;
 }
 
-/** Takes all files out into a folder; returns the end. @throws SkeinError `data_unusable` */
+/** Extracts all files into a folder and returns the metadata. @throws SkeinError `data_unusable` */
 export function unpack(file: string, folder: string): Promise<unknown> {
   return readPack(file, (reader, header) => takeOut(reader, header, folder));
 }
 
-/** Reads all of it and compares every hash, without writing anything. @throws SkeinError `data_unusable` */
+/** Verifies every hash without writing anything. @throws SkeinError `data_unusable` */
 export async function checkPack(file: string): Promise<void> {
   await readPack(file, (reader, header) => readPart(reader, header, () => {}));
 }
 
-/** By its first bytes; the rest may be damaged. */
+/** Checks only the magic bytes. The rest of the file may still be damaged. */
 export async function isPack(file: string): Promise<boolean> {
   await using handle = await open(file, "r");
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(magic.length), 0, magic.length, 0);
@@ -84,7 +84,7 @@ async function readPack(
   /** Resolves with the part's hash. */
   takePart: (reader: Reader, part: Part) => Promise<Buffer>,
 ): Promise<unknown> {
-  // The system's own words say best why a file cannot be opened.
+  // Not wrapped: the system's error explains best why a file cannot be opened.
   const handle = await open(file, "r");
   try {
     const reader = new Reader(file, handle, (await handle.stat()).size);
@@ -142,7 +142,7 @@ async function readPart(
   throw reader.damaged(`the hash of ${part.name} is not that of its bytes`);
 }
 
-/** No part of a backup is ever written outside the folder that was named. */
+/** Rejects names that could escape the target folder. */
 function checkName(reader: Reader, { name, size }: Part): void {
   if (namePattern.test(name) && Number.isSafeInteger(size) && size >= 0) return;
   throw reader.damaged(`it names a file ${JSON.stringify(name).slice(0, 100)}`);

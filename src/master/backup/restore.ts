@@ -1,10 +1,10 @@
-// A backup becomes a data directory of a new cluster: one that goes on where the old one was, under a journal id of
-// its own. So workers of the old one, which may still run what it had ordered, are refused (their hello names the old
-// journal), and the old one, should it come back, can never mix with the new.
+// Restores a backup into the data directory of a new cluster, which continues under a new journal id. The old
+// cluster's workers may still be running its tasks, and are refused because their hello names the old
+// journal. If the old cluster comes back, the two can never mix.
 //
-//   T1  The directory is new, or nothing is done; what fails leaves nothing behind.
-//   T2  The journal is made last: without it a master would begin anew, with it all else is there.
-//   T3  It is verified by loading it as a master does.
+// - The directory must be empty or missing, and a failed restore leaves it empty.
+// - The journal is created last, so its presence means that everything else is in place.
+// - The result is verified by loading it the way a master does.
 
 import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
@@ -35,7 +35,7 @@ import { unpack } from "./pack.ts";
 export interface RestoreOptions {
   readonly file: string;
   readonly dataDir: string;
-  /** Of the master that is to start there first. */
+  /** The id of the first master that will start in the directory. */
   readonly id: string;
   readonly onStep?: (what: string) => void;
 }
@@ -58,7 +58,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     return await restoreTo(options, join(mastersDir(dataDir), id));
   } catch (error) {
     for (const name of await readdir(dataDir)) {
-      await rm(join(dataDir, name), { recursive: true, force: true }); // T1
+      await rm(join(dataDir, name), { recursive: true, force: true });
     }
     throw error;
   }
@@ -101,7 +101,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 
 function checkEnd(end: unknown, file: string): BackupEnd {
   const { format } = (end ?? {}) as Partial<BackupEnd>;
-  if (format === 1) return end as BackupEnd; // its hash was right: it is what backup.ts wrote
+  if (format === 1) return end as BackupEnd; // The hash matched, so backup.ts wrote this.
   throw new SkeinError("data_unusable", `The backup ${file} is of format ${String(format)}.`, {
     hint: "Use the version of Skein that made it, or a newer one.",
   });
@@ -112,9 +112,9 @@ function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
   return new SkeinError("data_unusable", message, { hint: "Use another backup." });
 }
 
-/** The same state in another journal, which nobody leads, and whose masters are yet to come. */
+/** Copies the state under a new journal id, with no leader and no masters. */
 function renamed(state: State, journalId: string): State {
-  const encoded = encodeState(state) as Record<string, never>; // it encodes an object
+  const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };
   return decodeState({ ...encoded, journalId, leader: null, masters: [], ...begun });
@@ -140,7 +140,7 @@ async function putPayloads(from: string, to: string): Promise<void> {
   }
 }
 
-/** T3: returns the jobs in its state. */
+/** Loads the restored directory as a master would, and returns the number of jobs in its state. */
 async function verified(dataDir: string, own: string): Promise<number> {
   await using journal = await openJournal(`sqlite:${join(dataDir, "journal.db")}`);
   const { journalId } = journal;
@@ -149,7 +149,7 @@ async function verified(dataDir: string, own: string): Promise<number> {
   const { state, doubts } = await ground({
     journal,
     archive,
-    history: { added: Infinity } as never, // a new one begins with the first master
+    history: { added: Infinity } as never, // The first master starts a new history.
     log: silentLog,
     incarnation: "",
     snapshot: async (indexMax) => {

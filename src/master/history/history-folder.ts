@@ -1,5 +1,4 @@
-// Opening the folder of a history: whose it is, which segments it holds, and what a crash left in
-// it.
+// Opens a history folder: checks its owner, lists its segments, and cleans up after a crash.
 
 import { mkdir, open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +11,7 @@ import type { Segment } from "./segment.ts";
 const marker = "history.json";
 const version = 1;
 
-/** Segments in their order, the plain ones cut to their last whole record. */
+/** Returns the segments in order. Truncates each plain segment to its last complete record. */
 export async function openFolder(dir: string, journalId: string, log: Log): Promise<Segment[]> {
   await mkdir(dir, { recursive: true });
   await checkOwner(dir, journalId);
@@ -32,12 +31,12 @@ export async function openFolder(dir: string, journalId: string, log: Log): Prom
   return all.sort((a, b) => a.first - b.first);
 }
 
-/** Whole segments as they are now, in their order; one that is being written ends with its last whole record. */
+/** Lists the segments in order without changing them. A growing one counts up to its last complete record. */
 export async function listSegments(dir: string): Promise<Segment[]> {
   const segments: Segment[] = [];
   for (const name of await namesIn(dir)) {
     const file = join(dir, name);
-    // Sealed or pruned a moment ago: its other form is listed, or it is gone.
+    // The file may have been sealed or pruned since the folder was listed.
     const raw = isPlainName(name) ? await readFile(file).catch(() => undefined) : undefined;
     const { records, length } = scanRecords(raw ?? new Uint8Array(0));
     const span = spanOf(records);

@@ -71,7 +71,7 @@ test("what was added is read at once, from any point, and after it was opened ag
   expect(again.lacks()).toEqual([]);
 });
 
-test("however a crash cuts the last file, whole batches stay and adding goes on (H3)", async () => {
+test("however a crash cuts the last file, whole batches stay and adding goes on", async () => {
   const history = await open();
   addAll(history, 1, 30);
   await history[Symbol.asyncDispose]();
@@ -91,7 +91,7 @@ test("however a crash cuts the last file, whole batches stay and adding goes on 
   }
 });
 
-test("noise after the last batch is cut, and a half sealed segment is not lost (H4)", async () => {
+test("noise after the last batch is cut, and a half sealed segment is not lost", async () => {
   const history = await open();
   addAll(history, 1, 10);
   await history[Symbol.asyncDispose]();
@@ -103,7 +103,7 @@ test("noise after the last batch is cut, and a half sealed segment is not lost (
   expect(readdirSync(dir).sort()).toEqual(["0000000000000001.plain", "history.json"]);
 });
 
-test("a plain file whose sealed copy is complete is not counted twice (H4)", async () => {
+test("a plain file whose sealed copy is complete is not counted twice", async () => {
   const history = await open({ segmentBytes: 100 });
   addAll(history, 1, 5);
   await history.flush();
@@ -232,7 +232,7 @@ test("while the disk refuses, reads go on, memory is bounded, and gaps are named
   const history = await open({ queueBytesMax: 5_000 });
   addAll(history, 1, 10);
   await history.flush();
-  // The folder is gone: nothing new can be begun, and the open file is closed by the failure below.
+  // With the folder gone, no new segment can be created. The failure below closes the open file.
   await history[Symbol.asyncDispose]();
   const again = await open({ queueBytesMax: 5_000 });
   rmSync(dir, { recursive: true });

@@ -1,21 +1,17 @@
-// A master's own history of decisions (A6): every batch that it applied, kept when the journal is
-// trimmed.
+// A master's history (A6): its own copy of every batch that it applied, which outlives journal trims.
 //
 //     loop ──add(index, wall, batch)──▶ queue ──▶ <first>.plain ──sealed──▶ <first>-<last>-….gz
 //
-// It rests on nothing and nothing rests on it: losing the last second of it in a power failure
-// loses no promise, because snapshots and their names do not wait for it, and a trim only while there
-// is room (snapshot-keeper.ts). What it lacks it says.
+// A power failure may lose the last second of history, which breaks no promise. Snapshots do not wait for the
+// history, and a trim waits only while the journal has room (see snapshot-keeper.ts).
 //
-//   H1  `add` never waits. What waits for the disk is bounded; past that bound it is dropped,
-//       logged, and from then on among what this history lacks.
-//   H2  Indexes up to `added` are skipped; a jump begins a new segment.
-//   H3  Whole batches only: a torn record at the end is cut when the history is opened.
-//   H4  A segment is plain until its sealed copy is durable: at every moment one of the two is
-//       complete.
-//   H5  `read` gives every batch from the first asked, or ends with HistoryGone.
-//   H6  Batches that no kept snapshot contains stay, however old: a state is rebuilt from a snapshot and all batches after
-//       it, by backups and by new masters. Where that keeps old ones from going, this history wants a snapshot.
+// - `add` never waits. If the write queue overflows, its batches are dropped, logged, and listed in `lacks`.
+// - Indexes up to `added` are ignored. A gap starts a new segment.
+// - Only whole batches are kept. Opening the history truncates a torn record at the end.
+// - A plain segment is deleted only after its sealed copy is durable.
+// - `read` yields every requested batch or throws HistoryGone.
+// - Batches after the oldest kept snapshot are never pruned, because backups and new masters rebuild the
+//   state from them. If that holds up pruning, `wantsSnapshot` is set.
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -33,11 +29,11 @@ export interface HistoryOptions {
   readonly dir: string;
   readonly journalId: string;
   readonly retain: { readonly ms: number; readonly bytes: number };
-  /** Indexes of the snapshots that are kept, newest first (H6). */
+  /** Lists the kept snapshots, newest first. */
   readonly snapshots: () => Promise<readonly { readonly index: number }[]>;
   readonly clock?: Clock;
   readonly log?: Log;
-  /** Raw bytes after which a segment is sealed. */
+  /** The uncompressed size at which a segment is sealed. */
   readonly segmentBytes?: number;
   readonly segmentMs?: number;
   readonly queueBytesMax?: number;
@@ -49,20 +45,20 @@ export interface HistoryPoint {
 }
 
 export interface History {
-  /** `bytes` must not change afterwards: they are written later, from where they are. */
+  /** `bytes` is written later without being copied, so the caller must not change it. */
   add(index: number, wall: number, bytes: Uint8Array): void;
   readonly added: number;
-  /** What was added up to this index survives a power failure, except what `lacks` names. */
+  /** Batches up to this index survive a power failure, except those in `lacks`. */
   readonly durable: number;
   readonly queuedBytes: number;
-  /** A snapshot of now would let old batches go, or mend that some are missing (H6). */
+  /** True if a new snapshot would allow old batches to be pruned, or would cover a gap. */
   readonly wantsSnapshot: boolean;
-  /** The disk does not take what is added at the moment. */
+  /** Set while writes to the disk are failing. */
   readonly trouble: StoreTrouble | undefined;
-  /** Ranges between the oldest kept and `added` that are not here. */
+  /** The missing ranges between the oldest kept batch and `added`. */
   lacks(): readonly { readonly first: number; readonly last: number }[];
   oldest(): HistoryPoint | undefined;
-  /** From … to, both included; to what was added by now when `to` is left out. */
+  /** Yields the batches from … to, inclusive. `to` defaults to `added`. */
   read(from: number, to?: number): AsyncIterable<HistoryRecord>;
   /** Index of the last batch that was made at or before this wall clock. */
   at(wall: number): Promise<number>;
@@ -72,7 +68,7 @@ export interface History {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** `history_gone`: what is asked for is not kept (any more). */
+/** The requested batches were pruned or never stored. */
 export class HistoryGone extends StoreTrouble {
   readonly oldest: HistoryPoint | undefined;
 
@@ -111,14 +107,14 @@ class DiskHistory implements History {
   readonly #options: HistoryOptions;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** In order. The last may be plain and growing, those before it are sealed or wait for it. */
+  /** The segments in order. The last may still grow. The others are sealed or about to be. */
   #segments: Segment[];
   #handle: FileHandle | undefined;
   #openedAt = 0;
   #queue: HistoryRecord[] = [];
-  /** Taken from the queue and not yet in the last segment. */
+  /** Records that have left the queue but are not in the last segment yet. */
   #inFlight: readonly HistoryRecord[] = [];
-  /** Set when a file did not reach the disk: what follows goes into another one. */
+  /** Set after a failed fsync, so that later records go into a new file. */
   #suspect = false;
   #cancelRetry: CancelTimer | undefined;
   #writing: Promise<void> | undefined;
@@ -147,11 +143,11 @@ class DiskHistory implements History {
     this.#queue.push({ index, wall: Math.max(0, Math.round(wall)), bytes });
     this.queuedBytes += bytes.length + headerBytes;
     if (this.queuedBytes > (this.#options.queueBytesMax ?? queueBytesDefault)) this.#dropQueue();
-    // While the disk refuses, only the timer tries again.
+    // After a failed write, only the timer retries.
     if (!this.#cancelRetry) this.#writing ??= this.#writeAll();
   }
 
-  /** H1. What is just being written stays: it leaves by itself. */
+  /** Drops the queued records, but not those in flight. */
   #dropQueue(): void {
     const [first] = this.#queue;
     const last = this.#queue.at(-1);
@@ -163,7 +159,7 @@ class DiskHistory implements History {
     this.#queue = [];
   }
 
-  /** One at a time, until nothing waits or the disk refuses: then again a second later. */
+  /** Writes until the queue is empty. After a failure, retries a second later. */
   async #writeAll(): Promise<void> {
     // Let batches gather: a write of many costs hardly more than a write of one.
     await new Promise((resolve) => setTimeout(resolve, gatherMs));
@@ -176,7 +172,7 @@ class DiskHistory implements History {
         this.#setTrouble(undefined);
       } catch (cause) {
         this.#setTrouble(diskTrouble(cause, "History cannot be written"));
-        // In front again, and counted as waiting, so that a drop takes them too.
+        // Put the records back at the front of the queue, where an overflow can drop them too.
         this.#queue = [...this.#inFlight, ...this.#queue];
         this.#inFlight = [];
         await this.#leave();
@@ -196,7 +192,7 @@ class DiskHistory implements History {
     });
   }
 
-  /** The next that go into one segment, about a megabyte. */
+  /** Takes up to about a megabyte of consecutive records from the queue. */
   #take(): HistoryRecord[] {
     const bytesMax = Math.min(writeBytesMax, this.#options.segmentBytes ?? segmentBytesDefault);
     let bytes = 0;
@@ -238,7 +234,7 @@ class DiskHistory implements History {
       this.#sealLater(current);
     } else {
       await this.#leave();
-      // One without records was begun by a write that failed.
+      // An empty segment is left over from a failed write.
       if (current?.bytes === 0) this.#segments.pop();
     }
     const { index, wall } = record;
@@ -264,7 +260,7 @@ class DiskHistory implements History {
     return this.#handle;
   }
 
-  /** Makes durable what was written and closes the file. */
+  /** Syncs and closes the current file. */
   async #leave(): Promise<void> {
     await this.#sync();
     const handle = this.#handle;
@@ -283,7 +279,7 @@ class DiskHistory implements History {
       await this.#handle?.datasync();
       this.durable = Math.max(this.durable, last);
     } catch (cause) {
-      // Asking the same file again would say yes without the pages that were lost (J5).
+      // A second fsync of this file could succeed even though pages were lost.
       this.#suspect = true;
       this.#setTrouble(diskTrouble(cause, "History cannot be written"));
     }
@@ -301,14 +297,14 @@ class DiskHistory implements History {
     if (place >= 0) this.#segments.splice(place, 1, ...(by ? [by] : []));
   }
 
-  /** One after the other, beside writing (H4). */
+  /** Seals segments one at a time in the background. */
   #sealLater(plain: Segment): void {
     this.#sealing = this.#sealing.then(async () => {
       try {
         this.#replace(plain, await seal(this.#options.dir, plain));
         await this.prune();
       } catch (cause) {
-        // It stays plain, readable as it is, and is sealed when the history is opened again.
+        // The segment stays plain and readable. The next open seals it.
         this.#setTrouble(diskTrouble(cause, `A segment of history cannot be sealed`));
       }
     });
@@ -323,7 +319,7 @@ class DiskHistory implements History {
     return waiting && { index: waiting.index, wall: waiting.wall };
   }
 
-  /** What is not in a segment yet. */
+  /** The records that are not in a segment yet. */
   #waiting(): readonly HistoryRecord[] {
     return this.#inFlight.length === 0 ? this.#queue : [...this.#inFlight, ...this.#queue];
   }
@@ -365,7 +361,7 @@ class DiskHistory implements History {
       try {
         return await readSegment(segment);
       } catch (cause) {
-        // Sealed or pruned since we looked: its successor, or its absence, is in the list by now.
+        // The segment may have been sealed or pruned meanwhile. Wait for the list to show that, and retry.
         const isGone = cause instanceof Error && "code" in cause && cause.code === "ENOENT";
         if (!isGone || tries >= 3) throw diskTrouble(cause, `History cannot be read`);
         await this.#sealing;
@@ -378,8 +374,7 @@ class DiskHistory implements History {
   }
 
   async at(wall: number): Promise<number> {
-    // From the newest: should the wall clock ever have stepped back, the later of two moments
-    // counts.
+    // Search from the newest batch, so that the later match wins if the wall clock ever stepped back.
     const waiting = this.#waiting().findLast((record) => record.wall <= wall);
     if (waiting) return waiting.index;
     const segment = this.#segments.findLast(({ wallMin, bytes }) => bytes > 0 && wallMin <= wall);
@@ -417,7 +412,7 @@ class DiskHistory implements History {
     return pruned;
   }
 
-  /** Something after this index is missing: earlier versions deleted by age alone. */
+  /** True if a batch after this index is missing. Earlier versions pruned by age alone, which left such gaps. */
   #isBroken(after: number): boolean {
     return (this.oldest()?.index ?? 0) > after + 1 || this.lacks().some(({ last }) => last > after);
   }

@@ -1,12 +1,10 @@
-// Segments of history on disk: records one after the other, plain while they grow, gzip once
-// sealed.
+// The file format of history segments: a sequence of records, plain while it grows and gzipped once sealed.
 //
 //     record   u32 length n, u32 CRC-32 of what follows, u64 index, u64 wall, n bytes (big-endian)
 //     plain    <first>.plain
-//     sealed   <first>-<last>-<wall least>-<wall most>.gz
+//     sealed   <first>-<last>-<wallMin>-<wallMax>.gz
 //
-// The name of a sealed segment tells what is in it, so that opening a history of gigabytes reads no
-// more than its last segment.
+// A sealed segment's name describes its contents, so opening a history reads only the plain segments.
 
 import { open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,7 +27,7 @@ export interface Segment {
   readonly last: number;
   readonly wallMin: number;
   readonly wallMax: number;
-  /** Of the file, as far as it is written. */
+  /** The number of bytes written to the file so far. */
   readonly bytes: number;
 }
 
@@ -37,7 +35,7 @@ export const headerBytes = 24;
 const twoTo32 = 0x1_0000_0000;
 const zip = promisify(gzip);
 const unzip = promisify(gunzip);
-/** Of output: fewer turns through the loop than the 16 KiB that zlib takes by default. */
+/** zlib's output buffer. It takes fewer event loop turns than the default of 16 KiB. */
 const chunkSize = 512 * 1024;
 
 export function recordHeader({ index, wall, bytes }: HistoryRecord): Buffer {
@@ -55,7 +53,7 @@ export interface Scan {
   readonly length: number;
 }
 
-/** All records up to the first that is cut, damaged, or not the next. */
+/** Reads records up to the first one that is truncated, damaged or out of sequence. */
 export function scanRecords(raw: Uint8Array): Scan {
   const bytes = Buffer.from(raw.buffer, raw.byteOffset, raw.byteLength);
   const records: HistoryRecord[] = [];
@@ -74,7 +72,7 @@ export function scanRecords(raw: Uint8Array): Scan {
   return { records, length };
 }
 
-/** What a segment that holds these has in its name; undefined when there are none. */
+/** The index and time range of these records. Undefined if there are none. */
 export function spanOf(
   records: readonly HistoryRecord[],
 ): Omit<Segment, "file" | "sealed" | "bytes"> | undefined {
@@ -116,7 +114,7 @@ export async function sealedFromName(dir: string, name: string): Promise<Segment
   };
 }
 
-/** Compresses a plain segment; both are there until the sealed one is durable. */
+/** Compresses a plain segment, and deletes it once the sealed copy is durable. */
 export async function seal(dir: string, plain: Segment): Promise<Segment> {
   const { first, last, wallMin, wallMax } = plain;
   const packed = await zip(await readPlain(plain), { level: 1, chunkSize });
@@ -127,7 +125,7 @@ export async function seal(dir: string, plain: Segment): Promise<Segment> {
   return { ...plain, file, sealed: true, bytes: packed.length };
 }
 
-/** Throws what the file system throws, also when it is gone; StoreTrouble when it is damaged. */
+/** Throws StoreTrouble if the segment is damaged. File system errors, including ENOENT, pass through. */
 export async function readSegment(segment: Segment): Promise<HistoryRecord[]> {
   const raw = segment.sealed ? await readSealed(segment) : await readPlain(segment);
   const { records, length } = scanRecords(raw);
@@ -166,7 +164,7 @@ async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
   }
 }
 
-/** Writes all of it at `position`; a write may take less than it is given. */
+/** Writes all the bytes at `position`, continuing after partial writes. */
 export async function writeAt(handle: FileHandle, bytes: Buffer, position: number): Promise<void> {
   let done = 0;
   while (done < bytes.length) {
