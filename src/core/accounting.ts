@@ -1,9 +1,9 @@
-// Who holds which amounts. An attempt assigned to a worker is active (it holds its amounts) or ahead (it
-// holds nothing and follows in the order sent, W8). Which attempt of a job is which does not matter: what is
-// counted is how many of each job, and the worker promotes in the same order.
+// Tracks which attempts hold a worker's amounts. An assigned attempt is either active (it holds its amounts)
+// or ahead (it holds nothing and runs later, in the order sent; W8). Only the number of attempts per job is
+// tracked, which is enough because the worker promotes them in the same order.
 //
-//   C1. For each worker and name: used = sum over active attempts, and used ≤ total as registered.
-//   C2. An attempt is promoted only when it is the first of those ahead, and fits.
+// - For each worker and amount, `used` is the sum over active attempts and never exceeds `total`.
+// - An attempt is promoted only when it is the first of those ahead and it fits.
 
 import { assert, present } from "./invariants.ts";
 import type { Amount, Job, State, Worker } from "./state.ts";
@@ -28,7 +28,7 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
   return Math.max(0, fit);
 }
 
-/** Books `count` new attempts: active as far as they fit and nobody is ahead of them. */
+/** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
   const fit = worker.aheadCount > 0 ? 0 : fitCount(worker, job.amounts, count);
   if (fit > 0) activate(state, worker, job, fit);
@@ -40,7 +40,7 @@ export function book(state: State, worker: Worker, job: Job, count: number): voi
   }
 }
 
-/** `count` attempts of the job on this worker are over: frees amounts, promotes those ahead. */
+/** Frees the amounts of `count` finished attempts and promotes attempts that were sent ahead. */
 export function unbook(state: State, worker: Worker, job: Job, count: number): void {
   const active = worker.active.get(job.number) ?? 0;
   const fromActive = Math.min(active, count);
@@ -49,14 +49,13 @@ export function unbook(state: State, worker: Worker, job: Job, count: number): v
   promote(state, worker);
 }
 
-/** `count` attempts of the job were given back unstarted: the last ones ahead, else active ones. */
+/** Removes `count` attempts that were given back unstarted: the last ones ahead first, then active ones. */
 export function unbookUnstarted(state: State, worker: Worker, job: Job, count: number): void {
   const taken = takeAhead(worker, job.number, count, "back");
   if (taken < count) deactivate(state, worker, job, count - taken);
   promote(state, worker);
 }
 
-/** Nothing is assigned here any more. */
 export function unbookAll(state: State, worker: Worker): void {
   for (const [number, count] of [...worker.active]) {
     deactivate(state, worker, present(state.jobs.get(number), `job ${number}`), count);

@@ -1,5 +1,5 @@
-// apply: the only writer of the state. A pure, synchronous fold over entries; it never refuses, never
-// decides, never reads a clock (design.md, "the core's law").
+// Applies one entry to the state. `apply` is the only writer of the state: a pure, synchronous fold that
+// never refuses an entry, never makes a decision, and never reads a clock.
 
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";

@@ -1,16 +1,16 @@
-// Timers are derived from the state: made with it when it is loaded, and anew where only stale ones pile up.
+// Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./commands/payloads.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
-/** Below this many nobody looks whether they are stale. */
+/** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
 
 /**
- * Timers are taken out when a leader decides what has fallen due. A standby decides nothing: every batch adds to its
- * heap. Call it after each batch with what it returned last: it makes them anew whenever they have doubled.
+ * Rebuilds the timers whenever their number has doubled. Only a leader removes due timers, so a standby's
+ * heap would otherwise grow forever. Call this after each batch, passing its previous result as `kept`.
  */
 export function dropStaleTimers(state: State, kept: number): number {
   if (state.timers.heap.length < Math.max(staleMin, 2 * kept)) return kept;
@@ -18,13 +18,13 @@ export function dropStaleTimers(state: State, kept: number): number {
   return state.timers.heap.length;
 }
 
-/** All timers that the state asks for, and no other. */
+/** Replaces all timers with exactly those that the state requires. */
 export function armTimers(state: State): void {
   const { timers } = state;
   timers.heap.length = 0;
   for (const job of state.jobs.values()) {
     if (job.ended !== "") continue;
-    // Also when the delay is over: on a standby nobody has woken the job's tasks yet.
+    // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
     if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
       addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
     armTasks(state, job);

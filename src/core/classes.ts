@@ -1,5 +1,5 @@
-// Classes of ready tasks: equal needs, queue and priority (S2). A class lists the jobs that have ready
-// tasks in the order of their age; the tasks themselves are found in the job's state column.
+// Groups ready tasks into classes of equal needs, queue, and priority (S2). A class lists the jobs that have
+// ready tasks, oldest first. The tasks themselves are found in each job's state column.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, Needs } from "../protocol/model.ts";
@@ -8,7 +8,7 @@ import { insertJob, makeLine, removeJob } from "./job-line.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import type { Amount, Job, State, TaskClass } from "./state.ts";
 
-/** Texts ordered by code units, the same on every machine and in every locale. */
+/** Compares strings by code unit, so the order is the same on every machine and in every locale. */
 export function byText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
@@ -58,7 +58,7 @@ function classOf(state: State, job: Job): TaskClass {
   return made;
 }
 
-/** A class without jobs in it is dropped, so that names in needs cannot pile up. */
+/** Drops an empty class, so that classes for one-off needs do not pile up. */
 function dropClass(state: State, own: TaskClass): void {
   state.classes.delete(own.key);
   const queue = present(state.queues.get(own.queue), `queue ${own.queue}`);
@@ -67,7 +67,7 @@ function dropClass(state: State, own: TaskClass): void {
   if (others?.size === 0) state.classesOf.delete(queue);
 }
 
-/** Tells the class that `change` more (or fewer) tasks of the job are ready; `now` of them in all. */
+/** Updates the job's class after the number of its ready tasks changed by `change` to `now`. */
 export function readyChanged(state: State, job: Job, change: number, now: number): void {
   if (change === 0) return;
   const own = classOf(state, job);
@@ -89,7 +89,7 @@ export function readyChanged(state: State, job: Job, change: number, now: number
   }
 }
 
-/** The class keeps this worker for itself (S4); 0 for none. */
+/** Reserves a worker for the class. Worker 0 clears the reservation. */
 export function reserve(state: State, own: TaskClass, worker: WorkerNumber): void {
   if (state.reserved.get(own.reserved) === own) state.reserved.delete(own.reserved);
   own.reserved = worker;

@@ -1,19 +1,19 @@
-// A job's tasks as columns of typed arrays (A7): growth, reading, and the digest of each task.
-// The columns of a task's running are made when the first task of the job is assigned.
+// Stores a job's tasks as columns of typed arrays (A7), and hashes each task for the digest. The run columns
+// are allocated only when first needed, usually at the job's first assignment.
 
 import { taskState } from "../protocol/model.ts";
 import type { Columns, Job, Part, RunColumns } from "./state.ts";
 
-/** Bytes per task in `state` and in `run`: what P7 counts. */
+/** Bytes per task, as counted against the memory limit of the state. */
 export const stateBytesPerTask = 1;
 export const runBytesPerTask = 4 + 4 + 8 + 8 + 2 + 1;
 export const offsetBytesPerTask = 4;
-/** Fixed bytes that a job costs in memory beside its tasks: measured, rounded up. */
+/** The memory a job takes apart from its tasks (measured, then rounded up). */
 export const bytesPerJob = 2_048;
-/** Beside its lines: what a part costs, and while its lines are here what holds them. Measured as well. */
+/** The measured overhead of a part, and of the buffers that hold its input lines until they are dropped. */
 export const bytesPerPart = 96;
 export const bytesPerInput = 400;
-/** A stored payload that is known, and each job, retired or not, that names it. */
+/** The memory for each stored payload, and for each job (retired or not) that references it. */
 export const bytesPerPayload = 320;
 export const bytesPerUse = 80;
 
@@ -33,7 +33,7 @@ export function createColumns(): Columns {
   };
 }
 
-/** Adds `count` waiting tasks. Capacity grows by doubling, exactly for a job's first part. */
+/** Adds `count` waiting tasks. The first part is allocated exactly; after that, capacity doubles. */
 export function growColumns(columns: Columns, count: number): void {
   const needed = columns.count + count;
   if (needed > columns.state.length) {
@@ -70,7 +70,7 @@ function growRun(old: RunColumns | null, capacity: number): RunColumns {
   return run;
 }
 
-/** The state byte without the bit that says an attempt still holds its amounts. */
+/** The task's state byte without the `held` bit. */
 export function stateOf(columns: Columns, task: number): number {
   return (columns.state[task] ?? 0) & 0x7f;
 }
@@ -91,12 +91,12 @@ export function workerOf(columns: Columns, task: number): number {
   return columns.run?.worker[task] ?? 0;
 }
 
-/** When the task was assigned, by the wall clock; only of one that is. */
+/** The wall-clock time of the task's assignment. Valid only while the task is assigned. */
 export function assignedWall(job: Job, task: number): number {
   return job.createdWall + (job.tasks.run?.since[task] ?? 0);
 }
 
-/** The first ready task, or -1. Moves the cursor, so that a job is scanned once as it is worked off. */
+/** The first ready task, or -1. Advances a cursor, so that each job is scanned only once overall. */
 export function firstReady(columns: Columns): number {
   if ((columns.counts[taskState.ready] ?? 0) === 0) return -1;
   const found = columns.state.indexOf(taskState.ready, columns.readyFrom);
@@ -119,11 +119,11 @@ export function readyRun(columns: Columns, first: number, most: number): number 
   return task - first;
 }
 
-/** Two 32-bit lanes of one task's hash, added to (sign 1) or taken from (sign -1) the job's sums. */
+/** Adds one task's hash (two 32-bit lanes) to the job's sums, or subtracts it when `sign` is -1. */
 export function sumTask(job: Job, task: number, sign: 1 | -1): void {
   const { state, run } = job.tasks;
   let a = Math.imul(task + 1, 0x9e3779b1) ^ Math.imul((state[task] ?? 0) + 1, 0x85ebca6b);
-  // Columns that are not there yet count as zeros: making them must not change any sum.
+  // Missing columns count as zeros, because allocating them must not change the sums.
   a ^= Math.imul((run?.attempt[task] ?? 0) + 1, 0xc2b2ae35);
   a = Math.imul(a ^ (a >>> 15), 0x2c1b3c6d) ^ Math.imul((run?.worker[task] ?? 0) + 1, 0x297a2d39);
   a ^= Math.imul((run?.failures[task] ?? 0) + 1, 0x1b56c4e9) ^ ((run?.reason[task] ?? 0) << 24);

@@ -1,10 +1,10 @@
-// The digest of the state (L10): equal at equal index on every master and after every replay. It is the sum
-// of a hash per object; only objects that changed since the last call are hashed anew.
+// Computes the digest of the state (L10). At a given index, it is the same on every master and after every
+// replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
 import { byText } from "./classes.ts";
 import type { Job, State, Worker } from "./state.ts";
 
-/** What was added for each object, so that it can be taken away when the object changes. */
+/** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {
   readonly jobs: Map<number, readonly [a: number, b: number]>;
   readonly workers: Map<number, readonly [a: number, b: number]>;
@@ -16,14 +16,14 @@ export function createDigestMemory(): DigestMemory {
   return { jobs: new Map(), workers: new Map(), a: 0, b: 0 };
 }
 
-/** A memory for a state that another memory may have looked at: everything is hashed anew once. */
+/** Creates a memory for a state that may have been digested before. Everything is rehashed once. */
 export function renewDigestMemory(state: State): DigestMemory {
   for (const number of state.jobs.keys()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
   return createDigestMemory();
 }
 
-/** 16 hex digits. `memory` belongs to this one state and to nobody else. */
+/** Returns 16 hex digits. `memory` must be used with this state only. */
 export function digest(state: State, memory: DigestMemory): string {
   for (const number of state.touched.jobs) renewJob(state, memory, number);
   for (const number of state.touched.workers) {
@@ -36,11 +36,11 @@ export function digest(state: State, memory: DigestMemory): string {
   return hex((memory.a + a) | 0) + hex((memory.b + b) | 0);
 }
 
-/** Jobs that wait to be hashed when the digest is asked for: about 10 ms (K7). */
+/** The most jobs left for `digest` itself to hash, which takes about 10 ms. */
 const jobsLeftMax = 2_000;
 const jobsPerTurn = 200;
 
-/** Once a turn: hashes the first of very many jobs that changed. One that changes again is hashed again. */
+/** Called once per turn to work off a large backlog of changed jobs. A job that changes again is rehashed. */
 export function digestAhead(state: State, memory: DigestMemory): void {
   const { jobs } = state.touched;
   let most = Math.min(jobs.size - jobsLeftMax, jobsPerTurn);

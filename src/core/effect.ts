@@ -1,17 +1,17 @@
-// Effects: what must follow a batch once it is durable, in the order the fold met it (L1). The leader
-// performs them; every master feeds its archive from them. They are facts, never decisions.
+// Effects are what must happen once a batch is durable, in the order that `apply` produced them (L1). The
+// leader performs them, and every master feeds its archive from them. They are facts, never decisions.
 
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
 import type { Note } from "./note.ts";
 
 export type Effect =
-  /** Another term begins; who leads in it is in the state. */
+  /** A new term has begun. Its leader is in the state. */
   | { readonly kind: "elected" }
-  /** The term has ended well; `to` is asked to lead on (L6). */
+  /** The leader has resigned, and `to` is asked to take over. */
   | { readonly kind: "resigned"; readonly from: string; readonly to: string | null }
   /** The list of masters has changed. */
   | { readonly kind: "masters" }
-  /** Order: run these. */
+  /** Orders a worker to run these attempts. */
   | {
       readonly kind: "start";
       readonly worker: WorkerNumber;
@@ -21,7 +21,7 @@ export type Effect =
       readonly attempt: number;
       readonly fence: number;
     }
-  /** Order: end this attempt, its task has ended. */
+  /** Orders a worker to stop attempts whose tasks have ended. */
   | {
       readonly kind: "cancel";
       readonly worker: WorkerNumber;
@@ -41,7 +41,7 @@ export type Effect =
       readonly count: number;
       readonly bytes: Uint8Array;
     }
-  /** Recorded outcomes; worker 0 when the master itself ended them. */
+  /** Recorded outcomes. `worker` is 0 if the master itself ended the tasks. */
   | {
       readonly kind: "outcomes";
       readonly job: JobNumber;
@@ -68,5 +68,5 @@ export type Effect =
   | { readonly kind: "recorded"; readonly worker: WorkerNumber; readonly n: number }
   | { readonly kind: "payloadsFreed"; readonly hashes: readonly string[] }
   | { readonly kind: "trim"; readonly below: number }
-  /** For the timeline. */
+  /** An event for the timeline. */
   | { readonly kind: "note"; readonly note: Note };

@@ -1,10 +1,11 @@
-// Which batches this journal contains. Two journals that were one (a copy of the data directory was put back, or
-// started beside the original) have the same id, and give the same indexes and terms to different decisions. They part at
-// an election, since every start of a master is one, and each names an incarnation drawn at random. So a batch is
-// named beyond doubt by its index, together with the term and the incarnation of the leader that appended it.
+// Determines whether this journal contains a given batch.
 //
-// The elections are entries that every journal has. They are not part of the digest: masters that do not keep the list
-// agree with those that do.
+// A journal can fork when a copy of the data directory is restored or started next to the original. Both
+// forks have the same id and reuse indexes and terms for different decisions. They always diverge at an
+// election, because a master must be elected after it starts, and each election names a random incarnation.
+// So the index, term, and leader's incarnation together identify a batch.
+//
+// The list of elections is not part of the digest, so masters that do not keep it agree with those that do.
 
 import { limits } from "../protocol/limits.ts";
 import type { JournalPosition } from "../protocol/model.ts";
@@ -15,15 +16,15 @@ export function noteElection(elections: Election[], election: Election): void {
   if (elections.length > limits.electionsMax) elections.shift();
 }
 
-/** The last batch applied; null when the state knows of no election, as one from an older snapshot. */
+/** The position of the last applied batch, or null if no election is known (as in an older snapshot). */
 export function positionOf({ elections, index }: State): JournalPosition | null {
   const last = elections.at(-1);
   return last ? { term: last.term, incarnation: last.incarnation, index } : null;
 }
 
 /**
- * Whether the batch at this position is one of those that made this state. What is older than the elections known here is
- * taken for contained. A state that is behind the journal's head says no of what it has not applied yet.
+ * Whether the batch at this position has been applied to this state. A batch older than all known elections
+ * is assumed to be. A state that lags behind the journal returns false for batches it has yet to apply.
  */
 export function containsPosition(state: State, position: JournalPosition): boolean {
   const { elections, index } = state;

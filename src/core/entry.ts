@@ -1,5 +1,5 @@
-// Entries: decisions already made, as they stand in the journal (J1). `apply` never refuses one and never
-// decides anew, so that a new version cannot disagree with its own history. Every kind has a version `v`.
+// Entries are the decisions stored in the journal (J1). `apply` never refuses or reconsiders one, so a new
+// version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
@@ -15,18 +15,18 @@ export interface Elected {
   readonly addresses: readonly string[];
   readonly digest: string;
   readonly process?: ProcessId;
-  /** Feature levels it can read and write (L11). */
+  /** The feature levels that the master can read and write. */
   readonly levels?: readonly [min: number, max: number];
 }
-/** An operating system's process, beyond doubt: ids are used again, start times are not. */
+/** Uniquely identifies an OS process. A pid can be reused, but not with the same start time. */
 export interface ProcessId {
   readonly pid: number;
-  /** As the kernel says it, in its own units. */
+  /** The start time as the kernel reports it, in the kernel's units. */
   readonly started: string;
-  /** Of the machine since it booted, so that a pid is not looked for on another. */
+  /** Identifies the machine and its current boot, so that the pid is not looked up on another one. */
   readonly machine: string;
 }
-/** Nothing but a sign of life (L3). */
+/** Renews the leader's lease and changes nothing else. */
 export interface Renewed {
   readonly kind: "renewed";
   readonly v: 1;
@@ -46,7 +46,7 @@ export interface MasterJoined {
   readonly process?: ProcessId;
   readonly levels?: readonly [min: number, max: number];
 }
-/** It has been away so long that nothing waits for it any more. */
+/** A master has been away so long that nothing waits for it anymore. */
 export interface MasterLeft {
   readonly kind: "masterLeft";
   readonly v: 1;
@@ -57,7 +57,7 @@ export interface FeatureLevel {
   readonly v: 1;
   readonly level: number;
 }
-/** The digest of the state before this batch (L10). */
+/** The digest of the state before this batch. */
 export interface DigestTaken {
   readonly kind: "digest";
   readonly v: 1;
@@ -73,7 +73,7 @@ export interface JobCreated {
   readonly id: string;
   readonly spec: JobSpec;
   readonly open: boolean;
-  /** Numbers of spec.after's jobs; those of mode all that have succeeded already are left out. */
+  /** The job numbers for `spec.after`. Dependencies in mode `all` that already succeeded are omitted. */
   readonly waitsFor: readonly JobNumber[];
   readonly pairedWith: readonly JobNumber[];
   readonly key: RequestKey | null;
@@ -93,9 +93,9 @@ export interface PartAdded {
   readonly job: JobNumber;
   readonly part: number;
   readonly count: number;
-  /** Lines, verbatim (K2). */
+  /** The input lines, verbatim. */
   readonly bytes: Uint8Array;
-  /** CRC-32 of the bytes, by which a repeated part is known. */
+  /** The CRC-32 of the bytes, used to recognize a repeated part. */
   readonly sum: number;
   readonly payloads: readonly PayloadHash[];
 }
@@ -104,16 +104,16 @@ export interface JobClosed {
   readonly v: 1;
   readonly job: JobNumber;
 }
-/** Nothing of this job is assigned any more; `swept` entries end what has not ended. */
+/** No more tasks of this job will be assigned. `swept` entries then end its unfinished tasks. */
 export interface JobStopping {
   readonly kind: "jobStopping";
   readonly v: 1;
   readonly job: JobNumber;
   readonly reason: number;
-  /** Why, in the words of whoever cancelled it; absent when nobody said. */
+  /** The reason that the user gave, if any. */
   readonly said?: string;
 }
-/** Unended tasks in a range end with a reason (K7: at most a slice). */
+/** Ends the unfinished tasks in a range of at most one slice. */
 export interface Swept {
   readonly kind: "swept";
   readonly v: 1;
@@ -121,7 +121,7 @@ export interface Swept {
   readonly first: number;
   readonly count: number;
   readonly reason: number;
-  /** Error of these tasks, as JSON (TaskError); absent where the reason says all. */
+  /** The tasks' error as JSON (TaskError). Absent if `reason` is enough. */
   readonly error?: Uint8Array;
 }
 /** Waiting or backed-off tasks become ready. */
@@ -132,13 +132,13 @@ export interface Woken {
   readonly first: number;
   readonly count: number;
 }
-/** A finished job leaves the state; the archive has it (A2). */
+/** A finished job leaves the state and remains only in the archive. */
 export interface Retired {
   readonly kind: "retired";
   readonly v: 1;
   readonly job: JobNumber;
 }
-/** The archive keeps these retired jobs no longer: what they had stored is used no more. */
+/** The archive no longer keeps these retired jobs, so their stored payloads are released. */
 export interface Forgotten {
   readonly kind: "forgotten";
   readonly v: 1;
@@ -156,17 +156,17 @@ export interface Assigned {
   readonly attempt: number;
   readonly worker: WorkerNumber;
 }
-/** Outcomes of tasks, as reported (see protocol/outcome-block.ts); all are fresh and final. */
+/** New, final task outcomes, encoded as in protocol/outcome-block.ts. */
 export interface Outcomes {
   readonly kind: "outcomes";
   readonly v: 1;
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly block: Uint8Array;
-  /** Stored payloads that its values name inside: a command's outputs. */
+  /** Stored payloads referenced inside the values, such as a command's outputs. */
   readonly payloads?: readonly PayloadHash[];
 }
-/** An attempt failed, the task goes on: it is ready again at `until` (cluster time). */
+/** An attempt failed, and the task will be retried. It is ready again at `until` (cluster time). */
 export interface AttemptFailed {
   readonly kind: "attemptFailed";
   readonly v: 1;
@@ -181,7 +181,7 @@ export interface AttemptFailed {
   readonly logBytes: number;
   readonly error: Uint8Array;
 }
-/** Attempts whose task had ended already are over; their amounts are free (K6). */
+/** Attempts that outlived their tasks are over, and their amounts are free. */
 export interface Released {
   readonly kind: "released";
   readonly v: 1;
@@ -214,7 +214,7 @@ export interface WorkerRegistered {
   readonly worker: WorkerNumber;
   readonly info: WorkerInfo;
 }
-/** What placement must know of the world (S1). */
+/** A change in a worker's availability, which placement needs to know. */
 export interface WorkerChanged {
   readonly kind: "workerChanged";
   readonly v: 1;
@@ -222,10 +222,10 @@ export interface WorkerChanged {
   readonly state: "active" | "suspect" | "draining" | "drained";
   readonly deadline: number;
   readonly exit: boolean;
-  /** Why it drains, in the words of whoever asked for that; absent when nobody said. */
+  /** The reason that the user gave for the drain, if any. */
   readonly reason?: string;
 }
-/** Its tasks are ready again; `charged` are those that could have been running (W9). */
+/** A worker is lost, and its tasks are ready again. `charged` lists those that could have been running. */
 export interface WorkerLost {
   readonly kind: "workerLost";
   readonly v: 1;
@@ -360,7 +360,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   trimmed: 1,
 };
 
-/** Whether this build knows what an entry means; one that it does not know must not be passed over. */
+/** Whether this build understands an entry. An entry that it does not understand must never be skipped. */
 export function canRead({ kind, v }: { readonly kind: string; readonly v: number }): boolean {
   return Object.hasOwn(versions, kind) && v <= versions[kind as EntryKind];
 }

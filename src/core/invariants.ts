@@ -1,4 +1,4 @@
-// What must hold. Assertions stay on in production: a broken one stops this master, failover does the rest.
+// Assertions. They stay on in production: a failed one stops this master, and failover does the rest.
 
 export class InvariantBroken extends Error {
   override readonly name = "InvariantBroken";
@@ -8,7 +8,6 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantBroken(message);
 }
 
-/** A value that must be there. */
 export function present<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new InvariantBroken(`${what} is missing`);
   return value;

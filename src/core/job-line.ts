@@ -1,5 +1,5 @@
-// Numbers of jobs in the order of their age. Mostly the oldest come and go: what is gone is stepped over, and only
-// the shorter side moves, for a line may be of a hundred thousand jobs.
+// A sorted list of job numbers, oldest first. It may hold 100,000 jobs and changes mostly at the front, so
+// removed slots at the front are skipped, and an insert or removal shifts only the shorter side.
 
 import type { JobNumber } from "../protocol/ids.ts";
 import type { JobLine } from "./state.ts";
@@ -8,7 +8,7 @@ export function makeLine(): JobLine {
   return { jobs: [], head: 0 };
 }
 
-/** The oldest one, or 0. */
+/** The oldest job, or 0. */
 export function firstOf(line: JobLine): JobNumber {
   return line.jobs[line.head] ?? 0;
 }
@@ -44,7 +44,7 @@ export function removeJob(line: JobLine, job: JobNumber): void {
   line.head = 0;
 }
 
-/** Where the job stands, or would stand. */
+/** The index of the job, or the index at which it would be inserted. */
 function position(line: JobLine, job: JobNumber): number {
   let low = line.head;
   let high = line.jobs.length;

@@ -1,4 +1,4 @@
-// decide: one request against the state, in the turn's time. It emits the entries that follow, or refuses.
+// Decides one request against the state: `decide` either emits entries or refuses the request.
 
 import { cancelJob, cancelTask } from "./commands/stop.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./commands/stop.ts";
@@ -54,13 +54,13 @@ export type Request =
   | NoteSnapshotRequest
   | TrimRequest;
 
-/** A turn on top of the state, in the leader's term and time. */
+/** Opens the next turn, with the leader's term and time. */
 export function openTurn(state: State, term: number, time: number, wall: number): Turn {
   const index = state.index + 1;
   return { state, index, term, time, wall, entries: [], effects: [], swept: 0, fold: apply };
 }
 
-/** What a request may answer, by kind. */
+/** The answer type for each kind of request. */
 export interface Answers {
   readonly submit: ReturnType<typeof submit>;
   readonly part: ReturnType<typeof part>;

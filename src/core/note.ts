@@ -1,5 +1,5 @@
-// Notes: what a person wants to know and no other effect says. Facts in the order the fold met them, the same on every
-// master; the words are made where they are kept.
+// Notes are timeline facts that no other effect carries. They are the same, and in the same order, on every
+// master. The archive turns them into text.
 
 import type { JobNumber } from "../protocol/ids.ts";
 import type { Stopped } from "./state.ts";
@@ -13,16 +13,16 @@ export type Note =
   | {
       readonly about: "worker.draining";
       readonly worker: string;
-      /** It holds nothing any more. */
+      /** The worker holds no more attempts. */
       readonly done: boolean;
-      /** "" when nobody gave one. */
+      /** Empty if no reason was given. */
       readonly reason: string;
     }
   | {
       readonly about: "worker.lost" | "worker.gone";
       readonly worker: string;
       readonly reason: string;
-      /** Tasks that start elsewhere. */
+      /** The number of tasks that will start elsewhere. */
       readonly tasks: number;
     }
   | (Stopped & { readonly about: "job.cancelled"; readonly job: JobNumber })

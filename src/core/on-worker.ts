@@ -1,16 +1,16 @@
-// Which tasks are with a worker: the ranges that were assigned to it, so that whoever asks looks at these and
-// not at every task of its jobs. Derived from the columns, which alone say what is true: a range may name tasks
-// that have left since. Those are dropped when they are the most, so that the ranges stay as many as the tasks.
+// Indexes the task ranges assigned to each worker, so that finding a worker's tasks does not scan whole jobs.
+// The columns remain the source of truth: a range may include tasks that have since left the worker. The
+// index is compacted when those are the majority, so its size stays proportional to the worker's tasks.
 
 import { taskState } from "../protocol/model.ts";
 import type { JobNumber } from "../protocol/ids.ts";
 import { isHeld, stateOf, workerOf } from "./columns.ts";
 import type { Columns, Job, State, TaskRange, Worker } from "./state.ts";
 
-/** So many tasks may have left before anything is dropped. */
+/** The number of stale tasks that is always tolerated before compacting. */
 const slack = 1_024;
 
-/** The range was assigned to the worker, and is booked there. */
+/** Adds a range that has been assigned to the worker and booked there. */
 export function addTasksOn(state: State, worker: Worker, range: TaskRange): void {
   append(worker.ranges, range.job, range.first, range.count);
   worker.ranged += range.count;
@@ -24,7 +24,7 @@ export function clearTasksOn(worker: Worker): void {
   worker.ranged = 0;
 }
 
-/** After a load: what the job's columns say. */
+/** Rebuilds the index from the job's columns after a snapshot is loaded. */
 export function deriveTasksOn(state: State, job: Job): void {
   const { counts, held, count } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) + held === 0) return;
@@ -37,7 +37,7 @@ export function deriveTasksOn(state: State, job: Job): void {
   }
 }
 
-/** The tasks whose attempts are assigned to this worker or held by it: by job, rising, each once. */
+/** The tasks assigned to or held by the worker, sorted by job and task, without duplicates. */
 export function tasksOn(state: State, worker: Worker): TaskRange[] {
   const exact: TaskRange[] = [];
   let number = 0;

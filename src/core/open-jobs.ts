@@ -1,10 +1,10 @@
-// The jobs of a class that placement looks at: those without a concurrency key, and of each key that has room
-// the oldest one. So however many jobs wait for a key that is full, nobody waits behind them.
+// Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the oldest
+// job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
 
 import { firstOf, insertJob, makeLine, removeJob } from "./job-line.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
-/** The job has ready tasks from now on. */
+/** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: Job): void {
   if (job.spec.concurrency === null) return insertJob(own.open, job.number);
   const { key } = job.spec.concurrency;
@@ -13,7 +13,7 @@ export function openJob(state: State, own: TaskClass, job: Job): void {
   show(state, key, line);
 }
 
-/** It has none any more. */
+/** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: Job): void {
   if (job.spec.concurrency === null) return removeJob(own.open, job.number);
   const { key } = job.spec.concurrency;
@@ -26,7 +26,7 @@ export function closeJob(state: State, own: TaskClass, job: Job): void {
   if (lines?.size === 0) state.keyLines.delete(key);
 }
 
-/** Attempts with the key began or ended, or its limit is another. */
+/** Called when the key's limit or its number of active attempts has changed. */
 export function keyChanged(state: State, key: string): void {
   const lines = state.keyLines.get(key);
   if (lines) for (const line of lines.values()) show(state, key, line);

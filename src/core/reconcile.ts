@@ -1,5 +1,6 @@
-// A worker registered: what it holds is held against the state (W2, W3). What it should hold and does not is
-// sent again; what it holds and should not must end; what it was believed to hold for an ended task is free.
+// Compares the attempts that a registering worker holds with the state (W2, W3). Missing attempts are sent
+// again, and unexpected ones are killed. If the worker no longer holds the attempt of an ended task, its
+// amounts are released.
 
 import { attemptOf, isHeld } from "./columns.ts";
 import { present } from "./invariants.ts";
@@ -18,9 +19,9 @@ export interface HeldRange {
 }
 
 export interface Reconciliation {
-  /** Must end: superseded, cancelled, or of no job known here (A3). */
+  /** Attempts that are superseded, cancelled, or part of an unknown job. */
   readonly kill: HeldRange[];
-  /** Assigned to this worker but not held there: the same attempts are sent again (W3). */
+  /** Attempts that are assigned to the worker but that it does not hold. They keep their numbers. */
   readonly resend: (HeldRange & { readonly fence: number })[];
 }
 
@@ -57,7 +58,7 @@ function missing(
     const job = present(state.jobs.get(range.job), `job ${range.job}`);
     missingOf(job, range, kept.get(range.job) ?? none, resend);
   }
-  // Orders run in the order sent: the oldest assignment goes first again.
+  // Attempts run in the order sent, so the oldest assignment is resent first.
   return resend.toSorted((a, b) => a.fence - b.fence);
 }
 
@@ -90,7 +91,7 @@ export interface SettleHeldRequest {
   readonly held: readonly HeldRange[];
 }
 
-/** Attempts of ended tasks that the state believes held here, but the worker does not hold, are over. */
+/** Releases the attempts of ended tasks that the worker no longer holds. */
 export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
   const { state } = turn;
   const worker = state.workers.get(request.worker);
@@ -107,7 +108,7 @@ export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
   return { ok: true };
 }
 
-/** Attempts of ended tasks that hold amounts here by the state, and that the worker does not list. */
+/** The attempts of ended tasks that hold amounts according to the state, but that the worker does not list. */
 export function forgotten(
   state: State,
   worker: Worker,
@@ -132,7 +133,7 @@ export function forgotten(
   return found.filter(({ job, task, attempt }) => !listed.get(job)?.has(markOf(task, attempt)));
 }
 
-/** One number for a task's attempt: both are below 2^26, far more than a job has. */
+/** Packs a task number and an attempt number into one number. Both are far below 2^26. */
 function markOf(task: number, attempt: number): number {
   return attempt * 0x4000000 + task;
 }

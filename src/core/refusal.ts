@@ -1,4 +1,4 @@
-// What a decision answers: that it is in the batch, or why not.
+// The result of deciding a request: success, or a refusal with its reason.
 
 import type { ErrorCode } from "../protocol/errors.ts";
 
@@ -10,9 +10,9 @@ export interface Refusal {
   readonly message: string;
   readonly hint?: string;
   readonly retryAfter?: number;
-  /** Of `not_leading`: the address of the master that leads. */
+  /** With `not_leading`: the leader's address. */
   readonly leader?: string;
-  /** Of `key_reused`: the job that the key stands for. */
+  /** With `key_reused`: the job that was created with the key. */
   readonly job?: number;
 }
 

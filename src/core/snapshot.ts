@@ -1,5 +1,5 @@
-// The state as plain data and back (A4). What is derived is left out and made anew: classes, accounting of
-// readiness, timers, what is unsettled. The shell turns the plain data into bytes.
+// Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
+// unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
 import { taskState } from "../protocol/model.ts";
 import { armTimers } from "./arm-timers.ts";
@@ -13,7 +13,7 @@ import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
 export const snapshotVersion = 1;
 
-/** Maps become arrays of pairs; typed arrays become bytes of their own. */
+/** Maps become arrays of pairs, and typed arrays are copied as bytes. */
 export type Plain =
   | null
   | boolean
@@ -79,7 +79,7 @@ function encodeJob(job: Job): Plain {
   });
 }
 
-/** Copies: nothing in the result is shared with the state. */
+/** Makes a deep copy, so the result shares nothing with the state. */
 function plain(value: unknown): Plain {
   if (value === null || typeof value !== "object") return scalar(value);
   if (value instanceof Uint8Array) return value.slice();
@@ -104,7 +104,7 @@ function scalar(value: unknown): null | boolean | number | string {
 
 type Loose = Record<string, unknown>;
 
-/** Builds the state from what `encodeState` gave; throws when it is of another version. */
+/** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
   if (loose["version"] !== snapshotVersion) {
@@ -114,8 +114,8 @@ export function decodeState(data: Plain): State {
   }
   const state = createState(String(loose["journalId"]));
   copyScalars(state, loose);
-  state.elections.push(...((loose["elections"] ?? []) as Election[])); // older ones do not say
-  fill(state.masters, loose["masters"], (item) => ({ levels: [1, 1], process: null, ...item })); // older ones do not say
+  state.elections.push(...((loose["elections"] ?? []) as Election[])); // absent in older snapshots
+  fill(state.masters, loose["masters"], (item) => ({ levels: [1, 1], process: null, ...item })); // defaults for older snapshots
   fill(state.queues, loose["queues"], (queue) => ({
     ...queue,
     held: 0,
@@ -191,7 +191,7 @@ function fill<K, V>(map: Map<K, V>, value: unknown, build?: (item: Loose) => unk
 
 function decodeWorker(item: Loose): unknown {
   return {
-    lostTime: 0, // older snapshots do not say, nor why it drains
+    lostTime: 0, // three defaults for older snapshots
     drainReason: "",
     cordoned: false,
     ...item,
@@ -237,7 +237,7 @@ function decodeJob(item: Loose): Job {
   } as unknown as Job;
 }
 
-/** A buffer of its own, so that wider elements are aligned. */
+/** Copies the bytes into a new buffer, so that wider elements are aligned. */
 function aligned(value: unknown): ArrayBuffer {
   const bytes = value instanceof Uint8Array ? value : new Uint8Array(0);
   const copy = new ArrayBuffer(bytes.length);
@@ -245,7 +245,7 @@ function aligned(value: unknown): ArrayBuffer {
   return copy;
 }
 
-/** Classes and what is under way follow from the jobs. */
+/** Rebuilds the job's share of the derived state: its class, and any pending sweep or settling. */
 function derive(state: State, job: Job): void {
   const queue = state.queues.get(job.spec.queue);
   if (queue) queue.held += job.tasks.held;

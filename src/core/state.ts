@@ -1,5 +1,5 @@
-// The state of the cluster: what a fold over the journal yields. Plain data; `apply` alone changes it.
-// Tasks are not objects: a job holds them in columns of typed arrays (A7), see columns.ts.
+// The state of the cluster, which is the result of folding the journal. It is plain data that only `apply`
+// changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
@@ -12,12 +12,12 @@ export interface State {
   /** The last batch applied. */
   index: number;
   term: number;
-  /** Cluster time in ms (T1), and the wall clock beside it. */
+  /** Cluster time in ms (T1). `wall` is the matching wall-clock time. */
   time: number;
   wall: number;
   featureLevel: number;
   leader: Leader | null;
-  /** The latest ones, in order: by them two journals of one id are told apart, see elections.ts. */
+  /** The latest elections, in order. They tell forks of a journal apart (see elections.ts). */
   readonly elections: Election[];
   readonly masters: Map<string, MasterRecord>;
 
@@ -38,34 +38,34 @@ export interface State {
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
-  /** Retired jobs whose stored inputs and results the archive still names, in the order retired. */
+  /** Retired jobs whose stored inputs and results the archive still references, in order of retirement. */
   readonly kept: Map<JobNumber, KeptPayloads>;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
   totals: Totals;
-  /** Estimated bytes of all jobs (P7). */
+  /** The estimated memory use of all jobs. */
   bytes: number;
 
-  /** Derived, never in a snapshot: what falls due when. */
+  /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
-  /** Derived: jobs with waiting tasks that may start or end by now → where to go on looking. */
+  /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
   readonly unsettled: Map<JobNumber, number>;
   /** Derived: jobs whose sweep is under way. */
   readonly sweeping: Set<JobNumber>;
-  /** Derived: finished jobs that nothing needs any more, as they became so. */
+  /** Derived: finished jobs that nothing needs anymore, in the order they became retirable. */
   readonly retirable: Set<JobNumber>;
   /** Derived: the classes of each queue that has any. */
   readonly classesOf: Map<Queue, Set<TaskClass>>;
-  /** Derived: concurrency key → key of a class → its jobs that share it. */
+  /** Derived: concurrency key → class key → the jobs of that class with that concurrency key. */
   readonly keyLines: Map<string, Map<string, KeyLine>>;
-  /** Derived: worker → the class that has reserved it (S4). */
+  /** Derived: worker → the class that has reserved it. */
   readonly reserved: Map<WorkerNumber, TaskClass>;
-  /** Derived: classes that found no room while placement works through all of them, over several turns. */
+  /** Derived: the classes that found no room during a placement pass that spans several turns. */
   readonly passedOver: Set<string>;
-  /** Derived: workers that are lost or gone, in that order. */
+  /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
-  /** Derived: jobs and workers whose part of the digest must be computed anew. */
+  /** Derived: the jobs and workers that must be rehashed for the digest. */
   readonly touched: Touched;
 }
 
@@ -81,9 +81,9 @@ export interface Leader {
 
 export interface Election {
   readonly term: number;
-  /** Of the batch that holds it. */
+  /** The index of the batch that holds the election. */
   readonly index: number;
-  /** Of the master elected. */
+  /** The incarnation of the elected master. */
   readonly incarnation: string;
 }
 
@@ -118,39 +118,39 @@ export interface Job {
   endedWall: number;
   open: boolean;
   ended: "" | "succeeded" | "failed" | "cancelled";
-  /** Set once: nothing more is assigned, a sweep ends what has not ended. */
+  /** Once this is set, no more tasks are assigned, and a sweep ends the unfinished ones from `next` on. */
   stopping: null | (Stopped & { next: number });
-  /** Jobs that must have ended before any task starts (mode all) … */
+  /** Jobs that must succeed before any task starts (mode `all`). */
   readonly waitsFor: Set<JobNumber>;
-  /** … and jobs whose task of the same number must have succeeded first (mode each). */
+  /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
   readonly pairedWith: readonly JobNumber[];
   /** Unfinished jobs that wait for this one. */
   readonly dependents: Set<JobNumber>;
-  /** Derived: those of them whose tasks wait for this one's of the same number. */
+  /** Derived: the dependents that wait in mode `each`. */
   readonly paired: Set<JobNumber>;
   wakeTime: number;
   tasks: Columns;
   readonly parts: Part[];
-  /** Hashes this job holds: bundle, inputs, results. */
+  /** Reference counts of the stored payloads that this job uses: its bundle, inputs, and results. */
   readonly payloads: Map<PayloadHash, number>;
   attempts: number;
   attemptsLost: number;
-  /** Run time of ended attempts in microseconds, and how many they were. */
+  /** The total run time of the `runCount` attempts that have ended. */
   runMicros: number;
   runCount: number;
-  /** Workers that died under a task: task → their numbers, one for each death (W9). Nearly always empty. */
+  /** Task → the workers that died while running it, one number per death. Almost always empty. */
   readonly deaths: Map<number, WorkerNumber[]>;
-  /** Digest of the columns, kept as they change. */
+  /** The incremental digest of the columns. */
   sumA: number;
   sumB: number;
-  /** Derived: digest of parts, payloads and dependents, kept as they change, see sums.ts. */
+  /** Derived: the incremental digest of parts, payloads, and dependents (see sums.ts). */
   otherA: number;
   otherB: number;
 }
 
 export type Amount = readonly [name: string, thousandths: number];
 
-/** Lines of inputs as they came; bytes leave when all of the part's tasks have ended. */
+/** Input lines as submitted. The bytes are dropped when all of the part's tasks have ended. */
 export interface Part {
   readonly first: number;
   readonly count: number;
@@ -166,12 +166,12 @@ export interface Columns {
   count: number;
   /** taskState, one byte each. */
   state: Uint8Array;
-  /** Columns of tasks that were ever assigned; absent until the first one is. */
+  /** The columns that describe attempts. Null until first needed. */
   run: RunColumns | null;
   /** No task below this is ready. */
   readyFrom: number;
   readonly counts: Int32Array; // by taskState 0…6
-  /** Ended, but an attempt still holds its amounts (K6). */
+  /** The number of ended tasks whose attempt still holds its amounts. */
   held: number;
 }
 
@@ -179,9 +179,9 @@ export interface RunColumns {
   /** The latest attempt's number; 0 means none yet. */
   attempt: Uint32Array;
   worker: Uint32Array;
-  /** Index of the latest assignment (K5). */
+  /** The journal index of the latest assignment. */
   fence: Float64Array;
-  /** Ms after the job's creation: assigned at, back-off until, or ready since. */
+  /** The time of the assignment, the end of the backoff, or becoming ready, in ms after the job's creation. */
   since: Float64Array;
   /** Charged failures. */
   failures: Uint16Array;
@@ -189,32 +189,32 @@ export interface RunColumns {
   reason: Uint8Array;
 }
 
-/** Numbers of jobs, ascending (the order of age), from `head` on. See job-line.ts. */
+/** Job numbers in ascending order (oldest first), starting at `head`. See job-line.ts. */
 export interface JobLine {
   jobs: JobNumber[];
   head: number;
 }
 
-/** Jobs of equal needs, queue and priority (S2): those with ready tasks. */
+/** The jobs that have ready tasks and share the same needs, queue, and priority. */
 export interface TaskClass extends JobLine {
   readonly key: string;
   readonly queue: string;
   readonly priority: number;
-  /** What it needs, as text: equal for classes that differ by queue and priority only. */
+  /** The needs as text. It is equal for classes that differ only in queue and priority. */
   readonly shape: string;
-  /** Those of them that may run as far as keys go, see open-jobs.ts. */
+  /** The jobs that their concurrency keys allow to run (see open-jobs.ts). */
   readonly open: JobLine;
   ready: number;
-  /** Time since which nothing of it was assigned while something was ready; -1 when nothing is ready. */
+  /** The time since which the class has had ready tasks but no assignment, or -1 if none are ready. */
   headSince: number;
-  /** The worker it has reserved (S4), or 0; set by `reserve` alone. */
+  /** The reserved worker, or 0. Only `reserve` sets it. */
   reserved: WorkerNumber;
 }
 
 /** The jobs of a class that share a concurrency key. */
 export interface KeyLine extends JobLine {
   readonly own: TaskClass;
-  /** The one of them that stands in the class's `open`, or 0. */
+  /** The job that represents this line in the class's `open` list, or 0. */
   shown: JobNumber;
 }
 
@@ -228,17 +228,17 @@ export interface Queue {
   /** Amounts assigned now, in thousandths. */
   readonly used: Map<string, number>;
   assigned: number;
-  /** Derived: attempts of ended tasks that still hold their amounts (K6). They count for `runningMax`. */
+  /** Derived: attempts of ended tasks that still hold their amounts. They count toward `runningMax`. */
   held: number;
   waiting: number;
   jobs: number;
 }
 
-/** Why a job ends before all its tasks have. */
+/** The reason that a job was stopped early. */
 export interface Stopped {
   /** Code of an end reason. */
   readonly reason: number;
-  /** Why, in the words of whoever cancelled it; absent when nobody said. */
+  /** The reason that the user gave, if any. */
   readonly said?: string;
 }
 
@@ -252,44 +252,44 @@ export interface Worker {
   readonly number: WorkerNumber;
   info: WorkerInfo;
   state: "active" | "suspect" | "draining" | "drained" | "lost" | "gone";
-  /** The term it registered in; below the state's term means: not yet heard in this one. */
+  /** The term in which the worker last registered. If it is old, the current leader has not heard from it. */
   term: number;
   registeredTime: number;
   changedWall: number;
-  /** When it was lost or gone; 0 while it is neither. */
+  /** The time at which the worker became lost or gone, or 0 if it is neither. */
   lostTime: number;
   lostReason: string;
   drainDeadline: number;
   drainExit: boolean;
-  /** "" when nobody gave one. */
+  /** Empty if no reason was given. */
   drainReason: string;
-  /** Lost or gone, it had been cordoned: so it is again when it comes back. */
+  /** The worker was cordoned when it left, so it will be cordoned again when it returns. */
   cordoned: boolean;
-  /** Reports recorded of this incarnation: the highest number. */
+  /** The highest recorded report number of this incarnation. */
   reports: number;
-  /** Recent changes of incarnation (W10). */
+  /** The times of recent changes of incarnation. */
   changes: number[];
   readonly total: Map<string, number>;
   readonly used: Map<string, number>;
-  /** Attempts here that hold their amounts, by job; ended ones that are held included. */
+  /** Job → the number of its attempts that hold amounts here, including those of ended tasks. */
   readonly active: Map<JobNumber, number>;
-  /** Attempts sent ahead, in the order sent (W8). */
+  /** Attempts sent ahead, in the order sent. */
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;
   activeCount: number;
-  /** Derived: what was assigned here and may still be, see on-worker.ts; `ranged` tasks in all. */
+  /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
   ranged: number;
 }
 
-/** Tasks of one job, one after the other. */
+/** Consecutive tasks of one job. */
 export interface TaskRange {
   readonly job: JobNumber;
   readonly first: number;
   count: number;
 }
 
-/** SDK keys of one client (K8): what the latest requests made. */
+/** The idempotency keys of one SDK client's latest requests. */
 export interface ClientKeys {
   highest: number;
   seenTime: number;
@@ -305,9 +305,9 @@ export interface UserKey {
 
 export interface PayloadUse {
   uses: number;
-  /** Time since which nothing uses it; -1 while something does. */
+  /** The time since which the payload has been unused, or -1 while it is in use. */
   freeSince: number;
-  /** A bundle is small and a job may be retried: it stays as long as the archive keeps jobs. */
+  /** Bundles are small and needed for retries, so they are kept as long as the archive keeps jobs. */
   readonly bundle: boolean;
 }
 

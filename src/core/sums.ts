@@ -1,5 +1,5 @@
-// What a job's digest says of its parts, of the payloads that it holds and of the jobs that wait for it: sums
-// that are kept as those change, so that a digest does not walk through 100,000 of them (K7).
+// The digest of a job's parts, payloads, and dependents. The sums are updated on every change, so that
+// computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
 import type { Job, Part } from "./state.ts";
@@ -22,7 +22,7 @@ export function sumDependent(job: Job, dependent: number, sign: Sign): void {
   add(job, Math.imul(dependent, 0x1b56c4e9) ^ 0x5bd1e995, sign);
 }
 
-/** All of them: what the sums must be. */
+/** Recomputes the sums from scratch. */
 export function sumAnew(job: Job): void {
   job.otherA = 0;
   job.otherB = 0;

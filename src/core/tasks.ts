@@ -1,7 +1,7 @@
-// The moves of a task from state to state. Every change of a column goes through here, so that counts,
-// classes, queues, accounting and the digest agree with the columns at every moment.
+// The state transitions of a task. Every change to a column goes through this file, so that counts, classes,
+// queues, accounting, and the digest always agree with the columns.
 //
-//   waiting ─▶ ready ─▶ assigned ─▶ succeeded | failed | cancelled (perhaps held until its worker says so)
+//   waiting ─▶ ready ─▶ assigned ─▶ succeeded | failed | cancelled (held until the attempt is over)
 //                ▲  ◀──── backoff ◀──┘
 
 import { taskState } from "../protocol/model.ts";
@@ -38,7 +38,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
   return woken;
 }
 
-/** Tasks in the range that wait for their first attempt do so from now on: their queue timeout starts. */
+/** Starts the queue timeout of the ready tasks in the range that have had no attempt yet. */
 export function noteReady(state: State, job: Job, first: number, count: number): void {
   const run = runOf(state, job);
   for (let task = first; task < first + count; task++) {
@@ -47,7 +47,7 @@ export function noteReady(state: State, job: Job, first: number, count: number):
   }
 }
 
-/** The range, all ready with the same latest attempt, goes to a worker. */
+/** Assigns a range to a worker. All its tasks must be ready and have the same latest attempt. */
 export function assign(
   state: State,
   job: Job,
@@ -85,7 +85,7 @@ export function assign(
   touch(state, job, worker);
 }
 
-/** An assigned task goes back: to ready at once, or to back-off until `until`. Its worker is not told. */
+/** Moves an assigned task to backoff, or to ready if `until` has passed. The worker is not notified. */
 export function unassign(state: State, job: Job, task: number, until: number): void {
   if (until <= state.time) {
     unassignRange(state, job, task, 1);
@@ -95,7 +95,7 @@ export function unassign(state: State, job: Job, task: number, until: number): v
   addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
 }
 
-/** Assigned tasks of a range are ready again: very many at once when a worker is lost (K7). */
+/** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });
   becameReady(state, job, first, many);
@@ -131,8 +131,8 @@ function takeBack(
 }
 
 /**
- * A task ends. With `attemptOver` an attempt that was assigned is over and its amounts are free; without it
- * they are held until the worker says so (K6).
+ * Ends a task. Unless `attemptOver` is set, an assigned attempt keeps holding its amounts until the worker
+ * reports that it is over (K6).
  */
 export function endTask(
   state: State,
@@ -167,7 +167,7 @@ export function endTask(
   state.touched.jobs.add(job.number);
 }
 
-/** The attempt of an ended task is over: its amounts are free. */
+/** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
   assert(isHeld(job.tasks, task), `task ${job.id}/${task} holds nothing`);
   sumTask(job, task, -1);
@@ -180,7 +180,7 @@ export function release(state: State, job: Job, task: number, worker: Worker): v
   touch(state, job, worker);
 }
 
-/** A charged failure of the task's own is counted against its attempts (K4). */
+/** Counts a failure against the task's allowed attempts. */
 export function chargeFailure(state: State, job: Job, task: number): void {
   const run = runOf(state, job);
   sumTask(job, task, -1);
@@ -188,7 +188,7 @@ export function chargeFailure(state: State, job: Job, task: number): void {
   sumTask(job, task, 1);
 }
 
-/** True when this very attempt is assigned to this worker. */
+/** Whether this exact attempt is assigned to this worker. */
 export function isCurrent(job: Job, task: number, attempt: number, worker: WorkerNumber): boolean {
   return (
     stateOf(job.tasks, task) === taskState.assigned &&
@@ -197,7 +197,7 @@ export function isCurrent(job: Job, task: number, attempt: number, worker: Worke
   );
 }
 
-/** True when the task has ended and this very attempt still holds its amounts. */
+/** Whether the task has ended and this exact attempt still holds its amounts. */
 export function isHolding(job: Job, task: number, attempt: number, worker: WorkerNumber): boolean {
   return (
     isHeld(job.tasks, task) &&
@@ -211,7 +211,7 @@ export function touch(state: State, job: Job, worker: Worker): void {
   state.touched.workers.add(worker.number);
 }
 
-/** The job's run columns, made when first needed and counted then (P7). */
+/** The job's run columns. They are allocated, and added to `state.bytes`, on first use. */
 function runOf(state: State, job: Job): RunColumns {
   if (job.tasks.run === null) state.bytes += job.tasks.count * runBytesPerTask;
   return runColumns(job.tasks);

@@ -1,6 +1,6 @@
-// What time brings: back-offs and delays that are over, queues waited in too long, drains past their
-// deadline, keys and payloads past their time; and the work that is done in slices. The leader calls this
-// once a turn; each piece is small, what is left over comes in the next turn.
+// Handles everything that is triggered by time: backoffs, delays, queue timeouts, and the expiry of keys and
+// payloads. It also advances work that is done in slices (K7). The leader calls `expire` once per turn. Each
+// step is bounded, and the remainder is left for the next turn.
 
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
@@ -16,10 +16,9 @@ import type { QueuedTimer, Timer } from "./timers.ts";
 import { emit } from "./turn.ts";
 import type { Turn } from "./turn.ts";
 
-/** Timers looked at in one turn. */
 const timersPerTurn = 5_000;
 
-/** Emits what has fallen due. True when more is waiting for the next turn. */
+/** Emits entries for everything that is due. Returns true if work is left for the next turn. */
 export function expire(turn: Turn): boolean {
   let looked = 0;
   const slice: Slice = { looks: 10 * limits.sliceTasksMax, ends: limits.sliceTasksMax };
@@ -43,7 +42,7 @@ export function expire(turn: Turn): boolean {
   return nextTimerAt(timers) <= turn.time || sweeping.size > 0 || unsettled.size > 0;
 }
 
-/** What is left of this turn for queue timeouts (K7): tasks that may be looked at, and that may end. */
+/** This turn's remaining budget for queue timeouts: how many tasks may be checked, and how many may end. */
 interface Slice {
   looks: number;
   ends: number;
@@ -65,12 +64,12 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
-  // "drain" needs no entry: the worker keeps the deadline (T2), the shell follows it up.
+  // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
 }
 
 /**
- * Tasks end that have been ready for the queue timeout and were never assigned. What this turn has no time for
- * is due in the next one; each task stays in one timer.
+ * Ends tasks that have been ready for the whole queue timeout without ever being assigned. Tasks beyond this
+ * turn's budget are due in the next turn. Each task is always covered by one timer.
  */
 function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
   const { timers } = turn.state;
@@ -102,7 +101,7 @@ function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
 
 const never = Number.MAX_SAFE_INTEGER;
 
-/** When the task has been ready for too long. One that waits cannot say; it is looked at again. */
+/** The time at which the task's queue timeout expires. For a waiting task, the time to check again. */
 function queueDue(turn: Turn, job: Job, part: Part, task: number): number {
   const { queuedMs } = job.spec.timeouts;
   const { run } = job.tasks;
@@ -132,14 +131,14 @@ function forgetClient(turn: Turn, client: string): void {
   else emit(turn, { kind: "keysForgotten", v: 1, clients: [client], userKeys: [] });
 }
 
-/** What looking at a job costs beside its tasks, in tasks. */
+/** The fixed cost of settling a job, measured in tasks. */
 const jobWeight = 100;
 
-/** Waiting tasks of jobs that may start or end by now, a slice in all. */
+/** Settles at most one slice of waiting tasks, across all unsettled jobs. */
 function settleSome(turn: Turn): void {
   const { state } = turn;
   let left: number = limits.sliceTasksMax;
-  // Jobs that become unsettled meanwhile are met in the same walk: a chain moves on many links a turn.
+  // The loop also visits jobs that become unsettled along the way, so a chain advances many links per turn.
   for (const [number, from] of state.unsettled) {
     const job = state.jobs.get(number);
     state.unsettled.delete(number);
@@ -152,11 +151,11 @@ function settleSome(turn: Turn): void {
   }
 }
 
-/** Finished jobs leave when there are too many of them, or when they are old (A2). */
+/** Retires finished jobs when they are old or there are too many. */
 function retireSome(turn: Turn): void {
   const { state } = turn;
   let retired = 0;
-  // What ended in this very batch stays for one more: archive and followers read its end from the state.
+  // A job that ended in this batch stays for one more: the archive and followers read its end from the state.
   const fresh = new Set<number>();
   for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);
   for (const number of state.retirable) {
@@ -171,7 +170,7 @@ function retireSome(turn: Turn): void {
   }
 }
 
-/** What retired jobs had stored is let go when the archive may forget them. Retention goes by the wall (T1). */
+/** Releases the payloads of retired jobs once the archive may forget them. Retention uses the wall clock. */
 function forgetSome(turn: Turn): void {
   const jobs: number[] = [];
   for (const [number, { endedWall }] of turn.state.kept) {

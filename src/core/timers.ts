@@ -1,5 +1,5 @@
-// What falls due when: a binary heap of small records, derived from state and rebuilt with it. A record may
-// be stale (its task moved on): whoever takes it looks at the state before deciding anything.
+// A binary heap of deadlines, derived from the state. A timer may be stale, for example because its task has
+// moved on, so the caller must check the state before acting on it.
 
 export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }
@@ -10,7 +10,7 @@ export type Timer =
   | { readonly at: number; readonly kind: "keys"; readonly client: string }
   | { readonly at: number; readonly kind: "payload"; readonly hash: string };
 
-/** Tasks of one part, waiting in their queue. */
+/** The queue timeout for a range of tasks within one part. */
 export interface QueuedTimer {
   readonly at: number;
   readonly kind: "queued";

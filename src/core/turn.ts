@@ -1,5 +1,5 @@
-// One turn of the leader: requests are decided one at a time, and every entry is applied as it is decided,
-// so that each request sees those before it (L1). What the turn made becomes one batch.
+// One turn of the leader. Requests are decided one at a time, and each entry is applied immediately, so every
+// request sees the results of those before it (L1). The entries of a turn become one batch.
 
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
@@ -9,14 +9,14 @@ export interface Turn {
   readonly state: State;
   readonly index: number;
   readonly term: number;
-  /** Cluster time and wall clock of this turn's batch (T1). */
+  /** The cluster time and wall-clock time of this turn's batch. */
   readonly time: number;
   readonly wall: number;
   readonly entries: Entry[];
   readonly effects: Effect[];
-  /** What this turn has ended of stopped jobs, in tasks (K7). */
+  /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */
   swept: number;
-  /** `apply`, handed in: decisions do not know who folds them. */
+  /** The `apply` function. It is injected so that commands do not have to import it. */
   readonly fold: (state: State, entry: Entry, effects: Effect[]) => void;
 }
 
@@ -27,7 +27,7 @@ export interface BatchPosition {
   readonly wall: number;
 }
 
-/** Moves the state to a batch; its entries follow. */
+/** Advances the state to a batch, before the batch's entries are applied. */
 export function openBatch(state: State, at: BatchPosition): void {
   state.index = at.index;
   state.term = at.term;
@@ -35,7 +35,7 @@ export function openBatch(state: State, at: BatchPosition): void {
   state.wall = at.wall;
 }
 
-/** Decides an entry: it is part of the batch and of the state from here on. */
+/** Adds an entry to the batch and applies it to the state. */
 export function emit(turn: Turn, entry: Entry): void {
   if (turn.entries.length === 0) openBatch(turn.state, turn);
   turn.entries.push(entry);

@@ -1,6 +1,6 @@
-// Whether a worker says what this journal cannot have told it. A worker that names the newest batch it has seen is
-// judged by that (elections.ts). One of an older version, or one that found a spool of such a version, does not name any:
-// it gives itself away by a job, an attempt or a recorded report that has not come to be here yet.
+// Detects a worker that comes from a different fork of this journal. Normally a worker names the newest batch
+// it has seen (see elections.ts). An older worker, or one that found an older version's spool, names none. It
+// is recognized by a job, attempt, or recorded report that does not exist here.
 
 import { decodeOutcomes } from "../protocol/outcome-block.ts";
 import { taskState } from "../protocol/model.ts";
@@ -10,7 +10,7 @@ import type { ReportedBlock } from "./commands/report.ts";
 import type { HeldRange } from "./reconcile.ts";
 import type { State } from "./state.ts";
 
-/** A registration. */
+/** The relevant fields of a registration. */
 interface Said {
   readonly info: Pick<WorkerInfo, "id" | "incarnation">;
   readonly held: readonly HeldRange[];
@@ -21,7 +21,7 @@ interface Said {
   }[];
 }
 
-/** To be asked before the registration is decided: what is assigned after it may have the same numbers. */
+/** Call this before deciding the registration, because later assignments may reuse the same numbers. */
 export function isUnheardOf(state: State, { info, held, recorded, reports }: Said): boolean {
   const worker = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   if (worker?.info.incarnation === info.incarnation && recorded > worker.reports) return true;
@@ -46,7 +46,7 @@ function hasNews(state: State, worker: number, { job, bytes }: ReportedBlock): b
   return false;
 }
 
-/** An attempt that was never made, or that another worker has: its number was given out once more. */
+/** Whether the attempt was never created here, or its number belongs to another worker's attempt. */
 function isNews(state: State, worker: number, number: number, task: number, attempt: number) {
   const job = state.jobs.get(number);
   if (!job) return number >= state.nextJob;

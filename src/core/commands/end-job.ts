@@ -1,4 +1,4 @@
-// How a job ends: when it is closed and each of its tasks has ended. And how it leaves the state (A2).
+// Ends a job once it is closed and all its tasks have ended, and later retires it from the state (A2).
 
 import { taskState } from "../../protocol/model.ts";
 import { bytesOfPart, bytesPerJob, runBytesPerTask, stateBytesPerTask } from "../columns.ts";
@@ -19,7 +19,7 @@ export function unended(job: Job): number {
   );
 }
 
-/** Part of every entry's apply that can end a job's last task. */
+/** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.ended !== "" || job.open || unended(job) > 0) return;
   const { counts } = job.tasks;
@@ -55,14 +55,14 @@ function dropKey(state: State, job: Job): void {
   dropKeyIfUnused(state, job);
 }
 
-/** An attempt that had outlived its task is over: its job's key, and the job, may leave by now. */
+/** Called when an attempt that outlived its task is over: the job and its key may now be removable. */
 export function dropIfUnused(state: State, job: Job): void {
   if (job.ended === "") return;
   dropKeyIfUnused(state, job);
   noteRetirable(state, job);
 }
 
-/** A key outlives its last job while an ended task's attempt still holds it (K6). */
+/** A concurrency key outlives its last job while the attempt of an ended task still holds it. */
 function dropKeyIfUnused(state: State, job: Job): void {
   const key = job.spec.concurrency?.key;
   if (key === undefined) return;
@@ -70,12 +70,12 @@ function dropKeyIfUnused(state: State, job: Job): void {
   if (use && use.jobs === 0 && use.active === 0) state.concurrency.delete(key);
 }
 
-/** A finished job may leave when nothing holds amounts in its name and no unfinished job needs it. */
+/** A finished job can be retired once it holds no amounts and no unfinished job depends on it. */
 export function isRetirable(job: Job): boolean {
   return job.ended !== "" && job.tasks.held === 0 && job.dependents.size === 0;
 }
 
-/** To be called whenever one of its conditions may have changed: a new job may need one that has ended. */
+/** Call whenever `isRetirable` may have changed. It can turn false again: a new job may depend on this one. */
 export function noteRetirable(state: State, job: Job | undefined): void {
   if (!job) return;
   if (isRetirable(job)) state.retirable.add(job.number);

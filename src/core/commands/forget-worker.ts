@@ -1,4 +1,4 @@
-// Workers that are lost or gone leave the state: in time, when there are too many, or because somebody says so.
+// Removes lost and gone workers from the state: after a time, when there are too many, or on request.
 
 import { limits } from "../../protocol/limits.ts";
 import type { WorkerForgotten } from "../entry.ts";
@@ -11,10 +11,9 @@ import { emit } from "../turn.ts";
 import type { Turn } from "../turn.ts";
 import { isAway } from "./worker.ts";
 
-/** So many are forgotten in one turn. */
 const forgottenPerTurn = 256;
 
-/** Workers that are lost leave the state after a day, or when there are too many of them: many never return. */
+/** Many lost workers never return, so they are forgotten after a day, or sooner if there are too many. */
 export function forgetWorkers(turn: Turn): void {
   const { state, time } = turn;
   let forgotten = 0;
@@ -33,7 +32,7 @@ export interface ForgetWorkerRequest {
   readonly worker: number;
 }
 
-/** Somebody knows that it will not return. Should it do so all the same, it is a new worker. */
+/** Forgets a worker on request. If it returns anyway, it is treated as a new worker. */
 export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   const worker = turn.state.workers.get(request.worker);
   if (!worker) return refuse("not_found", "There is no such worker.");
@@ -48,7 +47,7 @@ export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   return { ok: true };
 }
 
-/** Losing a worker takes everything from it; should that ever change, it stays. */
+/** Whether the worker holds no attempts. Losing a worker removes them all, so this is only a safeguard. */
 function isBare(state: State, worker: Worker): boolean {
   return worker.activeCount + worker.aheadCount === 0 && tasksOn(state, worker).length === 0;
 }

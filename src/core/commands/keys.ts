@@ -8,7 +8,7 @@ import type { Answer } from "../refusal.ts";
 import type { ClientKeys, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 
-/** The job a key stands for; null when it is new. */
+/** Finds the job that was created with this key. Returns null if the key is new. */
 export function findKey(state: State, key: RequestKey): Answer<{ job: number }> | null {
   if (key.kind === "user") {
     const found = state.userKeys.get(key.key);
@@ -64,7 +64,7 @@ export function rememberKey(state: State, key: RequestKey, job: number): void {
   forgetOld(client, before - limits.clientWindow, key.n - limits.clientWindow);
 }
 
-/** Drops numbers above `from` up to `to`; a long jump looks at what is there instead of counting. */
+/** Drops the numbers in (from, to]. After a long jump, it scans the stored numbers instead of the range. */
 function forgetOld(client: ClientKeys, from: number, to: number): void {
   if (to - from <= limits.clientWindow) {
     for (let n = Math.max(1, from + 1); n <= to; n++) client.recent.delete(n);

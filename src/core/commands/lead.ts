@@ -1,4 +1,4 @@
-// Who leads, in the journal: elections, hand-over, masters that joined, feature levels, snapshots, trims.
+// Records facts about masters: elections, handovers, membership, feature levels, snapshots, and trims.
 
 import type { Effect } from "../effect.ts";
 import type {
@@ -95,7 +95,7 @@ function applyResigned(state: State, entry: Resigned, effects: Effect[]): void {
   state.leader = null;
 }
 
-/** Of masters that did not say yet: those of version 0.1.0. */
+/** The feature levels assumed for masters that report none (version 0.1.0). */
 const firstLevels = [1, 1] as const;
 
 export interface JoinMasterRequest {
@@ -107,7 +107,7 @@ export interface JoinMasterRequest {
   readonly process?: ProcessId;
 }
 
-/** A standby has said hello (L6). What all masters can read may be written from now on (L11). */
+/** Records a standby's hello, and raises the feature level to the highest that all masters support (L11). */
 export function joinMaster(turn: Turn, request: JoinMasterRequest): Answer {
   const { kind: _, ...master } = request;
   const known = turn.state.masters.get(master.id);
@@ -122,7 +122,7 @@ export interface ForgetMasterRequest {
   readonly id: string;
 }
 
-/** Nothing waits any more for a master that has long been away; when it returns it joins anew. */
+/** Removes a long-absent master, so that nothing waits for it. If it returns, it joins again. */
 export function forgetMaster(turn: Turn, { id }: ForgetMasterRequest): Answer {
   const { masters, leader } = turn.state;
   if (masters.has(id) && leader?.id !== id) emit(turn, { kind: "masterLeft", v: 1, id });
@@ -149,7 +149,7 @@ export interface NoteSnapshotRequest {
   readonly file: string;
 }
 
-/** A snapshot is named once it is verified (A4). */
+/** Records a snapshot that has been verified. */
 export function noteSnapshot(turn: Turn, request: NoteSnapshotRequest): Answer {
   if (request.index <= turn.state.snapshotIndex) return { ok: true };
   const { index, digest, file } = request;
@@ -162,7 +162,7 @@ export interface TrimRequest {
   readonly below: number;
 }
 
-/** A trim is an entry, so that an old leader's wish trims nothing (A5). Never above the last snapshot. */
+/** Trims up to the last snapshot at most. A trim is an entry so that a deposed leader cannot trim (A5). */
 export function trim(turn: Turn, request: TrimRequest): Answer {
   const { state } = turn;
   if (request.below > state.snapshotIndex + 1) {

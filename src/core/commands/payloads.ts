@@ -1,4 +1,4 @@
-// Stored payloads and who uses them. A payload is freed by an entry, never by one master's judgement (A1).
+// Counts references to stored payloads. Only an entry frees a payload; no master does so on its own (A1).
 
 import { limits } from "../../protocol/limits.ts";
 import { bytesPerPayload, bytesPerUse } from "../columns.ts";
@@ -36,7 +36,7 @@ export function unuse(state: State, hash: string, uses: number): void {
   addTimer(state.timers, { at: freeAt(use), kind: "payload", hash });
 }
 
-/** A job leaves the state: its bundle is done with, the rest stays as long as the archive names it. */
+/** Releases a retiring job's bundle. Its other payloads are kept as long as the archive references them. */
 export function keepForArchive(state: State, job: Job): void {
   const { code } = job.spec;
   const bundle = code.kind === "function" ? code.bundle : "";
@@ -62,11 +62,11 @@ export function applyForgotten(state: State, entry: Forgotten, effects: Effect[]
 
 export interface FreePayloadsRequest {
   readonly kind: "freePayloads";
-  /** Stored but named by no entry, for longer than the grace time. */
+  /** Payloads that have been stored without any reference for longer than the grace period. */
   readonly hashes: readonly string[];
 }
 
-/** Frees what is stored and unused; what an entry has named meanwhile stays. */
+/** Frees the given payloads, except those that an entry has referenced in the meantime. */
 export function freePayloads(
   turn: Turn,
   request: FreePayloadsRequest,
@@ -82,7 +82,7 @@ function isUnused(state: State, hash: string, time: number): boolean {
   return use.uses <= 0 && freeAt(use) <= time;
 }
 
-/** When a payload that nothing uses may go. */
+/** The time at which an unused payload may be freed. */
 export function freeAt(use: PayloadUse): number {
   return use.freeSince + (use.bundle ? limits.archiveMs : limits.payloadGraceMs);
 }

@@ -1,4 +1,4 @@
-// Queues: named lines that jobs wait in. A queue comes into being with its first job (K9).
+// Creates and configures queues. A queue is created automatically by its first job (K9).
 
 import type { JobSpec, QueueSettings } from "../../protocol/model.ts";
 import type { Effect } from "../effect.ts";
@@ -37,7 +37,7 @@ export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
   return { ok: true };
 }
 
-/** Makes the job's queue with default limits where there is none. */
+/** Creates the job's queue with default limits if it does not exist. */
 export function ensureQueue(turn: Turn, spec: JobSpec): void {
   if (turn.state.queues.has(spec.queue)) return;
   emit(turn, {

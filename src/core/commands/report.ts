@@ -1,11 +1,11 @@
-// How attempts end. A worker reports; each item is judged against the state:
+// Handles a worker's report of finished attempts. Each item is checked against the state:
 //
-//   its latest attempt, assigned here     → it is the outcome, or the task tries again (K4)
-//   an ended task that still held amounts → they are free (K6)
-//   an older attempt's success, unfenced  → the first success recorded wins (K5)
-//   anything else                         → recorded long ago, or superseded: nothing
+//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried (K4)
+//   ended task that still holds amounts     → the amounts are released (K6)
+//   success of an older attempt, unfenced   → the first recorded success wins (K5)
+//   anything else                           → already recorded or superseded, and ignored
 //
-// A block in which all items are fresh and final goes into the journal as it came (W11).
+// If every item in a block is a current success, the block goes into the journal verbatim.
 
 import {
   decodeOutcomes,
@@ -44,7 +44,7 @@ import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 export interface ReportedBlock {
   readonly job: number;
   readonly bytes: Uint8Array;
-  /** Stored payloads that its values name inside, which nobody looks into here (K2). */
+  /** Stored payloads referenced inside the values. They are listed because the master never parses values. */
   readonly payloads?: readonly string[] | undefined;
 }
 
@@ -60,7 +60,7 @@ export interface ReportRequest {
     readonly count: number;
     readonly attempt: number;
   }[];
-  /** Stored payloads that the blocks name and that are not on the master's disk: those results are lost (A1). */
+  /** Stored payloads that the blocks reference but the master does not have. Those results are lost. */
   readonly gone?: readonly string[];
 }
 
@@ -68,7 +68,7 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   const worker = turn.state.workers.get(request.worker);
   if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
   if (request.n <= worker.reports) return { ok: true };
-  // Reports are recorded up to a number: one that is missing before this one would be taken for recorded.
+  // Only the highest report number is stored, so a skipped report would be mistaken for a recorded one.
   if (request.n > worker.reports + 1) {
     return refuse("conflict", `Report ${request.n} came before report ${worker.reports + 1}.`);
   }
@@ -79,7 +79,7 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   return { ok: true };
 }
 
-/** Judges each item of a block; also for what an earlier incarnation of the worker left behind. */
+/** Processes each item of a block, which may have been left by an earlier incarnation of the worker. */
 export function reportBlock(
   turn: Turn,
   worker: Worker,
@@ -87,7 +87,7 @@ export function reportBlock(
   gone: readonly string[],
 ): void {
   const job = turn.state.jobs.get(number);
-  if (!job) return; // A3: below the counter it is recorded and retired; above it nobody knows it.
+  if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
   if (gone.length === 0 && isFreshAndFinal(job, worker, columns)) {
@@ -100,13 +100,13 @@ export function reportBlock(
   judgeItems(turn, worker, job, { items, payloads });
 }
 
-/** A success whose value is not there is none: the task runs again, uncharged. */
+/** A success whose stored value is missing does not count: the task runs again, uncharged. */
 function withoutGone(item: OutcomeItem, gone: readonly string[]): OutcomeItem {
   if ((item.code & storedBit) === 0 || !gone.includes(decodeStored(item.value).hash)) return item;
   return { ...item, code: endReasons.resultLost.code, value: new Uint8Array(0) };
 }
 
-/** True when the block can stand in the journal as it is: rising tasks, each current, all succeeded. */
+/** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
 function isFreshAndFinal(job: Job, worker: Worker, columns: OutcomeColumns): boolean {
   let previous = -1;
   for (let i = 0; i < columns.count; i++) {
@@ -147,12 +147,12 @@ function recordOutcomes(
   }
 }
 
-/** Tasks that a report settles itself; what is more comes in slices (K7). */
+/** The most dependent tasks that a report settles immediately. Larger numbers are settled later, in slices. */
 const settledAtOnce = 1_024;
 
 interface Judged {
   readonly items: readonly OutcomeItem[];
-  /** Which of the items names which is not known: all are kept if any of these is recorded. */
+  /** It is not known which item references which payload, so all are kept if any item is recorded. */
   readonly payloads: readonly string[];
 }
 
@@ -160,7 +160,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, payloads }: J
   const final: OutcomeItem[] = [];
   const taken = new Set<number>();
   const released: number[] = [];
-  /** A second attempt of a task is judged by what the first one made of it. */
+  /** Further attempts of the same task, which are judged after the first one has been applied. */
   const second: OutcomeItem[] = [];
   let stop = false;
   for (const item of items) {
@@ -233,9 +233,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: OutcomeItem): void
   });
 }
 
-/**
- * Exponential back-off between half and all of its ceiling; the jitter is a hash of job, task and attempt (T3).
- */
+/** Exponential backoff, between 50% and 100% of its ceiling. The jitter is a hash of job, task, and attempt. */
 export function backoff(job: Job, task: number, attempt: number, failures: number): number {
   const { backoffMs, backoffMaxMs } = job.spec.retry;
   let ceiling = Math.min(backoffMs, backoffMaxMs);
@@ -278,7 +276,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   endJobIfDone(state, job, effects);
 }
 
-/** An older attempt won: the one that runs now is ended by its worker. */
+/** Cancels the task's current attempt, because an older attempt succeeded first. */
 function cancelTwin(job: Job, task: number, effects: Effect[]): void {
   effects.push({
     kind: "cancel",
@@ -320,7 +318,7 @@ export function applyReported(state: State, entry: Reported, effects: Effect[]):
 
 // ── given back ───────────────────────────────────────────────────────────────────────────
 
-/** Recalled or declined attempts that never started: back into their class, uncharged (W8). */
+/** Makes tasks ready again, uncharged, whose attempts were recalled or declined before they started. */
 function giveBack(turn: Turn, worker: Worker, range: ReportRequest["returned"][number]): void {
   const job = turn.state.jobs.get(range.job);
   if (!job) return;

@@ -1,6 +1,7 @@
-// How work ends that nobody finished: cancelled by a person, stopped after a failure, or because what it
-// needs did not succeed. A job is marked first (nothing of it is assigned any more); then its tasks end in
-// slices, so that no turn is long (K7). What runs holds its amounts until its worker says it is over (K6).
+// Ends unfinished tasks after a cancellation, a failure, or a failed dependency, and wakes tasks whose
+// dependencies succeeded. A job is first marked as stopping, so that no more of its tasks are assigned. Its
+// tasks then end in slices, to keep turns short (K7). A running attempt holds its amounts until its worker
+// reports that it is over.
 
 import { limits } from "../../protocol/limits.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
@@ -24,7 +25,7 @@ export interface CancelJobRequest {
   readonly kind: "cancelJob";
   readonly job: number;
   readonly reason: "cancelled" | "clientGone";
-  /** Why, for people. */
+  /** The reason that the user gave. */
   readonly said?: string | undefined;
 }
 
@@ -39,7 +40,7 @@ export interface CancelTaskRequest {
   readonly kind: "cancelTask";
   readonly job: number;
   readonly task: number;
-  /** What the task ends with, as JSON (TaskError), where somebody said why. */
+  /** The task's error as JSON (TaskError), if the user gave a reason. */
   readonly error?: Uint8Array | undefined;
 }
 
@@ -77,12 +78,12 @@ export function applyJobStopping(state: State, entry: JobStopping, effects: Effe
   endJobIfDone(state, job, effects);
 }
 
-/** Old entries have no such field, and most new ones need none. */
+/** Omits an empty reason. Old entries lack the field, and most new ones do not need it. */
 function saying(said: string | undefined): { readonly said?: string } {
   return said === undefined || said === "" ? {} : { said };
 }
 
-/** What a stopped job costs beside its tasks, in tasks. */
+/** The fixed cost of sweeping a job, measured in tasks. */
 const jobWeight = 10;
 
 /** Ends as many tasks of a stopping job as this turn has time for; the others follow in the next ones. */
@@ -97,8 +98,10 @@ export function sweepSlice(turn: Turn, job: Job): void {
   if (count > 0) sweep(turn, job, first, count, job.stopping.reason);
 }
 
-/** Ends the unended tasks of a range. What is paired with them is settled later, not here: a long chain of jobs
- * would else be one deep recursion and one long turn (K7). */
+/**
+ * Ends the unfinished tasks in a range. Paired tasks are settled later, because a long chain of jobs would
+ * otherwise cause deep recursion and a long turn.
+ */
 export function sweep(
   turn: Turn,
   job: Job,
@@ -112,7 +115,7 @@ export function sweep(
   settlePairedLater(turn.state, job, first);
 }
 
-/** Tasks of jobs paired with this one, from the first on, are looked at slice by slice. */
+/** Schedules the tasks of paired jobs, starting at `first`, to be settled in slices. */
 export function settlePairedLater(state: State, job: Job, first: number): void {
   for (const number of job.paired) {
     state.unsettled.set(number, Math.min(first, state.unsettled.get(number) ?? first));
@@ -157,7 +160,7 @@ export function applySwept(state: State, entry: Swept, effects: Effect[]): void 
 
 // ── waiting for other jobs ───────────────────────────────────────────────────────────────
 
-/** Tasks of jobs paired with this one may start or end, now that these have ended. */
+/** Wakes or ends the tasks of paired jobs that were waiting for this range. */
 export function settlePaired(turn: Turn, job: Job, first: number, count: number): void {
   for (const number of [...job.paired]) {
     const dependent = turn.state.jobs.get(number);
@@ -165,7 +168,7 @@ export function settlePaired(turn: Turn, job: Job, first: number, count: number)
   }
 }
 
-/** Decides on the job's waiting tasks in the range: they start, end, or go on waiting. */
+/** Decides whether each waiting task in the range becomes ready, ends, or keeps waiting. */
 export function settle(turn: Turn, job: Job, first: number, count: number): void {
   if (job.stopping !== null || job.ended !== "") return;
   const verdict = waitsForJobs(turn.state, job);
@@ -184,7 +187,7 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
   }
 }
 
-/** What the jobs it waits for as a whole say: mode all. */
+/** The combined status of the job's dependencies in mode `all`. */
 function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
   let waits = false;
   for (const number of job.waitsFor) {
@@ -195,7 +198,7 @@ function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
   return waits ? "waits" : "free";
 }
 
-/** What the tasks of the same number say: mode each. */
+/** The combined status of the task's dependencies in mode `each`: the upstream tasks with the same number. */
 function fateOf(state: State, job: Job, task: number): "starts" | "ends" | "waits" {
   if (stateOf(job.tasks, task) !== taskState.waiting) return "waits";
   let fate: "starts" | "ends" | "waits" = "starts";

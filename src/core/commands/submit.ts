@@ -1,5 +1,5 @@
-// How a job comes into being: created, given its inputs in parts, closed (K1). Keys make each step safe to
-// repeat (K8): the same key and body give the same job, another body is refused.
+// Creates a job, adds its inputs in parts, and closes it (K1). Every step is safe to repeat: the same key and
+// body return the same job, and the same key with a different body is refused.
 
 import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
@@ -43,7 +43,7 @@ export interface SubmitRequest {
   readonly open: boolean;
   readonly key: RequestKey | null;
   readonly parts: readonly PartInput[];
-  /** Dependencies that are retired already: their ids and how they ended. */
+  /** The final states of dependencies that are already retired, by job id. */
   readonly archived: ReadonlyMap<string, string>;
   readonly strictQueues: boolean;
 }
@@ -96,8 +96,8 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
 }
 
 /**
- * P7: past the limit a submit is told to come back. A queue takes what comes until it is full: one part may hold
- * more tasks than it allows, and would never fit.
+ * Refuses a submit that exceeds the memory limit or finds its queue full (P7). A queue that is not full
+ * accepts any part, because a part with more tasks than the queue's limit could otherwise never be accepted.
  */
 function roomFor(state: State, name: string, parts: readonly PartInput[]): Refusal | undefined {
   const each = bytesPerPart + bytesPerInput;
@@ -124,7 +124,7 @@ function checkDependencies(state: State, request: SubmitRequest): Refusal | unde
     if (ended === undefined) {
       return refuse("unknown_dependency", `The job it waits for, ${job}, does not exist.`);
     }
-    // Its tasks are not in the state any more: which of them succeeded nobody can decide here.
+    // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
     if (mode === "each" && ended !== "succeeded") {
       const hint =
         "Retry the failed tasks of that job, and pair with the job that the retry makes.";
@@ -264,7 +264,7 @@ function addPart(turn: Turn, job: number, partNumber: number, input: PartInput):
 
 export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
-  // A copy: these bytes may be a view into a whole batch or request, and the state keeps them for long.
+  // Copy the bytes: they may be a view into a whole batch or request, which the state must not keep alive.
   const bytes = new Uint8Array(entry.bytes);
   const first = job.tasks.count;
   growColumns(job.tasks, entry.count);
@@ -318,7 +318,7 @@ export function isFree(state: State, job: Job): boolean {
 export interface CloseRequest {
   readonly kind: "close";
   readonly job: number;
-  /** How many parts the client sent, if it says so: one missing or too many is refused. */
+  /** The number of parts that the client sent, if given. A mismatch is refused. */
   readonly parts: number | null;
 }
 
@@ -328,7 +328,7 @@ export function close(turn: Turn, request: CloseRequest): Answer {
   if (request.parts !== null && request.parts > job.parts.length) {
     return refuse("part_gap", `Job ${job.id} has ${job.parts.length} parts, not ${request.parts}.`);
   }
-  // Whoever sent fewer has other inputs in mind than the job has: a key was used for both.
+  // A client that sent fewer parts has different inputs, so one key was used for two submissions.
   if (request.parts !== null && request.parts < job.parts.length) {
     return refuse(
       "conflict",

@@ -1,5 +1,6 @@
-// Workers come, fall silent, drain and are lost. Losing one makes its tasks ready again at once (P4); only
-// attempts that could have been running are charged a death, and three deaths are poison (W9).
+// Handles the life cycle of a worker: registration, silence, draining, and loss. The tasks of a lost worker
+// become ready again immediately (P4). Only attempts that could have been running are charged with the death,
+// and a task charged with three deaths is poison (W9).
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
@@ -31,17 +32,17 @@ export type StartedAttempt = readonly [job: number, task: number, attempt: numbe
 export interface RegisterRequest {
   readonly kind: "register";
   readonly info: WorkerInfo;
-  /** The session of the incarnation known so far still answers (W10). */
+  /** Whether the session of the previously known incarnation still responds. */
   readonly otherAnswers: boolean;
-  /** Reports of this incarnation that it knows to be recorded, for a leader that does not (any more). */
+  /** The highest report number that the worker knows to be recorded. The leader may have forgotten it. */
   readonly recorded?: number;
-  /** Attempts of the incarnation known so far that had started, as far as anyone heard. */
+  /** Attempts of the previous incarnation that are known to have started. */
   readonly started: readonly StartedAttempt[];
-  /** Ends that the incarnation known so far had written down: they count before it is called lost (W6). */
+  /** Outcomes spooled by the previous incarnation. They are recorded before it is declared lost. */
   readonly ends?: readonly ReportedBlock[];
-  /** Stored payloads that `ends` name and that are not on the master's disk (A1). */
+  /** Stored payloads that `ends` references but the master does not have. */
   readonly gone?: readonly string[];
-  /** It leaves by its own wish: it gets nothing, not even in this turn. */
+  /** Set if the worker is shutting down. It gets no work, not even in this turn. */
   readonly leaving?: { readonly deadlineMs: number };
 }
 
@@ -67,11 +68,11 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   const worker = known?.number ?? state.nextWorker;
   emit(turn, { kind: "workerRegistered", v: 1, worker, info });
   const { recorded = 0 } = request;
-  // A life that was forgotten, or that another one stood for meanwhile, goes on counting where it was.
+  // An incarnation that was forgotten, or temporarily replaced, continues its own report numbering.
   if ((!known || another) && recorded > 0)
     emit(turn, { kind: "reported", v: 1, worker, n: recorded });
   const anew = state.workers.get(worker);
-  // Draining is a word about the machine, not about one process on it; unless that process was to leave.
+  // A drain applies to the machine and survives a restart, unless it told the process to exit.
   const { leaving } = request;
   if (anew && leaving && !(isDraining(anew) && anew.drainExit)) {
     changeTo(turn, anew, "draining", { deadline: deadlineOf(turn, leaving), exit: true });
@@ -99,7 +100,7 @@ export function applyWorkerRegistered(
     known.info = info;
     known.term = state.term;
     setTotal(known, total);
-    // One that was told to leave and came back from its silence is still leaving.
+    // A worker that was told to leave is still leaving when it returns from silence.
     const leaves = known.drainExit || known.drainDeadline > 0;
     if (known.state === "suspect") known.state = "active";
     else if (isAway(known)) known.state = leaves ? "draining" : "active";
@@ -143,7 +144,7 @@ export function applyWorkerRegistered(
   state.nextWorker = Math.max(state.nextWorker, entry.worker + 1);
 }
 
-/** That it registers with a new leader is no news of it. */
+/** Adds a timeline note, unless the worker is merely registering with a new leader. */
 function noteRegistered(known: Worker | undefined, info: WorkerInfo, effects: Effect[]): void {
   const same = known?.info.incarnation === info.incarnation;
   if (same && known.state !== "suspect" && !isAway(known)) return;
@@ -165,7 +166,7 @@ export interface WorkerNewsRequest {
   readonly news: "silent" | "heard";
 }
 
-/** Suspect and heard again are entries, because placement reads the state and nothing else (S1). */
+/** Records that a worker went silent or is back. This is an entry because placement reads only the state. */
 export function workerNews(turn: Turn, request: WorkerNewsRequest): Answer {
   const worker = turn.state.workers.get(request.worker);
   if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
@@ -174,7 +175,7 @@ export function workerNews(turn: Turn, request: WorkerNewsRequest): Answer {
   return { ok: true };
 }
 
-/** What is known of its drain stays. */
+/** Changes the worker's state and keeps its drain settings. */
 function change(turn: Turn, worker: Worker, to: WorkerChanged["state"]): void {
   const { drainDeadline: deadline, drainExit: exit, drainReason: reason } = worker;
   changeTo(turn, worker, to, { deadline, exit, reason });
@@ -196,9 +197,9 @@ export interface LoseWorkerRequest {
   readonly worker: number;
   readonly incarnation: string;
   readonly reason: string;
-  /** A goodbye: nothing ran any more. */
+  /** The worker said goodbye, so nothing was running on it. */
   readonly gone: boolean;
-  /** Lost by silence alone, without a goodbye or a confirmed exit: the brake counts these (L8). */
+  /** The only evidence is silence, with no goodbye or confirmed exit. The brake applies to such losses. */
   readonly silent: boolean;
   readonly started: readonly StartedAttempt[];
 }
@@ -214,7 +215,7 @@ export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: b
   return { ok: true, braked: false };
 }
 
-/** L8: when many fall silent at once, doubt ourselves first: their work waits, at most a minute. */
+/** If many workers go silent at once, the leader may be at fault. Their loss is delayed up to a minute (L8). */
 function holdsBrake(turn: Turn, worker: Worker): boolean {
   const { state } = turn;
   if (state.brakeUntil > turn.time) return true;
@@ -262,7 +263,7 @@ function loseWorker(
   }
 }
 
-/** W9: three deaths by different workers; where fewer could ever run it, by all of those. */
+/** Poison means three deaths on different workers or, if fewer workers could run the task, on all of them. */
 function isPoison(state: State, number: number, deaths: readonly number[]): boolean {
   const job = state.jobs.get(number);
   if (!job || deaths.length < limits.deathsMax) return false;
@@ -275,8 +276,9 @@ function isPoison(state: State, number: number, deaths: readonly number[]): bool
 }
 
 /**
- * Attempts that are known to have started, or that nobody can say of: those that held amounts. None of a worker
- * that this term's leader never heard: where the master died too, a machine or a person ended them all.
+ * The attempts charged with a worker's death: those known to have started, and those that held amounts and so
+ * may have started. None are charged if the worker never registered in this term. If the master died too, the
+ * likely cause is a machine failure or an operator, not a task.
  */
 function chargedDeaths(
   state: State,
@@ -289,12 +291,12 @@ function chargedDeaths(
   for (const [number, task, attempt] of started) {
     const job = state.jobs.get(number);
     if (!job || !isAssignedTo(job, task, worker)) continue;
-    // That an earlier attempt had started says nothing of this one, which may still wait there.
+    // An earlier attempt started, but the current one may still be waiting on the worker.
     if (attemptOf(job.tasks, task) !== attempt) continue;
     charged.push([number, task]);
     counted.set(number, (counted.get(number) ?? new Set()).add(task));
   }
-  // Orders run in the order sent: of the rest, the first ones that held amounts may have been running.
+  // Attempts run in the order sent, so the first of the remaining ones may have been running.
   const left = new Map<number, number>();
   for (const [job, active] of worker.active) left.set(job, active - (counted.get(job)?.size ?? 0));
   for (const { job: number, first, count } of tasksOn(state, worker)) {
@@ -378,7 +380,7 @@ function lostAttempt(job: Job, worker: Worker, task: number): Effect {
   };
 }
 
-/** As it is shown: a drain without an end, of which the worker stays, is a cordon. */
+/** The state shown to users. A drain with no deadline and no exit is shown as a cordon. */
 export function shownState(worker: Worker): WorkerState {
   const stays = isDraining(worker) && !worker.drainExit && worker.drainDeadline === 0;
   return stays ? "cordoned" : worker.state;
@@ -392,9 +394,9 @@ export interface DrainRequest {
   readonly deadlineMs: number;
   readonly exit: boolean;
   readonly undo: boolean;
-  /** Why, for people. */
+  /** The reason that the user gave. */
   readonly reason?: string | undefined;
-  /** The wish of this process alone; without it a word about the machine. */
+  /** Limits the request to this process. Without it, the request applies to the machine. */
   readonly incarnation?: string;
 }
 
@@ -407,7 +409,7 @@ export function drain(turn: Turn, request: DrainRequest): Answer {
     return refuse("conflict", `Worker ${worker.info.id} is ${worker.state}.`);
   }
   if (request.undo) {
-    // A suspect worker stays suspect: only what a drain has done is undone.
+    // Only the drain is undone, so a suspect worker stays suspect.
     if (isDraining(worker)) changeTo(turn, worker, "active", { deadline: 0, exit: false });
     return { ok: true };
   }
@@ -420,7 +422,7 @@ function deadlineOf(turn: Turn, { deadlineMs }: { readonly deadlineMs: number })
   return deadlineMs === 0 ? 0 : turn.time + deadlineMs;
 }
 
-/** A word about the machine: whatever runs on it next gets nothing either, until it is taken back. */
+/** Whether the drain also applies to later incarnations of the worker, until it is undone. */
 function keepsOut(worker: Worker): boolean {
   return isDraining(worker) && !worker.drainExit;
 }
@@ -429,7 +431,7 @@ function isDraining(worker: Worker): boolean {
   return worker.state === "draining" || worker.state === "drained";
 }
 
-/** A draining worker that holds nothing any more is drained. */
+/** Marks draining workers as drained once they hold no attempts. */
 export function finishDrains(turn: Turn): void {
   for (const worker of turn.state.workers.values()) {
     const empty = worker.activeCount === 0 && worker.aheadCount === 0;
@@ -440,7 +442,7 @@ export function finishDrains(turn: Turn): void {
 export function applyWorkerChanged(state: State, entry: WorkerChanged, effects: Effect[]): void {
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const drains = (name: string) => name === "draining" || name === "drained";
-  // Whatever of a drain changed, the worker is told: it keeps the deadline (T2).
+  // The worker enforces the deadline, so it is notified of every change to its drain.
   const told =
     drains(entry.state) !== drains(worker.state) ||
     (drains(entry.state) &&

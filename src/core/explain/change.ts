@@ -1,6 +1,5 @@
-// The smallest change that would let a ready task run: nothing where time alone helps. Each step is what a person
-// can do with one command; all of them are needed, and when they are done placement assigns the task (a test holds
-// it to that).
+// Finds the smallest change that would let a ready task run, or none if waiting is enough. Each step takes
+// one command. All steps are needed, and once they are done, placement assigns the task (a test checks this).
 
 import type { Amounts, Labels } from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
@@ -12,15 +11,15 @@ import type { InLine } from "./in-line.ts";
 export type Change =
   | { readonly kind: "resume"; readonly queue: string }
   | { readonly kind: "runningMax"; readonly queue: string; readonly to: number }
-  /** A worker that drains takes work again. */
+  /** Let a draining worker take work again. */
   | { readonly kind: "undrain"; readonly worker: string }
-  /** A worker that lacks labels is started anew with them. */
+  /** Restart a worker with the labels that it lacks. */
   | { readonly kind: "label"; readonly worker: string; readonly labels: Labels }
-  /** Another worker, at least so large. */
+  /** Add a worker of at least this size. */
   | { readonly kind: "worker"; readonly amounts: Amounts; readonly labels: Labels };
 
 export function smallestChange(state: State, job: Job, line: InLine): readonly Change[] {
-  // A key's other attempts must end first, whatever is changed.
+  // No change helps until other attempts with the same concurrency key have ended.
   if (keyRoom(state, job) === 0) return [];
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const steps: Change[] = [];
@@ -31,13 +30,13 @@ export function smallestChange(state: State, job: Job, line: InLine): readonly C
   if (full) steps.push({ kind: "runningMax", queue: queue.name, to: running + 1 });
   const where = whereItRuns(state, job);
   if (where === "later") {
-    // Other tasks keep it waiting, here or in the line: more room helps at once only who is next.
+    // Other tasks are in the way. An extra worker helps immediately only if this task is next.
     return steps.length > 0 || line.tasks > 0 ? steps : [anotherWorker(job)];
   }
   return where === "now" ? steps : [...steps, where];
 }
 
-/** "now": a worker would take it; "later": one will, by itself; else what makes one take it. */
+/** Whether a worker would take the task now or later without intervention. Otherwise, the change needed. */
 function whereItRuns(state: State, job: Job): "now" | "later" | Change {
   const own = state.classes.get(job.classKey) ?? makeClass(job);
   const workers = [...state.workers.values()].filter(

@@ -1,5 +1,5 @@
-// Why a task is where it is (P6, S5): at least one reason for every task that is not running, each from the
-// very filter or rule that decides. What lies ahead of it: outlook.ts.
+// Explains the state of a task. Every task that is not running gets at least one reason, taken from the same
+// filter or rule that holds it back (P6, S5). For forecasts, see outlook.ts.
 
 import { endReason, taskState, taskStates } from "../../protocol/model.ts";
 import type { TaskState } from "../../protocol/model.ts";
@@ -19,19 +19,19 @@ export interface Explanation {
 
 export interface Reason {
   readonly rule: string;
-  /** A sentence; of a filter, what it says of each of the workers: "no gpu (1 needed)". */
+  /** A sentence or, for a filter, a phrase about each of the workers: "no gpu (1 needed)". */
   readonly text: string;
-  /** Ids of the workers it speaks of. */
+  /** The ids of the workers that the reason applies to. */
   readonly workers: readonly string[];
 }
 
-/** What workers say and no journal has; left out where the caller does not know. */
+/** Facts that workers report and the journal does not hold. The caller omits those it does not know. */
 export interface Said {
-  /** Whether the attempt runs. */
+  /** Whether the attempt is running. */
   readonly started?: boolean;
-  /** Workers that can start nothing, by number, and why. */
+  /** Workers that cannot start anything: worker number → reason. */
   readonly ailing?: ReadonlyMap<number, string>;
-  /** The attempt ran: why its result cannot be stored yet. */
+  /** The reason that the result of a finished attempt cannot be stored yet. */
   readonly unstored?: string | undefined;
 }
 
@@ -103,7 +103,7 @@ function assigned(state: State, job: Job, task: number, said: Said): Reason[] {
   return why && !silent ? [there, why] : [there];
 }
 
-/** Why there: what placement goes by, as far as the state still shows it. */
+/** Explains why placement chose this worker, as far as the current state still shows it. */
 function chosen(state: State, job: Job, task: number): Reason | undefined {
   const worker = state.workers.get(workerOf(job.tasks, task));
   if (!worker) return undefined;
@@ -129,7 +129,7 @@ function preferredOf(job: Job, worker: Worker): string[] {
     .map((name) => `${name}=${preferred[name]}`);
 }
 
-/** The end of its back-off, in cluster time. */
+/** The end of the task's backoff, in cluster time. */
 export function dueOf(job: Job, task: number): number {
   return job.createdTime + (job.tasks.run?.since[task] ?? 0);
 }
@@ -196,7 +196,7 @@ function ready(state: State, job: Job, ailing: Said["ailing"]): Reason[] {
   return [...reasons, ...byWorkers(state, job, ailing)];
 }
 
-/** Which filter refused which workers; or that it is next. */
+/** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
 function byWorkers(state: State, job: Job, ailing: Said["ailing"] = new Map()): Reason[] {
   const workers = [...state.workers.values()].filter((worker) => worker.state !== "gone");
   if (workers.length === 0) {
@@ -221,7 +221,7 @@ function byWorkers(state: State, job: Job, ailing: Said["ailing"] = new Map()): 
     entry.workers.push(worker.info.id);
     refused.set(key, entry);
   }
-  // Most workers first: what keeps many away tells more than what ails one.
+  // The reason that rules out the most workers is the most informative, so it comes first.
   const reasons = [...refused]
     .map(([key, { filter, workers: ids }]) => reason(filter, key.slice(key.indexOf("\n") + 1), ids))
     .toSorted((a, b) => b.workers.length - a.workers.length);
@@ -239,12 +239,12 @@ function byWorkers(state: State, job: Job, ailing: Said["ailing"] = new Map()): 
   return reasons;
 }
 
-/** Without a reason where whoever asks has told it already. */
+/** `why` is empty if the caller has already shown the reason. */
 function ailingText(why: string): string {
   return why === "" ? "it can start nothing now" : `it can start nothing now: ${why}`;
 }
 
-/** The first ones, and how many there are besides. */
+/** Lists the first five ids and counts the rest. */
 export function listed(ids: readonly string[]): string {
   const shown = ids.slice(0, 5).join(", ");
   return ids.length > 5 ? `${shown} and ${ids.length - 5} more` : shown;

@@ -1,6 +1,6 @@
-// When a task will start, as far as measured run times tell: what goes first and what runs already, divided by the
-// slots of the workers that may take it and by the queue's share of them. A forecast, not a promise: it is said
-// with what it rests on, and where nothing was measured it says so.
+// Estimates when a task will start, from measured run times. The running work and the work ahead of the task
+// are divided by the queue's share of the suitable slots. The text states what the estimate is based on, or
+// that nothing has been measured yet.
 
 import { fitCount, slotCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
@@ -8,18 +8,18 @@ import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
 export interface Forecast {
-  /** Null when nobody can say. */
+  /** Null if no estimate is possible. */
   readonly ms: number | null;
   readonly text: string;
 }
 
-/** Newest jobs whose run times speak for others of the same task. */
+/** The number of recent jobs that are searched for run times of the same task. */
 const alikeMax = 1_000;
 
-/** By name of the task, in microseconds: of the newest job that has any. */
+/** Task name → mean run time in microseconds, from the newest job that has one. */
 type RunTimes = ReadonlyMap<string, number>;
 
-/** Of a ready task that nothing but other tasks keeps waiting. */
+/** The forecast for a ready task that is waiting only for other tasks. */
 export function forecast(
   state: State,
   job: Job,
@@ -54,7 +54,7 @@ export function forecast(
   };
 }
 
-/** Of one that a moment in cluster time lets go on. */
+/** The forecast for a task that becomes ready at a known cluster time. */
 export function forecastAt(due: number, time: number): Forecast {
   const ms = Math.max(0, due - time);
   return { ms, text: `It is ready in ${lasting(ms)}.` };
@@ -69,12 +69,12 @@ function unmeasured(job: Job): Forecast {
   return { ms: null, text };
 }
 
-/** Of the job's own ended attempts, else of another job of the same task. */
+/** The mean run time of this job's attempts or, if it has none, of another job of the same task. */
 function meanMicros(job: Job, known: RunTimes): number | undefined {
   return job.runCount > 0 ? ownMean(job) : known.get(job.spec.task);
 }
 
-/** Looked up once for a whole line: it may be of a hundred thousand jobs. */
+/** Computed once per forecast, because 100,000 jobs may be ahead of the task. */
 function runTimes(state: State): RunTimes {
   const known = new Map<string, number>();
   const last = Math.max(0, state.nextJob - 1 - alikeMax);
@@ -91,7 +91,7 @@ function ownMean({ runMicros, runCount }: Job): number {
   return Math.ceil(runMicros / runCount);
 }
 
-/** Half of what runs now, on the average, and all that stands in line there. */
+/** The work left on a worker, in microseconds: half of each running attempt plus everything sent ahead. */
 function leftOn(
   state: State,
   worker: Worker,
@@ -111,7 +111,7 @@ function leftOn(
   return micros;
 }
 
-/** Its queue's weight among all that have something ready. */
+/** The weight of the job's queue, and the total weight of all unpaused queues with ready tasks. */
 function shareOf(state: State, job: Job): { readonly own: number; readonly all: number } {
   const names = new Set([...state.classes.values()].map(({ queue }) => queue)).add(job.spec.queue);
   let all = 0;
@@ -127,7 +127,7 @@ export function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? "" : "s"}`;
 }
 
-/** Rounded as people say it. */
+/** Formats a duration, rounded up to a natural unit. */
 export function lasting(ms: number): string {
   if (ms < 1_000) return "less than a second";
   const seconds = Math.ceil(ms / 1_000);

@@ -1,5 +1,5 @@
-// What goes before a ready task (S3): more urgent tasks of its queue, then older ones, as far as they want the
-// same workers. Counted, not estimated; placement itself never asks.
+// Counts the tasks that go before a ready task: higher-priority and older tasks in its queue that compete for
+// the same workers. Placement itself never uses this count.
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
@@ -15,11 +15,11 @@ export interface Before {
 export interface InLine {
   readonly before: readonly Before[];
   readonly tasks: number;
-  /** Other jobs among them. */
+  /** The number of other jobs in `before`. */
   readonly jobs: number;
 }
 
-/** Looks at a worker that one question may cost; classes beyond them count as going first. */
+/** The budget of worker checks per call. Once it is spent, the remaining classes are assumed to compete. */
 const looksMax = 20_000;
 
 export function inLine(state: State, job: Job, task: number, takers: readonly Worker[]): InLine {

@@ -1,5 +1,5 @@
-// What lies ahead of a task that waits: what goes before it, when it may start, and the smallest change that would
-// let it. Dearer than `explain`, and asked by people only.
+// The outlook for a waiting task: what goes before it, when it may start, and the smallest change that would
+// let it run. This costs more than `explain` and is computed only when a user asks.
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
@@ -15,11 +15,11 @@ import { inLine } from "./in-line.ts";
 import type { InLine } from "./in-line.ts";
 
 export interface Outlook {
-  /** Of a ready task: what goes before it. */
+  /** The tasks that go first. Null unless the task is ready. */
   readonly line: InLine | null;
-  /** Null where nothing tells, as for one that waits for another job. */
+  /** Null if there is no basis for one, as when the task waits for another job. */
   readonly forecast: Forecast | null;
-  /** All of it is needed; empty where time alone helps. */
+  /** The steps to take, all of which are needed. Empty if waiting is enough. */
   readonly change: readonly Change[];
 }
 

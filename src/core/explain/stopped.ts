@@ -1,9 +1,9 @@
-// Why a job was stopped before all its tasks had ended, in words for people.
+// Describes why a job was stopped before all its tasks had ended.
 
 import { endReason } from "../../protocol/model.ts";
 import type { Stopped } from "../state.ts";
 
-/** To be read after "is stopped:". */
+/** Returns a clause that can follow "is stopped:". */
 export function stoppedText({ reason, said }: Stopped): string {
   const text = textOf(reason);
   return said === undefined ? text : `${text}: ${said}`;

@@ -1,32 +1,32 @@
-// Ready tasks that time alone will not start: somebody has to do something. Placement never asks; it is for people, who
-// are told before they ask why. There may be ten thousand classes, so a look is bounded.
+// Finds ready tasks that will never start without intervention, so that users can be warned. Placement does
+// not use this. There may be 10,000 classes, so the search has a budget.
 
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
 
-/** Workers that can start nothing, by number, and why. */
+/** Workers that cannot start anything: worker number → reason. */
 type Ailing = ReadonlyMap<number, string>;
 
-/** Ready tasks whose needs are equal, of whatever queue. */
+/** Ready tasks with equal needs, across all queues. */
 export interface StuckTasks {
-  /** The oldest job of them that was met. */
+  /** The oldest job found. */
   readonly job: Job;
   readonly jobs: number;
   readonly tasks: number;
 }
 
-/** Classes that one look may meet, and looks at a worker that it may cost. */
+/** The most classes visited, and the most worker checks made, in one call. */
 const classesMax = 50_000;
 const looksMax = 50_000;
 
-/** Whether the job's ready tasks wait for more than time: their queue is paused, or no worker will take them. */
+/** Whether the job's queue is paused or no worker can take its tasks. */
 export function isStuck(state: State, job: Job, ailing: Ailing): boolean {
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   return paused || !workersOf(state, ailing).some((worker) => couldEverRun(state, job, worker));
 }
 
-/** Of queues that are not paused: those that no worker will take. Most tasks first. */
+/** The tasks in unpaused queues that no worker can take, largest group first. */
 export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] {
   const workers = workersOf(state, ailing);
   const found = new Map<string, StuckTasks | null>();
@@ -52,7 +52,7 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
     .toSorted((a, b) => b.tasks - a.tasks || a.job.number - b.job.number);
 }
 
-/** Those that take work, or will in a moment by themselves. */
+/** The workers that take work now or are expected to shortly. */
 function workersOf(state: State, ailing: Ailing): Worker[] {
   return [...state.workers.values()].filter(
     ({ state: word, number }) => (word === "active" || word === "suspect") && !ailing.has(number),

@@ -1,5 +1,5 @@
-// What may be sent ahead of time, and what gives way (W8). `place` asks before it sends, `recallsFor` before it
-// recalls: both ask the same, or attempts would be sent back and forth for ever.
+// Decides which tasks may be sent ahead and which must give way (W8). Sending and recalling must use the same
+// rules, or attempts would bounce back and forth forever.
 
 import { limits } from "../../protocol/limits.ts";
 import { present } from "../invariants.ts";
@@ -7,12 +7,13 @@ import { firstOf } from "../job-line.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { isEligible, queueRoom } from "./filters.ts";
 
-/** Classes that one going ahead is held against: the first ones, so that a turn stays short. */
+/** Only this many stuck classes are checked before sending ahead, to keep turns short. */
 export const stuckClassesMax = 8;
 
 /**
- * Attempts to send ahead per slot: at most 100 ms of measured run time, at most 1,024, and never more than
- * have ended already, so that it grows by doubling. None of jobs that must not wait in a line (W8).
+ * The number of attempts to send ahead per slot: at most 100 ms of measured run time, and under 1,024. It
+ * never exceeds the number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency
+ * key or a group.
  */
 export function aheadDepth(job: Job): number {
   if (job.runCount === 0 || job.spec.concurrency !== null || job.spec.group !== null) return 0;
@@ -22,8 +23,8 @@ export function aheadDepth(job: Job): number {
 }
 
 /**
- * True when tasks of the job must not stand in line at this worker, because a class that found no room could
- * take the slot that the next end of such a task makes free, or is more urgent in the same queue.
+ * Whether the job's tasks must not be sent ahead to this worker. That is the case if a stuck class could use
+ * the next slot that the job frees, or has a higher priority in the same queue.
  */
 export function givesWay(
   state: State,
@@ -40,7 +41,7 @@ export function givesWay(
   });
 }
 
-/** True when what is in line here for this job should come back at once. */
+/** Whether the job's attempts that were sent ahead to this worker should be recalled now. */
 export function isRecalled(
   state: State,
   job: Job,
@@ -55,7 +56,7 @@ function isMoreUrgent(other: TaskClass, job: Job): boolean {
   return other.queue === job.spec.queue && other.priority > job.spec.priority;
 }
 
-/** The end of one attempt of `job` makes room for one of `first`. */
+/** Whether the end of one attempt of `job` would make room for one attempt of `first`. */
 function wouldFit(job: Job, first: Job, worker: Worker): boolean {
   const freed = new Map(job.amounts);
   return first.amounts.every(([name, amount]) => {

@@ -1,4 +1,4 @@
-// What an assignment and a reservation do to the state.
+// Applies assignments and reservations to the state.
 
 import { reserve } from "../classes.ts";
 import type { Effect } from "../effect.ts";

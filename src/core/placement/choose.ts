@@ -1,8 +1,8 @@
-// Which worker a run of tasks goes to.
+// Chooses the worker for a run of tasks.
 //
-// Within one call of placement assignments only take away: what is full stays full, and what speaks for a
-// worker only falls. So the workers that suit a shape of needs are found once, stand in heaps, and leave them
-// when they are full: no step looks at all workers. What a call costs is counted in looks at a worker.
+// During one placement call, capacity only shrinks: a full worker stays full, and scores only fall. So the
+// workers that suit a set of needs are found once, kept in heaps, and removed when they fill up. No step has
+// to scan all workers again. Cost is counted in "looks", where one look is one check of one worker.
 
 import { fitCount, slotCount } from "../accounting.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
@@ -10,36 +10,36 @@ import { aheadDepth, givesWay } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";
 import { Heap } from "./heap.ts";
 
-/** The workers as one call sees them. */
+/** The workers' capacity, as seen by one placement call. */
 export interface Room {
   readonly state: State;
-  /** Those that may be given anything. */
+  /** The workers that may be given work. */
   readonly workers: readonly Worker[];
-  /** The most of each amount that was free on one of them: what needs more fits nowhere. */
+  /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
   readonly shapes: Map<string, Shape>;
-  /** Looks that this call may still take. */
+  /** The remaining budget of this call. */
   looks: number;
 }
 
-/** What all classes with the same needs have in common. */
+/** The candidate workers, shared by all classes with the same needs. */
 interface Shape {
   readonly suitable: readonly Worker[];
-  /** Of these the reserved ones: whether a class may have one is asked for each (S4). */
+  /** The suitable workers that are reserved. Each class must check whether it may use them. */
   readonly kept: readonly Worker[];
-  /** Of these those that have room now. */
+  /** The reserved workers that have room now. */
   readonly keptFree: readonly Worker[];
-  /** The others that have room now. */
+  /** The unreserved workers that have room now. */
   readonly free: Heap<Seat>;
-  /** The others, by how far ahead tasks are sent. */
+  /** The unreserved workers, in one heap per send-ahead depth. */
   readonly ahead: Map<number, Heap<Seat>>;
-  /** Nobody is left that a class could reserve. */
+  /** No worker is left to reserve. */
   allKept: boolean;
 }
 
 interface Seat {
   readonly worker: Worker;
-  /** What does not change: preferred labels. */
+  /** The constant part of the score, which comes from preferred labels. */
   readonly bonus: number;
   score: number;
 }
@@ -65,7 +65,7 @@ export function openRoom(state: State, looks: number, resting: ReadonlySet<numbe
   return { state, workers, mostFree, shapes: new Map(), looks };
 }
 
-/** `stuck` are classes before this one that found no room. */
+/** `stuck` lists the earlier classes that found no room. */
 export function chooseWorker(
   room: Room,
   job: Job,
@@ -74,8 +74,8 @@ export function chooseWorker(
   stuck: readonly TaskClass[],
 ): Choice | undefined {
   const fits = mayFit(room, job);
-  // One that may have killed a worker stands in nobody's line, and would come back from there at once: the
-  // worker that idles is the one it avoids.
+  // A task that may have killed a worker is never sent ahead. It would be recalled immediately in favor of an
+  // idle worker, which is the very worker that it avoids.
   const depth = job.deaths.has(task) ? 0 : aheadDepth(job);
   if (!fits && depth === 0) return undefined;
   const shape = shapeOf(room, job, own);
@@ -93,10 +93,10 @@ function mayFit(room: Room, job: Job): boolean {
   return job.amounts.every(([name, amount]) => amount <= (room.mostFree.get(name) ?? 0));
 }
 
-/** False when surely no worker takes a task of the class in this call. `job` is the first that may run. */
+/** False if no worker can take a task of the class in this call. `job` is the first job that may run. */
 export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
   if (aheadDepth(job) > 0) return true;
-  // Those behind one with a key, or behind one that avoids a worker, may still go.
+  // If this job has a key or avoids a worker, the jobs behind it may still be placed.
   const isAlone = own.open.jobs.length === own.open.head + 1;
   if (!isAlone && (job.spec.concurrency !== null || job.deaths.size > 0)) return true;
   if (!mayFit(room, job)) return false;
@@ -105,7 +105,7 @@ export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
   return shape.keptFree.some((worker) => !isKept(room.state, own, worker));
 }
 
-/** False when surely nobody is left that the class could reserve. */
+/** False if it is certain that no worker is left for the class to reserve. */
 export function mayReserve(room: Room, own: TaskClass): boolean {
   return room.shapes.get(own.shape)?.allKept !== true;
 }
@@ -141,7 +141,7 @@ function isBetter(a: Seat, b: Seat): boolean {
 
 const none: readonly number[] = [];
 
-/** Workers that died under this task are avoided while there is another. */
+/** Workers that died while running this task are avoided, as long as there is an alternative. */
 function avoidedFor(
   room: Room,
   shape: Shape,
@@ -180,7 +180,7 @@ function chooseFree(
   return best?.worker;
 }
 
-/** The best seat that is not avoided. Those that are worth nothing any more, or reserved by now, leave. */
+/** The best seat that is not avoided. Seats that have become full or reserved are removed from the heap. */
 function firstOf(
   room: Room,
   seats: Heap<Seat>,
@@ -208,7 +208,7 @@ function firstOf(
 
 const noWorkers: Worker[] = [];
 
-/** Reserved workers that this class may have all the same: its own, and those of less urgent ones. */
+/** The reserved workers that this class may still use, such as its own and those of lower priorities. */
 function othersKept(
   room: Room,
   kept: readonly Worker[],
@@ -228,7 +228,7 @@ function preferredCount(job: Job, worker: Worker): number {
     .length;
 }
 
-/** 1 to 1001: one more than the free thousandths of the amount that is scarcest here for this job. */
+/** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount on this worker. */
 function emptiness(job: Job, worker: Worker): number {
   let least = 1000;
   for (const [name] of job.amounts) {
@@ -241,7 +241,7 @@ function emptiness(job: Job, worker: Worker): number {
 
 // ── ahead of time ────────────────────────────────────────────────────────────────────────
 
-/** The worker with the most room ahead, when the job's tasks are measured to be short (W8). */
+/** The worker with the most room for attempts sent ahead. Used only for tasks measured to be short. */
 function chooseAhead(
   room: Room,
   shape: Shape,
@@ -281,14 +281,14 @@ function chooseAhead(
 function roomAhead(worker: Worker, job: Job, depth: number): number {
   if (hasRoom(worker, job)) return 0;
   const allowed = slotCount(worker, job.amounts, 1_000_000) * depth;
-  // Topped up when half is gone: few large orders instead of many small ones.
+  // Refill only when half is gone, which makes a few large orders instead of many small ones.
   if (worker.aheadCount * 2 > allowed || worker.ahead.length > 64) return 0;
   return allowed - worker.aheadCount;
 }
 
 // ── reserving ────────────────────────────────────────────────────────────────────────────
 
-/** The large enough worker with the most free that nobody has reserved (S4). */
+/** The suitable, unreserved worker with the most free capacity. */
 export function chooseReserved(room: Room, job: Job, own: TaskClass): Worker | undefined {
   const shape = shapeOf(room, job, own);
   if (shape.allKept) return undefined;

@@ -1,5 +1,5 @@
-// Why a task does not go to a worker, or does not go anywhere: ordered filters, each of which says so in one
-// sentence (S5). `place` and `explain` ask the same ones, so that the answer is the truth.
+// The ordered filters that decide whether a worker may take a task. Each gives its reason when it refuses
+// (S5). `place` and `explain` use the same filters, so an explanation always matches the decision.
 
 import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
@@ -9,9 +9,9 @@ import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
   readonly name: string;
-  /** Undefined when the worker may take tasks of the job; otherwise what is said of it: "lost", "no gpu (1 needed)". */
+  /** Returns the reason, such as "no gpu (1 needed)", or undefined if the worker may take the job's tasks. */
   readonly refuses: (state: State, job: Job, own: TaskClass, worker: Worker) => string | undefined;
-  /** True when it could change by itself, without anybody adding or changing workers. */
+  /** Whether the refusal is temporary: it can clear without anyone adding or changing workers. */
   readonly passing: boolean;
 }
 
@@ -80,17 +80,17 @@ export const workerFilters: readonly WorkerFilter[] = [
   },
 ];
 
-/** All filters before "free": may the worker ever, or soon, take tasks of this job? */
+/** Whether the worker passes every filter except "free". */
 export function isEligible(state: State, job: Job, own: TaskClass, worker: Worker): boolean {
   return isSuitable(state, job, worker) && !isKept(state, own, worker);
 }
 
-/** State, labels and size: what a task needs, not whose it is. Alike for all classes of one shape. */
+/** Checks state, labels, and size. The result is the same for all classes with equal needs. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
   return isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
 }
 
-/** Anything may be given to it. */
+/** Whether the worker may be given work. */
 export function isOpen(state: State, worker: Worker): boolean {
   return worker.state === "active" && worker.term === state.term;
 }
@@ -104,20 +104,20 @@ function isLargeEnough(job: Job, worker: Worker): boolean {
   return job.amounts.every(([name, amount]) => amount <= (worker.total.get(name) ?? 0));
 }
 
-/** The worker is reserved, and not for this class. */
+/** Whether another class's reservation keeps this class off the worker. */
 export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   const other = state.reserved.get(worker.number);
   if (!other || other === own || other.priority < own.priority) return false;
   return keeps(state, other);
 }
 
-/** One that may not run now, since its queue is paused or full, or its keys are, keeps no worker waiting. */
+/** Whether a reservation is in force. It is not while the queue is paused or full, or all keys are full. */
 export function keeps(state: State, own: TaskClass): boolean {
   const queue = state.queues.get(own.queue);
   return queue !== undefined && queueRoom(queue) > 0 && firstOf(own.open) !== 0;
 }
 
-/** As workers are: nothing but another worker could change it. */
+/** Whether the worker passes the permanent filters: labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
   const own = state.classes.get(job.classKey) ?? makeClass(job);
   return workerFilters.every(
@@ -132,7 +132,7 @@ export function queueRoom(queue: Queue): number {
   return runningMax === 0 ? Number.MAX_SAFE_INTEGER : Math.max(0, runningMax - runningOf(queue));
 }
 
-/** What counts for the queue's limit: also what was cancelled, until its worker says that it is over (K6). */
+/** The attempts that count toward the queue's limit, including cancelled ones that are still stopping. */
 export function runningOf(queue: Queue): number {
   return queue.assigned + queue.held;
 }
@@ -144,18 +144,18 @@ export function keyRoom(state: State, job: Job): number {
   return use ? Math.max(0, use.limit - use.active) : job.spec.concurrency.limit;
 }
 
-/** The other one's key is full, and this job has another or none: it does not wait behind it. */
+/** Whether `job` overtakes `other`, because `other` waits for a full key that `job` does not share. */
 export function isPassedBy(state: State, other: Job, job: Job): boolean {
   const key = other.spec.concurrency?.key;
   return key !== job.spec.concurrency?.key && keyRoom(state, other) === 0;
 }
 
-/** Thousandths as people say them: "1.5 cpu", "512 MiB memory". */
+/** Formats an amount given in thousandths: "1.5 cpu", "512 MiB memory". */
 export function words(name: string, thousandths: number): string {
   return `${quantity(name, thousandths)} ${name}`;
 }
 
-/** The same without the name: "1.5", "512 MiB", "4 GiB". */
+/** Formats an amount without its name: "1.5", "512 MiB", "4 GiB". */
 export function quantity(name: string, thousandths: number): string {
   const isLarge = name === "memory" && thousandths >= 1_024_000 && thousandths % 1_024_000 === 0;
   const amount = isLarge ? thousandths / 1_024 : thousandths;

@@ -1,10 +1,10 @@
-// A binary heap: what goes first is found without sorting everything that waits.
+// A binary heap, which lets placement find the next item without sorting all of them.
 
 export class Heap<T> {
   readonly #items: T[];
   readonly #before: (a: T, b: T) => boolean;
 
-  /** Takes `items` as its own. `before` must order strictly, so that equal runs do equal things. */
+  /** Takes ownership of `items`. `before` must be a strict total order, so that results are deterministic. */
   constructor(items: T[], before: (a: T, b: T) => boolean) {
     this.#items = items;
     this.#before = before;
@@ -19,7 +19,7 @@ export class Heap<T> {
     return this.#items[0];
   }
 
-  /** The first one's place in the order fell: it goes where it belongs. */
+  /** Restores the heap order after the first item's rank has dropped. */
   sinkFirst(): void {
     this.#sink(0);
   }

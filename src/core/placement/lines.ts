@@ -1,25 +1,25 @@
-// Whose turn it is (S3): queues by their share of what is assigned now, inside a queue classes by urgency. There may
-// be ten thousand queues and a turn is short: here is what is done for every one of them, so nothing dear is.
+// Decides whose turn it is (S3). Queues are ordered by their current share of the cluster, and the classes in
+// a queue by priority and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
 
 import { byText } from "../classes.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
 import { Heap } from "./heap.ts";
 
-/** Of each amount what all workers have. */
+/** The sum of each amount over all workers. */
 export type Totals = ReadonlyMap<string, number>;
 
 export interface Line {
   readonly queue: Queue;
-  /** Its most urgent class; the others behind it, where there are any. */
+  /** The queue's most urgent class. `others` holds the rest, if any. */
   first: TaskClass;
   readonly others: Heap<TaskClass> | null;
   share: number;
-  /** Since when its most urgent class waits. Kept here, as the next one: sorting thousands looks at nothing else. */
+  /** The time since which `first` has waited. It is cached, like `share`, so that sorting stays cheap. */
   since: number;
 }
 
-/** The queues that may run more, with those of their classes that are worth a look: all, unless it is said which. */
+/** The queues that have room, each with its classes that pass `isWorthALook` (all of them if it is null). */
 export function linesOf(
   state: State,
   totals: Totals,
@@ -45,7 +45,7 @@ export function linesOf(
   return new Heap(lines, goesBefore);
 }
 
-/** The line stands where it belongs now. With `isDone` its most urgent class has left it. */
+/** Puts the line back into the heap. With `isDone`, its most urgent class is removed first. */
 export function standAgain(lines: Heap<Line>, totals: Totals, line: Line, isDone: boolean): void {
   const first = isDone ? line.others?.pop() : line.first;
   if (!first) return;
@@ -55,7 +55,6 @@ export function standAgain(lines: Heap<Line>, totals: Totals, line: Line, isDone
   lines.push(line);
 }
 
-/** By priority, then age. */
 function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
   if (a.priority !== b.priority) return a.priority > b.priority;
   const headA = a.jobs[a.head] ?? 0;
@@ -63,7 +62,7 @@ function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
   return headA === headB ? byText(a.key, b.key) < 0 : headA < headB;
 }
 
-/** The queue with the smaller share; of equal ones that whose head has waited longer. */
+/** The queue with the smaller share goes first. On a tie, the one that has waited longer does. */
 function goesBefore(line: Line, other: Line): boolean {
   if (line.share !== other.share) return line.share < other.share;
   if (line.since !== other.since) return line.since < other.since;
@@ -89,10 +88,10 @@ function shareOf(totals: Totals, queue: Queue): number {
   return Math.floor((dominant * 1000) / queue.settings.weight);
 }
 
-/** Queues take turns by this part of the cluster, in millionths: finer would be many small steps. */
+/** Queues alternate in steps of this share of the cluster, in millionths. Finer steps would cost more. */
 const turnShare = 1_000_000 / 64;
 
-/** How many of the job's tasks the line may get at once: its share passes the next one's by one turn at most. */
+/** How many tasks the queue may get at once without passing the next queue by more than `turnShare`. */
 export function fairCount(totals: Totals, line: Line, job: Job, next: Line | undefined): number {
   if (!next) return Number.MAX_SAFE_INTEGER;
   let each = 0;

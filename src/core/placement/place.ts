@@ -1,12 +1,13 @@
-// Placement: which ready tasks go to which workers now. It reads the state and the turn's time, nothing
-// else (S1), and runs once, as the last step of a turn.
+// Placement assigns ready tasks to workers. It runs once, as the last step of a turn, and reads only the
+// state and the turn's time (S1).
 //
 // The queue with the smallest dominant share ÷ weight goes first (Ghodsi et al., "Dominant Resource
-// Fairness", NSDI 2011), of equal shares the one that has waited longest; inside it priority, then age (S3).
-// A step gives one run of tasks to one worker, no longer than is fair to the other queues, and the order is
-// looked at anew. When nothing is free, short tasks go ahead of time to workers that will be free soon (W8),
-// but not past a class that waits for the very slot; what stands in the way of more urgent work, or waits
-// while others idle, is recalled.
+// Fairness", NSDI 2011). Ties go to the queue that has waited longest. Within a queue, the order is priority,
+// then age. Each step gives one worker a run of tasks that is no longer than is fair to the other queues, and
+// then the order is reevaluated.
+//
+// When nothing is free, short tasks are sent ahead to workers that will be free soon, unless another class is
+// waiting for the same slot. They are recalled if they block more urgent work or another worker is idle.
 
 import { limits } from "../../protocol/limits.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
@@ -24,20 +25,20 @@ import { recallsFor } from "./recall.ts";
 import type { Recall, Spared } from "./recall.ts";
 
 export interface PlaceOptions extends Spared {
-  /** Tasks that may be assigned in this turn (J7 slows and stops dispatch by it). */
+  /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
   readonly tasksMax: number;
 }
 
 export interface Placed {
   /** Recalls that should be sent. */
   readonly recalls: readonly Recall[];
-  /** The next turn, soon, may find more: the work of this one was used up, or reservations changed in it. */
+  /** Another turn should follow soon, because this one spent its budget or changed reservations. */
   readonly more: boolean;
 }
 
 /**
- * What one call may cost, in looks at a worker (some 50 ns): a turn must be short however many jobs, classes
- * and workers there are (K7). What is left over comes in the next turn.
+ * The budget of one call, in looks (checks of one worker, about 50 ns each). A turn must stay short however
+ * many jobs, classes, and workers there are. The remaining work is done in the next turn.
  */
 const looksPerTurn = 25_000;
 const looksPerRun = 40;
@@ -53,14 +54,14 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
   const isCut = fill(turn, options, stuck);
-  // Classes that were asked before it changed who may have a reserved worker are asked once more.
+  // If reservations changed, the classes that were tried before the change need another try.
   const isOther =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
   return { recalls: recallsFor(state, stuck, options), more: isCut || isOther };
 }
 
-/** True when it stopped early. Classes that found no room are added to `stuck`. */
+/** Returns true if the budget ran out. Classes that found no room are added to `stuck`. */
 function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   const { state } = turn;
   const room = openRoom(state, looksPerTurn, options.resting);
@@ -68,7 +69,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
   let lines = linesOf(state, totals, state.passedOver.size > 0 ? isNew : null);
-  // Each is looked at once or twice. Half of the turn is left for placing, however many they are.
+  // Each queue costs one or two looks, but half of the budget is always left for placing.
   room.looks -= Math.min(2 * lines.size, looksPerTurn / 2);
   const looksForRuns = room.looks;
   let siftAt = stuckClassesMax;
@@ -76,7 +77,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   let runs = 0;
   while (left > 0 && room.looks > 0) {
     if (stuck.length >= siftAt) {
-      // Others mostly want what is full by now: those leave together, which is far cheaper than one by one.
+      // Most remaining classes probably need what is now full. Dropping them in one pass is far cheaper.
       const tried = new Set(stuck);
       const isLeft = (own: TaskClass) => hasHope(turn, room, own) && isNew(own) && !tried.has(own);
       lines = linesOf(state, totals, isLeft);
@@ -103,7 +104,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   return room.looks <= 0;
 }
 
-/** False when the class would surely get nothing in this call, not even a worker for later. */
+/** False if the class is certain to get nothing in this call, not even a reservation. */
 function hasHope(turn: Turn, room: Room, own: TaskClass): boolean {
   const job = turn.state.jobs.get(firstOf(own.open));
   if (!job) return false;
@@ -111,8 +112,8 @@ function hasHope(turn: Turn, room: Room, own: TaskClass): boolean {
 }
 
 /**
- * A call whose work went into classes without room is gone on with where it stopped: else these would hide those
- * behind them for ever. Any other one starts with the most urgent class again.
+ * If a call spent its budget on classes that found no room, the next call resumes after them. Otherwise they
+ * would starve everything behind them. Any other call starts again with the most urgent class.
  */
 function passOver(state: State, stuck: readonly TaskClass[]): void {
   for (const { key } of stuck) state.passedOver.add(key);
@@ -133,11 +134,11 @@ interface Step {
   /** Classes before this one that found no room. */
   readonly stuck: readonly TaskClass[];
   readonly most: number;
-  /** Free slots that it may take; what goes ahead of time holds nothing and is not counted. */
+  /** The number of free slots that the class may take. Attempts sent ahead hold nothing and do not count. */
   readonly fair: number;
 }
 
-/** Gives one run of the class's tasks to one worker; how many, or 0 when it is stuck. */
+/** Assigns one run of the class's tasks to one worker. Returns their number, or 0 if the class is stuck. */
 function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number {
   const { state } = turn;
   const { room } = step;
@@ -156,8 +157,8 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
     looked++;
     const choice = chooseWorker(room, job, own, first, step.stuck);
     if (!choice) {
-      // Others have the same needs: none of them fits either, unless this one avoids a worker. Those without a key
-      // may still go ahead of time.
+      // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
+      // avoids a worker, or it has a key and a job without one can still be sent ahead.
       const isLast = job.spec.concurrency === null || looked >= limits.headTasksMax;
       if (!avoids && isLast) return 0;
       continue;
@@ -179,7 +180,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
   return 0;
 }
 
-/** S4: a class that starves beside smaller tasks reserves the large enough worker with the most free. */
+/** A class that is starved by smaller tasks reserves the emptiest worker that is large enough (S4). */
 function reserveIfStarved(turn: Turn, room: Room, own: TaskClass): void {
   if (!isStarved(turn, own)) return;
   const { state } = turn;
@@ -190,7 +191,7 @@ function reserveIfStarved(turn: Turn, room: Room, own: TaskClass): void {
   if (best) emit(turn, { kind: "reserved", v: 1, classKey: own.key, worker: best.number });
 }
 
-/** It has waited long and has no worker reserved. */
+/** Whether the class has waited long enough to reserve a worker and has none. */
 function isStarved({ state, time }: Turn, own: TaskClass): boolean {
   if (own.reserved !== 0 && state.workers.get(own.reserved)?.state === "active") return false;
   return own.headSince >= 0 && time - own.headSince >= limits.reserveAfterMs;

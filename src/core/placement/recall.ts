@@ -1,5 +1,6 @@
-// Which attempts that were sent ahead should come back: those in the way of more urgent work, and those that
-// wait while another worker idles (W8). A recall decides nothing: what comes back is an entry then.
+// Chooses the attempts to recall among those sent ahead: the ones that block more urgent work, and the ones
+// that wait while another worker is idle (W8). A recall is only a request. An entry is written when the
+// worker gives the attempts back.
 
 import { fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
@@ -16,9 +17,9 @@ export interface Recall {
 
 /** Workers that are left alone for now. */
 export interface Spared {
-  /** Those with an unanswered recall: they get no second one. */
+  /** Workers with an unanswered recall. They get no second one. */
   readonly recalling: ReadonlySet<number>;
-  /** Those that gave back what nobody asked for, a moment ago: they get nothing. */
+  /** Workers that just gave back attempts without being asked. They get no work. */
   readonly resting: ReadonlySet<number>;
 }
 
@@ -38,7 +39,7 @@ export function recallsFor(
   return recalls;
 }
 
-/** More urgent tasks wait: less urgent ones of the same queue that are ahead come back. */
+/** Recalls attempts that are in the way of higher-priority tasks in the same queue. */
 function makeWay(
   state: State,
   stuck: readonly TaskClass[],
@@ -55,7 +56,7 @@ function makeWay(
   }
 }
 
-/** A worker idles while another has work ahead that it could do: half of that comes back. */
+/** For each idle worker, recalls half of a run that it could take over from a busy worker. */
 function balance(
   state: State,
   busy: readonly Worker[],
@@ -63,7 +64,7 @@ function balance(
   recalls: Recall[],
 ): void {
   const recalled = new Set(recalls.map(({ worker }) => worker));
-  // The longest line first; the sort is stable, so that equal ones keep the order of their numbers.
+  // Longest backlog first. The sort is stable, so ties stay in order of worker number.
   const from = busy
     .filter(({ number }) => !recalled.has(number))
     .toSorted((a, b) => b.aheadCount - a.aheadCount);
