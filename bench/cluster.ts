@@ -1,4 +1,4 @@
-/** A cluster to measure: real processes, with a probe in the master that tells memory and stalls. */
+/** Starts a cluster of real processes, with a probe in the master that reports memory and stalls. */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,7 +28,7 @@ export function startBenchCluster(
   return ProcessCluster.start({ workers, env });
 }
 
-/** Memory and stalls of the master since the last look. */
+/** The master's memory use, and its stalls since the last call. */
 export async function look(cluster: ProcessCluster): Promise<Seen> {
   const file = join(cluster.dir, `probe.${cluster.master.pid}`);
   rmSync(file, { force: true });

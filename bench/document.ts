@@ -1,7 +1,7 @@
-/** Sections of documents that a benchmark writes: what stands between two marks, and nothing else. */
+/** Writes benchmark results into a marked section of a document. */
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** `name`: of the marks `<!-- name:begin -->` and `<!-- name:end -->`, which the document has. */
+/** Replaces the text between `<!-- name:begin -->` and `<!-- name:end -->`, which must exist. */
 export function writeSection(document: URL, name: string, section: string): void {
   const [begin, end] = [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`];
   const text = readFileSync(document, "utf8");

@@ -1,8 +1,8 @@
 /**
- * `npx tsx bench/etcd-journal.ts`: appends to a journal in etcd (three members on this machine, etcd's
- * own timers) beside one in SQLite, one in flight, and how long appends stand still when etcd loses
- * its leader. By hand; asserts nothing. It does not measure a network: members here share one disk
- * and the cores, which makes etcd slower than on three machines.
+ * `npx tsx bench/etcd-journal.ts` compares appends to etcd (three local members, default timers) with appends
+ * to SQLite, one at a time. It also measures how long appends stall when etcd loses its leader. It asserts
+ * nothing and does not measure a network. The members share one disk and the same cores, which makes etcd
+ * slower than on three machines.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
-// Loaded into a measured process by NODE_OPTIONS=--import: on SIGUSR2 it writes what it has seen since the last
-// time to $SKEIN_PROBE.<pid>: memory after a full collection, and how long the event loop stood still.
+// Loaded into a measured process by NODE_OPTIONS=--import. On SIGUSR2, it writes to $SKEIN_PROBE.<pid> the
+// memory use after a full garbage collection, and the event loop stalls since the last signal.
 import { writeFileSync, renameSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setFlagsFromString } from "node:v8";

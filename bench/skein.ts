@@ -117,8 +117,8 @@ export interface Queued {
 }
 
 /**
- * Many queued tasks: memory beyond their payload; stalls while they are submitted, while snapshots are made of
- * them and the journal is trimmed; cold start with them.
+ * Queues many tasks. Measures the memory overhead, the stalls during submits, snapshots and trims, and the
+ * time of a cold start.
  */
 export async function queued(tasks: number): Promise<Queued> {
   await using cluster = await startBenchCluster(0, { SKEIN_SNAPSHOT_BATCHES: "8" });

@@ -1,12 +1,11 @@
 /**
  * `npm run bench -- commands [--rounds N]`
  *
- * How long it takes until a command has said all it has to say: whole processes, from their start to their end, beside
- * `node -e 0`, which does nothing. All are started in turns, so that whatever else the machine does meets them alike.
- * Timings are measured, never asserted; what a start loads is held by src/cli/compiled.test.ts. On a machine that is busy with
- * other things the time of its processors says more than that of the clock.
+ * Times CLI commands from process start to exit, next to `node -e 0` as a baseline. The commands take turns,
+ * so other load on the machine affects them equally. On a busy machine, trust CPU time over elapsed time.
+ * Timings are never asserted; src/cli/compiled.test.ts checks what a command loads at startup.
  *
- * What it does not measure: a network, a terminal, a shell, the first start after the files left the disk's cache.
+ * Not measured: a network, a terminal, a shell, or a cold disk cache.
  */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -17,7 +16,6 @@ import { writeSection } from "../document.ts";
 import { median, percentile } from "../peers/statistics.ts";
 import { noop } from "../tasks.ts";
 
-/** Of user-experience.md §8, test 9. */
 const targets = { helpMs: 120, readMs: 200 } as const;
 const roundsOfWhole = 20;
 const warmups = 3;
@@ -72,7 +70,7 @@ export async function runCommands(args: readonly string[]): Promise<void> {
 
 interface Spent {
   readonly ms: number;
-  /** On all processors. */
+  /** Summed over all cores. */
   readonly cpuMs: number;
 }
 
@@ -87,7 +85,7 @@ async function timeOf(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<
 
 const tickMs = 10;
 
-/** Of all children that have ended, in ticks of the kernel: only means over many are exact. NaN where there is no /proc. */
+/** CPU time of all exited children, or NaN without /proc. It counts in ticks, so only averages are precise. */
 function childrenCpuMs(): number {
   try {
     const [, rest = ""] = readFileSync("/proc/self/stat", "utf8").split(") ");

@@ -1,4 +1,4 @@
-/** How long each answer takes, and how large it is: one request at a time, in turns, so that all share the weather. */
+/** Measures the latency and size of responses. Requests take turns, so noise affects them equally. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { Pool } from "undici";
 import { percentile } from "../peers/statistics.ts";
@@ -13,10 +13,10 @@ export interface Answered {
   readonly p95: number;
   readonly p99: number;
   readonly max: number;
-  /** Of the last answer, and of it as gzip. */
+  /** The size of the last response, plain and gzipped. */
   readonly bytes: number;
   readonly gzipBytes: number;
-  /** As the server sent it. */
+  /** The Content-Encoding that the server used. */
   readonly encoding: string;
 }
 
@@ -54,7 +54,7 @@ export async function askAll({ url, token, requests, rounds, random }: AskOption
       if (answer.statusCode !== 200) {
         throw new Error(`GET ${path}: ${answer.statusCode} ${bytes.toString().slice(0, 500)}`);
       }
-      // The first round warms what is cached and compiled.
+      // The first round only warms up caches and the JIT.
       if (round >= 0) series.ms.push(ms);
       series.last = bytes;
       series.encoding = String(answer.headers["content-encoding"] ?? "");

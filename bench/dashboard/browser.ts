@@ -1,6 +1,6 @@
 /**
- * The dashboard in a real browser, beside the same load: how soon it paints, how large its scripts are, and whether it
- * keeps up while one scrolls and zooms. Skipped, and said so, where there is no build of it or no Chromium.
+ * Measures the dashboard in a real browser under the same load: first paint, script size, and frame rate
+ * while scrolling and zooming. Reports a skip if the dashboard is not built or Chromium is missing.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -36,9 +36,9 @@ const program = "/usr/bin/chromium";
 const built = fileURLToPath(new URL("../../dist/dashboard/", import.meta.url));
 const loads = 5;
 const movingMs = 5_000;
-/** Until all rows, or all bars, are in the page. */
+/** The timeout for loading all rows or bars. */
 const loadingMs = 180_000;
-/** The page asks for so many bars of a whole job. */
+/** The page requests at most this many bars for a whole job. */
 const cellsFrom = 20_000;
 
 export async function browse(world: World, log: (line: string) => void): Promise<Page> {
@@ -93,7 +93,7 @@ async function firstPaint(tab: Tab, url: string): Promise<number> {
   return Math.round(median(all));
 }
 
-/** Up and down a list all of whose rows have been loaded before, which it does as one comes to its end. */
+/** Loads all rows of a long list, then scrolls up and down. */
 async function scrolled(tab: Tab, { cluster, jobs }: World): Promise<Frames> {
   await tab.goto(`${cluster.url}/jobs/${jobs.long}?tab=tasks`);
   const table = tab.locator(".table").first();
@@ -108,7 +108,7 @@ async function scrolled(tab: Tab, { cluster, jobs }: World): Promise<Frames> {
   return { what: `scrolling ${whole(seen)} rows`, ...(await framesWhile(tab, move)) };
 }
 
-/** Goes to the end of what is there, again and again; how many rows that were in the end. */
+/** Scrolls to the bottom until all rows have loaded, and returns how many did. */
 async function loadedRows(tab: Tab, rows: number): Promise<number> {
   const endAt = performance.now() + loadingMs;
   let seen = 0;
@@ -124,7 +124,10 @@ async function loadedRows(tab: Tab, rows: number): Promise<number> {
   return seen;
 }
 
-/** In and out by its keys, of the job with as many bars as are drawn: nearly all of them, else they come as cells. */
+/**
+ * Zooms the wide job's stream with the keyboard. Selects nearly all of it first, to get bars instead of
+ * cells.
+ */
 async function zoomed(tab: Tab, { cluster, jobs }: World): Promise<Frames> {
   await tab.goto(`${cluster.url}/jobs/${jobs.wide}?tab=stream`);
   const canvas = tab.locator(".canvas-frame canvas").first();
@@ -145,7 +148,7 @@ async function zoomed(tab: Tab, { cluster, jobs }: World): Promise<Frames> {
   return { what: `zooming ${whole(bars)} bars`, ...(await framesWhile(tab, move)) };
 }
 
-/** How many there are, once they are there: more than `cellsFrom` are asked for when somebody zooms in. */
+/** Waits for the bars and counts them. The page requests more than `cellsFrom` only after a zoom. */
 async function barsShown(tab: Tab): Promise<number> {
   const caption = tab.locator(".stream figcaption span").first();
   const said = async () => (await caption.textContent()) ?? "";
@@ -158,7 +161,7 @@ async function barsShown(tab: Tab): Promise<number> {
   return bars(await said());
 }
 
-/** Frames that the page really had, counted inside it. */
+/** Counts animation frames inside the page while `move` runs. */
 async function framesWhile(tab: Tab, move: () => Promise<void>) {
   await tab.evaluate(`
     globalThis.seen = [];

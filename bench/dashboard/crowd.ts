@@ -1,6 +1,6 @@
 /**
- * Many workers in one process: `crowd.ts URL COUNT SEED`, token in $SKEIN_TOKEN. Each is a real session and a real agent
- * (src/worker) with a slot that runs nothing. What they lack: child processes, spools on disk, logs, an exit port.
+ * Runs many workers in one process: `crowd.ts URL COUNT SEED`, with the token in $SKEIN_TOKEN. Each has a
+ * real session and agent, and a fake slot. They have no child processes, disk spools, logs or exit port.
  */
 import { randomBytes } from "node:crypto";
 import { systemClock } from "../../src/lib/clock.ts";
@@ -16,7 +16,7 @@ const [url = "", count = "1", seed = "1"] = process.argv.slice(2);
 const token = process.env["SKEIN_TOKEN"];
 const executor = fakeExecutor(Number(seed));
 const version = "0.1.0";
-/** Dials of all would otherwise meet in one moment. */
+/** Staggers the workers, so that they do not all connect at once. */
 const dialEveryMs = 2;
 
 for (let n = 1; n <= Number(count); n++) {
@@ -86,7 +86,7 @@ function join(id: string, pool: string): void {
   sessions.start();
 }
 
-/** What these workers end with travels inline. */
+/** These workers produce only inline results. */
 const inlineOnly: ResultKeeper = {
   bytes: 0,
   begin: () => {},

@@ -1,6 +1,7 @@
 /**
- * A slot that runs nothing: its attempts end as a seed says. Quick jobs end at once and in batches, as no-ops would;
- * those whose label `pace` names milliseconds take about as long, so that a cluster is busy without using the machine.
+ * A slot that runs nothing; a seed decides how its attempts end. Attempts normally end at once and in
+ * batches, like no-ops. A job's `pace` label makes them take about that many milliseconds, which keeps the
+ * cluster busy without using CPU.
  */
 import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/executor.ts";
 import type { ReusableSlot } from "../../src/worker/lane.ts";
@@ -8,7 +9,7 @@ import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 
-/** Of a thousand attempts so many fail and are tried again, and so many fail for good. */
+/** Retryable and final failures per thousand attempts. */
 const retriedPerMille = 30;
 const finalPerMille = 4;
 const quickMicros = 900;
@@ -133,7 +134,7 @@ class FakeSlot implements ReusableSlot {
     return endOf(attempt, code, micros, utf8(JSON.stringify(said)));
   }
 
-  /** From 0 to 1, the same each time for this attempt and purpose. */
+  /** A deterministic number from 0 to 1 for this attempt and purpose. */
   #chance({ task, attempt }: SlotAttempt, purpose: number): number {
     let mixed = this.#seed ^ Math.imul(this.#job.number, 0x9e3779b1) ^ Math.imul(task, 0x85ebca6b);
     mixed = Math.imul(mixed ^ (attempt << 4) ^ purpose ^ (mixed >>> 15), 0x2c1b3c6d);

@@ -1,13 +1,14 @@
 /**
- * `npm run bench -- dashboard [--jobs N] [--tasks N] [--workers N] [--rounds N] [--seed N] [--profile PATH] [--filled DIR]
- * [--only ROUTE,…] [--no-browser]`
+ * `npm run bench -- dashboard [--jobs N] [--tasks N] [--workers N] [--rounds N] [--seed N] [--profile PATH]
+ * [--filled DIR] [--only ROUTE,…] [--no-browser]`
  *
- * A master as large as a dashboard must bear, and how long its answers take while state changes; what viewers of its
- * events are sent; and, where there is a Chromium, how the page behaves. Timings are measured, never asserted.
+ * Measures a large, busy master as the dashboard sees it: response times, event stream traffic and, if
+ * Chromium is installed, the page itself. Timings are never asserted.
  *
- * D1. A run of whole size goes to bench/results/dashboard.json and into docs/performance.md, any other to
- *     bench/results/dashboard-part.json.
- * D2. What it does not measure: a network, several masters, logs, more than one request at a time.
+ * A full-size run writes bench/results/dashboard.json and docs/performance.md. Any other run writes
+ * bench/results/dashboard-part.json.
+ *
+ * Not measured: a network, several masters, logs, or concurrent requests.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -67,7 +68,7 @@ export async function runDashboard(args: readonly string[]): Promise<void> {
   const ask = (times: number) => askAll({ url, token, requests, rounds: times, random });
   const answers = await ask(rounds);
   const master = await world.look();
-  // Afterwards, because it costs.
+  // Profile separately, because profiling slows the master down.
   if (values.profile !== undefined) await world.profiled(() => ask(Math.ceil(rounds / 4)));
   log("  viewers …");
   const viewing = only

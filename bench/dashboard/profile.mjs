@@ -1,5 +1,5 @@
-// Loaded into a master by NODE_OPTIONS=--import: each of its threads writes a CPU profile of the time in which the file
-// $SKEIN_PROFILE.on is there to $SKEIN_PROFILE.<thread>.cpuprofile. (Node takes no --cpu-prof from there.)
+// Profiles each thread of a master while the file $SKEIN_PROFILE.on exists, and writes
+// $SKEIN_PROFILE.<thread>.cpuprofile. Loaded by --import, because NODE_OPTIONS does not accept --cpu-prof.
 import { existsSync, writeFileSync } from "node:fs";
 import { Session } from "node:inspector";
 import { isMainThread, threadId } from "node:worker_threads";

@@ -1,4 +1,4 @@
-/** Results as a file and as a table, with what each is held against. */
+/** Writes the results and their targets as JSON and as a table. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { arch, cpus, loadavg, release } from "node:os";
 import type { Seen } from "../cluster.ts";
@@ -9,7 +9,7 @@ import type { Viewing } from "./viewers.ts";
 import { longTasksOf, slotsPerWorker } from "./world.ts";
 import type { Size } from "./world.ts";
 
-/** What a dashboard needs to feel quick. */
+/** The targets at which the dashboard feels fast. */
 export const targets = {
   p99Ms: 100,
   viewerBytesPerSecond: 200_000,
@@ -20,7 +20,7 @@ export const targets = {
 export interface Report {
   readonly date: string;
   readonly machine: string;
-  /** Processes that wanted to run, on average of the last minute: what else the machine did shows here. */
+  /** The one-minute load average, which reveals other work on the machine. */
   readonly loadAverage: number;
   readonly durability: string;
   readonly load: string;
@@ -77,7 +77,7 @@ function shortfallsOf({ answers, viewing, page }: Omit<Measured, "began">): stri
   ];
 }
 
-/** Where the machine alone takes longer than the target, it says nothing of the master to name each. */
+/** Lists the slow responses, unless even the trivial request was slow. Then the machine is to blame. */
 function ofAnswers(slow: readonly Answered[], asked: number): string[] {
   const idle = slow.find(({ route }) => route === "version");
   return idle
@@ -165,7 +165,7 @@ const document = new URL("../../docs/performance.md", import.meta.url);
 const begin = "<!-- dashboard:begin -->";
 const end = "<!-- dashboard:end -->";
 
-/** Only what stands between the markers is touched. */
+/** Replaces only the text between the markers. */
 export function writeDocument(report: Report): void {
   const text = readFileSync(document, "utf8");
   const from = text.indexOf(begin);

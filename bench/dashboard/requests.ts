@@ -1,6 +1,6 @@
 /**
- * What is asked: each GET route that takes no body, as a dashboard asks it and as its slowest reader does. A route that
- * is not asked says why, so that a new one cannot be forgotten.
+ * The requests to measure: every GET route, both as the dashboard uses it and in its slowest form. A skipped
+ * route needs a reason, so that a new route cannot be forgotten.
  */
 import { routes } from "../../src/protocol/routes.ts";
 import type { RouteName } from "../../src/protocol/routes.ts";
@@ -12,11 +12,11 @@ import type { Jobs } from "./world.ts";
 export interface Request {
   readonly route: RouteName;
   readonly what: string;
-  /** One that is asked next. */
+  /** Returns the path for the next request. */
   readonly path: (random: Random) => string;
 }
 
-/** Not measured, and why. */
+/** The routes that are not measured, with the reasons. */
 export const left: Readonly<Partial<Record<string, string>>> = {
   logs: "simulated workers print nothing",
   jobLogs: "the same",
@@ -25,7 +25,7 @@ export const left: Readonly<Partial<Record<string, string>>> = {
   results: "a stream as long as its job",
 };
 
-/** `state:failed` as the API takes it. */
+/** Encodes a filter such as `state:failed` as a query parameter. */
 function filtered(name: string, value: string): string {
   return `filter=${encodeURIComponent(`${name}:${value}`)}`;
 }
@@ -35,7 +35,7 @@ export function requestsOf(jobs: Jobs, workers: number): Request[] {
   const pick = (ids: readonly string[], random: Random) => ids[between(random, 0, ids.length - 1)];
   const liveJob = (random: Random) => `/v1/jobs/${pick(live, random)}`;
   const queuedJob = (random: Random) => `/v1/jobs/${pick(queued, random)}`;
-  /** The last thousand that ended are in the state still. */
+  /** The last thousand jobs to end are not retired yet. */
   const retired = ended.slice(0, Math.max(1, ended.length - 1_200));
   const retiredJob = (random: Random) => `/v1/jobs/${pick(retired, random)}`;
   const label = "filter=label.team%3Dfilm";
@@ -121,7 +121,7 @@ function picturesOf({ wide, liveJob, retiredJob }: Picked): Request[] {
   ];
 }
 
-/** Of routes that this build may not have. */
+/** Requests for routes that this build may not have. */
 function later({
   workers,
   live,
@@ -151,7 +151,7 @@ function later({
   return all.flatMap(([route, what, path]) => (isThere(route) ? [{ route, what, path }] : []));
 }
 
-/** GET routes that are neither asked nor left out with a reason. */
+/** The GET routes that are neither measured nor skipped with a reason. */
 export function forgotten(requests: readonly Request[]): string[] {
   const asked = new Set<string>(requests.map(({ route }) => route));
   const gets = Object.entries(routes).filter(([, { method }]) => method === "GET");

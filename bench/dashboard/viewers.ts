@@ -1,4 +1,4 @@
-/** Readers of the event stream, as a dashboard opens it: bytes a second, and what many of them cost the master. */
+/** Opens event streams as the dashboard does, and measures their traffic and their cost to the master. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { setMaxListeners } from "node:events";
 import { Agent, request } from "undici";
@@ -8,10 +8,10 @@ export interface Viewing {
   readonly viewers: number;
   readonly seconds: number;
   readonly bytesPerSecond: number;
-  /** Of the master's event loop meanwhile. */
+  /** The longest stall of the master's event loop. */
   readonly stallMaxMs: number;
   readonly stallP999Ms: number;
-  /** Of one core. */
+  /** 100 means one full core. */
   readonly masterCpuPercent: number;
   /** Longest time between two ticks, which are sent each second. */
   readonly tickGapMaxMs: number;

@@ -1,6 +1,6 @@
 /**
- * A cluster as large as its dashboard must bear: one master process (SQLite), a crowd of simulated workers in another
- * process, and jobs in every state there is.
+ * Builds the largest cluster that the dashboard must handle: one master on SQLite, simulated workers in
+ * another process, and jobs in every state.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -23,17 +23,17 @@ export interface Size {
 }
 
 export interface Jobs {
-  /** One with as many attempts as a task stream shows bars: about 50,000 when the size is whole. */
+  /** A job that fills the task stream with bars: about 50,000 attempts at full size. */
   readonly wide: string;
-  /** Large, and running while the figures are taken. */
+  /** Large jobs that run during the measurement. */
   readonly live: readonly string[];
-  /** Of each of them. */
+  /** The number of tasks in each live job. */
   readonly liveTasks: number;
-  /** Waits, with tasks beyond those of the size: a list that is scrolled from end to end. */
+  /** A waiting job whose task list is scrolled from end to end. Its tasks do not count toward the size. */
   readonly long: string;
-  /** Ended and, but for the last thousand, out of the state. */
+  /** Ended jobs. All but the last thousand are retired. */
   readonly ended: readonly string[];
-  /** Ready in a queue that is paused. */
+  /** Jobs that are ready in a paused queue. */
   readonly queued: readonly string[];
 }
 
@@ -41,17 +41,17 @@ export interface World extends AsyncDisposable {
   readonly cluster: ProcessCluster;
   readonly client: Client;
   readonly jobs: Jobs;
-  /** Memory and stalls of the master since the last look. */
+  /** The master's memory use, and its stalls since the last call. */
   look(): Promise<Seen>;
-  /** CPU profiles of the master's threads while `run` does. */
+  /** Profiles the master's threads during `run`. */
   profiled<T>(run: () => Promise<T>): Promise<T>;
 }
 
 export const pausedQueue = "later";
 const liveJobs = 5;
-/** Of the wide job's tasks, on average. */
+/** The average run time of the wide job's tasks. */
 const widePaceMs = 1_200;
-/** Jobs that run meanwhile take so long: longer than the figures do. */
+/** The live jobs take this long, so that they outlast the measurement. */
 const liveSeconds = 400;
 export const slotsPerWorker = 2;
 const inFlight = 32;
@@ -172,7 +172,7 @@ interface Plan {
 
 type Past = Omit<Jobs, "live" | "liveTasks" | "long">;
 
-/** A twentieth of all tasks is in the wide job, a tenth in those that run; half of the rest has ended. */
+/** The wide job has a twentieth of all tasks, and the live jobs a tenth. Half of the rest have ended. */
 async function fill(client: Client, size: Size, log: (line: string) => void): Promise<Past> {
   await client.submit({ spec: specOf(plain("warm-up", 1, pausedQueue)), inputs: [0] });
   await client.setQueue(pausedQueue, { paused: true, pausedReason: "not before the night" });
@@ -203,7 +203,7 @@ async function submitLive(client: Client, size: Size): Promise<Omit<Jobs, keyof 
   const liveTasks = liveTasksOf(size);
   const slots = size.workers * slotsPerWorker;
   const pace = Math.round((liveSeconds * 1_000 * slots) / (liveTasks * liveJobs));
-  // In a queue of its own each has its share of the workers, and so all of them run.
+  // Each job has its own queue, so that fair sharing keeps all of them running.
   const live = await submitAll(client, liveJobs, (i) => ({
     ...plain("simulate", liveTasks, `physics-${i + 1}`),
     labels: { team: "physics", pace: String(pace) },
@@ -239,7 +239,7 @@ async function submitAll(
   return ids;
 }
 
-/** Returns its id. Many tasks are sent in parts. */
+/** Submits a job, in parts if it is large, and returns its id. */
 async function submit(client: Client, plan: Plan): Promise<string> {
   const spec = specOf(plan);
   if (plan.tasks <= tasksPerPart) {

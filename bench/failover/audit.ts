@@ -1,10 +1,10 @@
 /**
- * What must hold whatever was killed: counted at the end of the run, from three sides.
+ * Counts violations at the end of a run, from the records of clients, user code and the cluster.
  *
- *   A1. Lost: an acknowledged task without its right outcome, as its client was told or as the cluster says now.
- *   A2. Doubled: a task with two outcomes, or a submit that became two jobs.
- *   A3. Restarted: a task whose code began twice, or that has a second attempt, though its worker lived. Of what
- *       had been ordered and not begun when a worker died a second attempt is right.
+ * - Lost: an acknowledged task lacks its correct outcome, according to its client or the cluster.
+ * - Doubled: a task has two outcomes, or a submit created two jobs.
+ * - Restarted: a task started twice or has a second attempt, although its worker stayed alive. A second
+ *   attempt is correct for a task that was assigned to a killed worker but had not started.
  */
 import { resultOf } from "./tasks.ts";
 import type { World } from "./world.ts";
@@ -15,14 +15,14 @@ export interface Audit {
   readonly lost: number;
   readonly doubled: number;
   readonly restarted: number;
-  /** Sentences that say what is wrong; at most so many. */
+  /** Descriptions of the first few violations. */
   readonly wrong: readonly string[];
 }
 
 const readersMax = 8;
 const sentencesMax = 20;
 
-/** `excused`: tasks that ran on a worker when it was killed. The load has stopped. */
+/** Call this after the load has stopped. `excused` holds the tasks that ran on a killed worker. */
 export async function audit(world: World, excused: ReadonlySet<string>): Promise<Audit> {
   const { load, notes, skein } = world;
   const wrong = [...load.failures];
@@ -65,7 +65,7 @@ export async function audit(world: World, excused: ReadonlySet<string>): Promise
   };
 }
 
-/** As the cluster itself says. */
+/** Checks the outcomes that the cluster reports for a job. */
 async function auditJob({ load, skein }: World, id: string) {
   const inputs = load.jobs.get(id) ?? [];
   const seen = new Map<number, unknown>();

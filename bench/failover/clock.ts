@@ -1,6 +1,6 @@
 /**
- * One clock for all processes of a machine: CLOCK_MONOTONIC in milliseconds, with nanoseconds behind the point.
- * Wall clocks are stepped, and Date.now() counts whole milliseconds only.
+ * A clock that all processes of a machine share: CLOCK_MONOTONIC in fractional milliseconds. Date.now() can
+ * jump, and counts only whole milliseconds.
  */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;

@@ -1,4 +1,4 @@
-/** Series of milliseconds as percentiles, and what they are held against. */
+/** Turns series of timings into percentiles, and compares them with their targets. */
 import { percentile } from "../peers/statistics.ts";
 
 export interface Figures {
@@ -10,14 +10,14 @@ export interface Figures {
 }
 
 export interface Row {
-  /** What happened, and what was waited for. */
+  /** The fault, and the event that was timed after it. */
   readonly what: string;
-  /** Of Skein: the engine of the journal; else the peer. */
+  /** Skein's journal engine, or the name of the peer. */
   readonly on: string;
   readonly figures: Figures;
   /** In the order measured. */
   readonly all: readonly number[];
-  /** docs: the targets of the design, of p99. */
+  /** The target for p99. */
   readonly targetMs?: number;
 }
 
@@ -33,7 +33,7 @@ export function row(what: string, on: string, all: readonly number[], targetMs?:
   return { what, on, figures, all: rounded, ...(targetMs === undefined ? {} : { targetMs }) };
 }
 
-/** Sentences: which target was missed, and by how much. */
+/** Describes each missed target. */
 export function shortfallsOf(rows: readonly Row[]): string[] {
   return rows.flatMap(({ what, on, figures, targetMs }) => {
     if (targetMs === undefined || figures.p99 <= targetMs) return [];

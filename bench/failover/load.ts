@@ -1,10 +1,10 @@
 /**
- * Work that never stops while masters and workers die.
+ * The continuous load during a failover run.
  *
- *   L1. Submits of one task are sent at a steady rate, whether those before them were answered or not.
- *   L2. So are jobs of a few short tasks; long tasks run through several deaths. Together they leave slots free, so
- *       that a start waits for its order and not for the end of another task.
- *   L3. Every acknowledged task is waited for by its client, and its result is compared with its input.
+ * - Single tasks and small jobs are submitted at a steady rate, without waiting for earlier responses.
+ * - Long tasks run through several faults.
+ * - Some slots stay free, so a start waits only for its order and not for another task.
+ * - The client waits for every acknowledged task and checks its result.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Skein } from "skein";
@@ -17,9 +17,9 @@ import type { Work } from "./tasks.ts";
 export interface LoadOptions {
   readonly notes: string;
   readonly random: Random;
-  /** One submit of one task in so many milliseconds. */
+  /** The interval between single-task submits. */
   readonly submitEveryMs: number;
-  /** A job of short tasks in so many. */
+  /** The interval between jobs of short tasks. */
   readonly jobEveryMs: number;
   readonly longs: number;
 }
@@ -29,7 +29,7 @@ export interface Submit {
   readonly ackedAt: number;
 }
 
-/** Shorter than what one waits for a master to come back, so that every round finds many running. */
+/** The run time of long tasks, chosen so that every round finds some running. */
 const longMs = { min: 5_000, max: 15_000 };
 const shortMs = { min: 10, max: 40 };
 export const jobTasks = 4;
@@ -39,7 +39,7 @@ export class Load {
   readonly submits: Submit[] = [];
   /** Inputs of every acknowledged job, by its id. */
   readonly jobs = new Map<string, readonly Work[]>();
-  /** What a client was told and should not have been. */
+  /** The errors and wrong results that clients received. */
   readonly failures: string[] = [];
   readonly #skein: Skein;
   readonly #options: LoadOptions;
@@ -62,17 +62,17 @@ export class Load {
     return [...this.jobs.values()].reduce((sum, inputs) => sum + inputs.length, 0);
   }
 
-  /** One more submit, now: L1 goes on beside it. */
+  /** Sends one extra submit immediately. */
   submitNow(): void {
     this.#keep(this.#submit());
   }
 
-  /** Nothing new is submitted. */
+  /** Stops submitting. */
   end(): void {
     this.#stopped.abort();
   }
 
-  /** Nothing new is submitted; resolves when every client has what it waits for. */
+  /** Stops submitting, and waits for all outstanding results. */
   async stop(): Promise<void> {
     this.end();
     await Promise.all(this.#loops);

@@ -1,9 +1,9 @@
-/** What masters and workers log, as it comes. */
+/** Collects the log lines of masters and workers. */
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 
 export interface LogLine {
-  /** Who wrote it: m1, w2 … */
+  /** The process that wrote the line: m1, w2 … */
   readonly from: string;
   /** Wall clock, whole milliseconds. */
   readonly wall: number;
@@ -11,7 +11,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** A round looks back a few seconds; nobody needs more. */
+/** Enough for a round, which looks back only a few seconds. */
 const linesMax = 5_000;
 
 export class LogLines {
@@ -22,7 +22,7 @@ export class LogLines {
       createInterface({ input: child.stderr }).on("line", (line) => this.#take(from, line));
   }
 
-  /** Since a moment of the wall clock, in the order in which they came. */
+  /** The lines since a wall clock time, in order of arrival. */
   since(wall: number): LogLine[] {
     return this.#lines.filter((line) => line.wall >= wall);
   }
@@ -45,6 +45,6 @@ function parse(line: string): Record<string, unknown> | undefined {
     const value: unknown = JSON.parse(line);
     return typeof value === "object" && value !== null ? { ...value } : undefined;
   } catch {
-    return undefined; // not of our log: a warning of Node, say
+    return undefined; // Not a Skein log line; for example, a Node warning.
   }
 }

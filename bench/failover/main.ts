@@ -1,13 +1,14 @@
 /**
- * `npm run bench -- failover [--kills N] [--engine sqlite|etcd|both] [--quick] [--seed N] [--no-peers] [--render]`
+ * `npm run bench -- failover [--kills N] [--engine sqlite|etcd|both] [--quick] [--seed N] [--no-peers]
+ * [--render]`
  *
- * Kills, stops and replaces leaders, and kills workers, of clusters of real processes under load; then holds what
- * clients were told against what ran and what the cluster says. Timings are measured, never asserted.
+ * Kills, pauses and replaces leaders, and kills workers, in real clusters under load. It then compares the
+ * clients' results with what ran and what the cluster recorded. Timings are never asserted.
  *
- * F1. A whole run (both engines, 200 kills of a leader or more, the peer) goes to bench/results/failover.json and into
- *     docs/reliability.md; any other run to bench/results/failover-part.json.
- * F2. It fails, after writing, if anything was lost, doubled or restarted.
- * F3. --render writes the document anew from the last whole run, and measures nothing.
+ * - A full run (both engines, at least 200 leader kills, and the peer) writes bench/results/failover.json and
+ *   docs/reliability.md. Any other run writes bench/results/failover-part.json.
+ * - After writing, the run fails if any task was lost, doubled or restarted.
+ * - --render rewrites the document from the last full run without measuring.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -59,13 +60,13 @@ export async function runFailover(args: readonly string[]): Promise<void> {
   writeFileSync(isWhole ? whole : part, `${JSON.stringify(report, null, 2)}\n`);
   if (isWhole) writeDocument(report);
   console.log(`\n${formatReport(report)}\n`);
-  // Of what must be 0 only: a time that was missed is a result, not an error.
+  // Only violations fail the run. A missed time target is a result, not an error.
   const broken = series.filter(({ audit }) => audit.wrong.length > 0);
   for (const { engine, audit } of broken) console.error(engine, audit.wrong);
   if (broken.length > 0) process.exitCode = 1;
 }
 
-/** Of one engine. Rarer things are done in proportion: 200 kills in all, 20 stops, 50 hand-overs, 20 workers. */
+/** The rounds for one engine. 200 leader kills come with 20 pauses, 50 handovers and 20 worker kills. */
 function countsOf(kills: number): Counts {
   const share = (one: number) => Math.ceil(kills * one);
   return { kills, stops: share(0.1), handOvers: share(0.25), workerKills: share(0.1) };

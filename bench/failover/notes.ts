@@ -1,4 +1,4 @@
-/** What user code wrote of itself (tasks.ts), read on as it grows. */
+/** Follows the file in which user code (tasks.ts) records its starts and ends. */
 import { closeSync, openSync, readSync } from "node:fs";
 
 export interface Start {
@@ -6,9 +6,9 @@ export interface Start {
   readonly task: string;
   readonly attempt: number;
   readonly worker: string;
-  /** Index of the journal where this attempt was ordered: from the index of an `elected` on, by that leader. */
+  /** The journal index of the assignment, which shows which leader made it. */
   readonly fence: number;
-  /** By the clock of all processes (clock.ts). */
+  /** A time from `monotonicMs`. */
   readonly at: number;
   endedAt: number | undefined;
 }
@@ -43,7 +43,7 @@ export class Notes implements Disposable {
     return [...this.#running.values()];
   }
 
-  /** This worker died: nothing runs there. */
+  /** Forgets the running attempts of a dead worker. */
   forget(worker: string): void {
     for (const [key, start] of this.#running)
       if (start.worker === worker) this.#running.delete(key);

@@ -1,4 +1,4 @@
-/** Chance from a seed (mulberry32), so that a run can be had again as far as a machine allows. */
+/** A seeded random generator (mulberry32), which makes runs as repeatable as the machine allows. */
 export type Random = () => number;
 
 export function randomFrom(seed: number): Random {
@@ -11,7 +11,7 @@ export function randomFrom(seed: number): Random {
   };
 }
 
-/** A whole number of a range, both ends included. */
+/** A random integer from `min` to `max`, inclusive. */
 export function between(random: Random, min: number, max: number): number {
   return min + Math.floor(random() * (max - min + 1));
 }

@@ -59,7 +59,7 @@ export function makeReport(
   };
 }
 
-/** What must be 0. */
+/** Describes the violations that the audit found. */
 function broken({ engine, audit }: Series): string[] {
   const { lost, doubled, restarted } = audit;
   const counts = Object.entries({ lost, doubled, restarted });
@@ -149,7 +149,7 @@ const document = new URL("../../docs/reliability.md", import.meta.url);
 const begin = "<!-- failover:begin -->";
 const end = "<!-- failover:end -->";
 
-/** Only what stands between the markers is touched; they are appended where they are missing. */
+/** Replaces only the text between the markers, or appends a section if they are missing. */
 export function writeDocument(report: Report): void {
   const text = existsSync(document) ? readFileSync(document, "utf8") : "# Reliability\n";
   const section = `${begin}\n\n${formatReport(report)}\n\n${end}`;

@@ -1,10 +1,6 @@
 /**
- * One round each of what may happen to a leader, and what is read from it.
- *
- *   R1. "New start": user code of a task that the next leader ordered begins on a worker. What the old leader had
- *       sent ahead starts meanwhile, and does not count: its fence is below the index of the next `elected`.
- *   R2. "First submit": a submit that was sent after the blow is acknowledged. Nobody who led before can do that.
- *   R3. All times are from just before the signal, by one clock (clock.ts); log lines have whole milliseconds.
+ * One round of each leader fault, and its measurements. Times count from just before the signal, on the
+ * shared clock of clock.ts. Times taken from log lines have whole milliseconds.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../test/processes/process-cluster.ts";
@@ -18,17 +14,23 @@ export type Blow = "killed" | "stopped" | "handed over";
 
 export interface Round {
   readonly blow: Blow;
-  /** By the clock of all processes. */
+  /** A time from `monotonicMs`. */
   readonly at: number;
   readonly term: number;
-  /** R1. */
+  /**
+   * The time until a task assigned by the next leader starts. Tasks that the old leader sent ahead do not
+   * count; their fence is below the index of the next `elected`.
+   */
   readonly startMs: number;
-  /** R2; of a hand-over it says little, since the old leader answers until it has resigned. */
+  /**
+   * The time until a submit sent after the fault is acknowledged. This means little for a handover, because
+   * the old leader responds until it has resigned.
+   */
   readonly submitMs: number;
   /** Attempts that ran at the time. */
   readonly running: number;
   readonly timeline: Timeline;
-  /** What was logged, of a round that took long. */
+  /** The log lines, if the round was slow. */
   readonly lines: readonly string[];
 }
 
@@ -43,7 +45,7 @@ export async function killLeader(world: World): Promise<Round> {
   return round;
 }
 
-/** A machine that has gone silent: no connection is cut, nothing is answered. */
+/** Simulates a silent machine: connections stay open, but nothing responds. */
 export async function stopLeader(world: World): Promise<Round> {
   const leader = await world.settled();
   const round = await strike(world, "stopped", () => leader.pause());
@@ -51,7 +53,7 @@ export async function stopLeader(world: World): Promise<Round> {
   return round;
 }
 
-/** It was stopped while it held the journal's lock: then another master has killed it. Else it finds itself deposed. */
+/** If the leader was paused holding the journal's lock, another master killed it. Otherwise it wakes deposed. */
 async function comeBack(leader: MasterProcess): Promise<void> {
   leader.resume();
   await sleep(50);
@@ -92,7 +94,7 @@ async function strike(world: World, blow: Blow, hit: () => void): Promise<Round>
     await sleep(pollMs);
     return false;
   }, boundMs);
-  // The first that was read need not be the first by the clock: slots write side by side.
+  // Slots write concurrently, so the first line read may not be the earliest.
   await sleep(2 * pollMs);
   notes.read();
   const starts = notes.starts.slice(seen).filter(({ fence }) => fence >= index);

@@ -1,4 +1,4 @@
-/** All rounds on one engine, and what becomes of them as rows. */
+/** Runs all rounds on one engine and turns them into rows. */
 import { audit } from "./audit.ts";
 import type { Audit } from "./audit.ts";
 import { row } from "./figures.ts";
@@ -36,7 +36,6 @@ export interface Series {
   readonly errors: readonly string[];
 }
 
-/** design.md §9. */
 const targetsMs = { killed: 500, stopped: 2_500, worker: 1_000 } as const;
 const slowMax = 10;
 
@@ -128,7 +127,7 @@ function rowsOf(engine: Engine, { kills, stops, handOvers, againMs, load }: Meas
   return rows;
 }
 
-/** Of all submits that were on their way at the blow, or were sent within a second after it. */
+/** The longest latency of the submits that were in flight at the fault or sent within a second after it. */
 function slowestSubmit({ submits }: Load, at: number): number {
   const met = submits.filter(({ sentAt, ackedAt }) => sentAt < at + 1_000 && ackedAt > at);
   return Math.max(...met.map(({ sentAt, ackedAt }) => ackedAt - sentAt));

@@ -1,4 +1,4 @@
-/** What runs while masters and workers die: each start and end of user code is a line in a file. */
+/** The task that runs while masters and workers die. It appends each start and end to a file. */
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
@@ -13,7 +13,7 @@ export interface Work {
   readonly notes: string;
 }
 
-/** Follows from the input, so that a wrong or mixed-up outcome shows. */
+/** The result depends on the input, so that a wrong or swapped outcome is detected. */
 export function resultOf({ n, ms }: Pick<Work, "n" | "ms">): string {
   return `${n}:${ms}:${(Math.imul(n, 0x9e3779b1) ^ ms) >>> 0}`;
 }

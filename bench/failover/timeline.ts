@@ -1,4 +1,4 @@
-/** What happened between a blow and the next start, from the masters' logs: milliseconds after the blow. */
+/** Reads from the masters' logs when each step of a failover happened, in milliseconds after the fault. */
 import { median } from "../peers/statistics.ts";
 import type { LogLine } from "./log-lines.ts";
 
@@ -26,7 +26,7 @@ const messages: Readonly<Partial<Record<Step, string>>> = {
   registered: "a worker has registered",
 };
 
-/** Of the master that was elected; a cut and a refusal may be noticed by either. */
+/** These steps come from the elected master's log. Either standby may notice the earlier ones. */
 const ofWinner: ReadonlySet<Step> = new Set(["stands", "elected", "told", "registered"]);
 
 export function timelineOf(

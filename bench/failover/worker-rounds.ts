@@ -1,4 +1,4 @@
-/** A worker dies by SIGKILL, and its slots with it: when does what it ran begin again on another? */
+/** Kills a worker with SIGKILL, and measures how soon its tasks restart on another. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../test/processes/process-cluster.ts";
 import type { World } from "./world.ts";
@@ -6,17 +6,17 @@ import type { World } from "./world.ts";
 export interface WorkerRound {
   readonly worker: string;
   readonly at: number;
-  /** Of each task that ran there. */
+  /** The time to restart, for each task that was running on the worker. */
   readonly againMs: readonly number[];
-  /** Those, and those that had ended there and whose outcomes may have died with it. */
+  /** The tasks that may run twice: the running ones, and those whose outcome may have died with the worker. */
   readonly excused: readonly string[];
 }
 
 const boundMs = 60_000;
-/** An outcome is on its way to the leader for less than this. */
+/** An outcome reaches the leader within this time. */
 const reportMs = 2_000;
 
-/** There are free slots elsewhere for what must run again (L2 of load.ts). */
+/** The load leaves slots free, so restarted tasks do not have to wait for one. */
 export async function killWorker(world: World): Promise<WorkerRound> {
   const { notes, cluster } = world;
   await world.settled();
@@ -56,8 +56,8 @@ export async function killWorker(world: World): Promise<WorkerRound> {
 }
 
 /**
- * The worker that runs most long tasks, if any does; one that has only just begun may as well be between two. None whose
- * task has died with two workers already: a third death makes it poison (W9), and it would not run again.
+ * The worker with the most long tasks, if any. A task that just started may be short, and does not count.
+ * Skips a worker whose task has seen two worker deaths, because a third would fail it as poison.
  */
 function busiest(world: World): string | undefined {
   const { at } = world.now();

@@ -23,12 +23,12 @@ export const submitEveryMs = 25;
 export const jobEveryMs = 80;
 export const longs = 3;
 
-/** A term must be older than `limits.termMinMs`, or a cut connection proves nothing; and not always by the same. */
+/** A random wait above `limits.termMinMs`. In a younger term, a cut connection does not trigger an election. */
 const settleMs = { min: 600, max: 1_100 };
 
 export class World implements AsyncDisposable {
   readonly engine: Engine;
-  /** Of the engine, in words. */
+  /** The engine's version, for display. */
   readonly version: string;
   readonly cluster: ProcessCluster;
   readonly skein: Skein;
@@ -36,7 +36,7 @@ export class World implements AsyncDisposable {
   readonly notes: Notes;
   readonly logs: LogLines;
   readonly random: Random;
-  /** Workers that were killed under a task. */
+  /** For each task, the number of workers that were killed while running it. */
   readonly deaths = new Map<string, number>();
   /** When the first worker was killed. */
   deathsFrom = Infinity;
@@ -87,7 +87,7 @@ export class World implements AsyncDisposable {
     return found;
   }
 
-  /** Three masters live, two of them stand by, and some time has passed. Resolves with the leader. */
+  /** Waits until the cluster is complete and the term has aged, then returns the leader. */
   async settled(): Promise<MasterProcess> {
     let leader = await this.cluster.leader();
     await until(async () => {
@@ -117,7 +117,7 @@ export class World implements AsyncDisposable {
     this.notes[Symbol.dispose]();
     await this.skein.close();
     await this.cluster[Symbol.asyncDispose]();
-    // Its processes do not keep this one alive, and their end is awaited.
+    // The etcd processes do not keep the event loop alive while we wait for them to exit.
     const awake = setInterval(() => {}, 1_000);
     await this.#etcd?.[Symbol.asyncDispose]();
     clearInterval(awake);

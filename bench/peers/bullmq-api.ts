@@ -1,6 +1,6 @@
 /**
- * The part of BullMQ and ioredis that the benchmark uses: local types, because the packages may not
- * be installed when this is type-checked, and the worker.
+ * The BullMQ worker, and local types for the parts of BullMQ and ioredis that the benchmark uses. The
+ * packages may not be installed during the type check.
  */
 import { loadPeer } from "./install.ts";
 import type { PrivateServer } from "./launch.ts";
@@ -89,7 +89,7 @@ export async function startBullmqWorker(
   return { [Symbol.asyncDispose]: () => worker.close() };
 }
 
-/** What the running server says of itself: version, and how it makes writes durable. */
+/** Reads the version and fsync mode from the running server. */
 export async function readRedisFacts(
   connection: BullmqConnection,
 ): Promise<{ readonly version: string; readonly fsync: string }> {

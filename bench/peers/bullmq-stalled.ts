@@ -1,10 +1,10 @@
 /**
- * How long BullMQ takes to run a job again whose worker was killed, with its defaults: a lock of 30 s, and a look for
- * stalled jobs every 30 s.
+ * Measures how long BullMQ takes to rerun a job whose worker was killed. It uses the defaults: a 30 s lock,
+ * and a check for stalled jobs every 30 s.
  *
- * B1. Rounds have queues of their own and run side by side: nearly all of the time is spent in waiting.
- * B2. The worker that takes over stands ready, with free hands, before the other one is killed.
- * B3. Kills are spread over the time between two looks, or all would have the same phase.
+ * - Rounds run in parallel on separate queues, because they spend nearly all their time waiting.
+ * - The replacement worker is ready and idle before the kill.
+ * - Kills are spread over the check interval, so that they do not all have the same phase.
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";

@@ -1,7 +1,8 @@
 /**
- * BullMQ on a private Redis, with its append-only file synced every second, and before every answer.
+ * Measures BullMQ on a private Redis, once with an fsync every second and once with one before every
+ * response.
  *
- * BullMQ's defaults stand: completed jobs and their results are kept, as Skein keeps outcomes.
+ * BullMQ runs with its defaults, so it keeps completed jobs and their results, as Skein does.
  */
 import { connectionTo, loadBullmq, readRedisFacts, startBullmqWorker } from "./bullmq-api.ts";
 import type { BullmqConnection, BullmqQueue, BullmqWorkerSettings } from "./bullmq-api.ts";
@@ -15,7 +16,7 @@ import type { RedisFsync } from "./servers.ts";
 import { startInChildren, startInThisProcess } from "./workers.ts";
 import type { WorkerGroup } from "./workers.ts";
 
-/** Jobs per addBulk: larger ones keep Redis from its workers for longer. */
+/** Jobs per addBulk call. Larger batches block Redis, and so the workers, for longer. */
 const BATCH = 500;
 
 const DURABILITY: Readonly<Record<RedisFsync, string>> = {

@@ -1,10 +1,9 @@
 /**
- * What must not outlive the benchmark: its processes and its temporary directories.
+ * Cleans up the benchmark's processes and temporary directories.
  *
- * C1. Only processes spawned here are signalled, through their live child handle: a process id that
- *     the system has handed to somebody else can not be hit.
- * C2. However this process ends, short of SIGKILL, its children end and its directories go.
- *     After SIGKILL, `setpriv --pdeathsig` (Linux) still ends the servers; directories then stay.
+ * - Signals go only to live child handles, so they can never hit a reused process id.
+ * - Cleanup runs on every exit except SIGKILL. After SIGKILL, `setpriv --pdeathsig` still stops the servers
+ *   on Linux, but the directories remain.
  */
 import type { ChildProcess } from "node:child_process";
 import { chownSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -20,7 +19,7 @@ const children = new Map<ChildProcess, NodeJS.Signals>();
 const directories = new Set<string>();
 let watching = false;
 
-/** `signal` ends the child when there is no time to ask kindly. */
+/** Registers a child for cleanup. `signal` stops it when there is no time for a graceful shutdown. */
 export function keepChild(child: ChildProcess, signal: NodeJS.Signals): void {
   watchForTheEnd();
   children.set(child, signal);
@@ -40,7 +39,7 @@ export function removeTemporaryDirectory(directory: string): void {
   directories.delete(directory);
 }
 
-/** Ends a child: asks with `signal`, insists with SIGKILL after `graceMs`. */
+/** Sends `signal` to a child, then SIGKILL after `graceMs`. */
 export async function stopChild(
   child: ChildProcess,
   signal: NodeJS.Signals,
@@ -65,7 +64,7 @@ function watchForTheEnd(): void {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
       endEverything();
-      // Another listener has its own idea of the end; without one, end as the signal would have.
+      // If no other listener handles the signal, raise it again for its default effect.
       if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
     });
   }

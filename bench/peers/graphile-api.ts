@@ -1,6 +1,6 @@
 /**
- * The part of graphile-worker and pg that the benchmark uses: local types, because the packages may
- * not be installed when this is type-checked, and the worker.
+ * The graphile-worker worker, and local types for the parts of it and of pg that the benchmark uses. The
+ * packages may not be installed during the type check.
  */
 import { EventEmitter } from "node:events";
 import { loadPeer } from "./install.ts";

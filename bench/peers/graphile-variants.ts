@@ -5,7 +5,7 @@ export interface Variant {
   readonly label: string;
   readonly preset: GraphilePreset;
   readonly note: string;
-  /** One job at a time would make long rounds of no use: a rate needs no more tasks than this. */
+  /** Caps the tasks per round, so that slow variants do not take needlessly long. */
   readonly tasksMax: number;
   readonly measuresTrips: boolean;
 }

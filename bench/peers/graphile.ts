@@ -73,7 +73,7 @@ async function readServerVersion(sql: SqlClient): Promise<string> {
   return String(facts["server_version"]).split(" ")[0] ?? "?";
 }
 
-/** Its own schema each, so that no series inherits dead rows of another. */
+/** Each series gets its own schema, so that it inherits no dead rows. */
 function settingsOf(server: PrivateServer, variant: Variant, use: string): GraphileWorkerSettings {
   const schema = `bench_${variant.label.replaceAll(/[^a-z0-9]+/g, "_")}_${use}`;
   const { preset } = variant;
@@ -136,8 +136,8 @@ async function waitUntilEmpty(sql: SqlClient, schema: string): Promise<void> {
 }
 
 /**
- * graphile-worker's pools say they are closed before PostgreSQL has read it; a server that stops in
- * between answers them with an error that nobody listens for any more, and Node.js would end.
+ * graphile-worker's pools report that they are closed before PostgreSQL has seen it. Stopping the server in
+ * between raises an error that has no listener, which would crash this process.
  */
 async function waitUntilAlone(sql: SqlClient): Promise<void> {
   const others = `select 1 from pg_stat_activity

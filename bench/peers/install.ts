@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 const FOLDER = import.meta.dirname;
 
-/** Throws, with what npm said, when they can not be installed. */
+/** Throws with npm's output if the installation fails. */
 export function ensurePeersInstalled(log: (line: string) => void): void {
   if (arePeersInstalled()) return;
   log("bench/peers: installing the peers (npm ci --prefix bench/peers)");
@@ -22,7 +22,7 @@ export function ensurePeersInstalled(log: (line: string) => void): void {
   throw new Error(`npm ci --prefix bench/peers failed:\n${result.stderr || result.error?.message}`);
 }
 
-/** Complete, and the pinned versions: npm writes the hidden lock last. */
+/** Checks for a complete installation of the pinned versions. npm writes the hidden lockfile last. */
 function arePeersInstalled(): boolean {
   if (!existsSync(join(FOLDER, "node_modules", ".package-lock.json"))) return false;
   const pinned = readManifest(FOLDER)["dependencies"];
@@ -41,7 +41,7 @@ function readManifest(folder: string): Readonly<Record<string, unknown>> {
   return { ...manifest };
 }
 
-/** `Shape` describes the few members we call; that they exist is checked, their types are not. */
+/** `Shape` describes the members that we call. Their presence is checked, but not their types. */
 export async function loadPeer<Shape extends object>(
   name: string,
   members: readonly (keyof Shape & string)[],
@@ -49,7 +49,7 @@ export async function loadPeer<Shape extends object>(
   const loaded: unknown = await import(name);
   const missing = members.filter((member) => !hasMember(loaded, member));
   if (missing.length > 0) throw new Error(`${name} does not export ${missing.join(", ")}`);
-  // The reason for the cast: an import by a computed name has no static type.
+  // An import by a computed name has no static type.
   return loaded as Shape;
 }
 

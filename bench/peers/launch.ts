@@ -1,11 +1,9 @@
 /**
- * Starts a private server on a free loopback port in a temporary directory, and ends it.
- * Never touches a server that was there before.
+ * Starts a private server on a free loopback port in a temporary directory. Never touches an existing server.
  *
- * S1. A random password proves that whoever answers on the port is our instance.
- * S2. "Ready" is what the server's own log says; a server that ends before that is an error with
- *     the tail of its log.
- * S3. Disposal ends the process, waits for it, and removes the directory.
+ * - A random password proves that the server on the port is ours.
+ * - The server is ready when its log says so. An earlier exit is an error that includes the end of the log.
+ * - Disposal stops the process, waits for it, and removes the directory.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -30,14 +28,14 @@ export interface PrivateServer extends AsyncDisposable {
 
 export interface Launch {
   readonly label: string;
-  /** The words in its log that say it takes connections. */
+  /** The log text that shows that the server accepts connections. */
   readonly ready: string;
   readonly user: string;
   readonly password: string;
-  /** Who runs it and owns its directory; ourselves when absent. */
+  /** The account that runs the server and owns its directory. Defaults to the current user. */
   readonly account?: Account;
   readonly stop: NodeJS.Signals;
-  /** For the end without time to wait. */
+  /** The signal for an immediate shutdown. */
   readonly kill: NodeJS.Signals;
   /** Fills the directory; returns the command. */
   readonly prepare: (directory: string, port: number) => readonly string[];

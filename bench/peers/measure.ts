@@ -1,9 +1,8 @@
 /**
- * The two measurements, the same for every peer.
+ * Measures throughput and round trips in the same way for every peer.
  *
- * M1. The clock of a round runs from before the first submit until every outcome is at rest in the
- *     server, not merely until the functions have returned.
- * M2. Every task of warm-up and rounds ran exactly once, or the measurement throws.
+ * - A round is timed from the first submit until the server has stored every outcome.
+ * - The measurement throws unless every task, including the warm-up, ran exactly once.
  */
 import type { WorkerGroup } from "./workers.ts";
 import { median, percentile } from "./statistics.ts";
@@ -19,7 +18,7 @@ export interface Session extends AsyncDisposable {
   readonly workers: WorkerGroup;
   /** Submits tasks `from` … `to - 1`. */
   readonly submit: (from: number, to: number) => Promise<void>;
-  /** Resolves when `total` outcomes are at rest in the server; throws if one failed. */
+  /** Resolves when the server has stored `total` outcomes. Throws if a task failed. */
   readonly settle: (total: number) => Promise<void>;
 }
 
@@ -57,7 +56,7 @@ export interface RoundTrips {
   readonly warmup: number;
 }
 
-/** One operation in flight. `call` gives back the result, which must be the index it was given. */
+/** Runs one operation at a time. `call` must resolve with the index that it was given. */
 export async function measureRoundTrips(
   call: (index: number) => Promise<unknown>,
   options: { readonly warmup: number; readonly n: number; readonly msMax: number },

@@ -1,8 +1,4 @@
-/**
- * What the peer benchmarks say and are asked.
- *
- * Owns the words of the result rows. Does not measure anything.
- */
+/** The options and result rows of the peer benchmarks. */
 
 export interface PeerOptions {
   /** No-op tasks per throughput round. */
@@ -13,11 +9,11 @@ export interface PeerOptions {
   readonly rounds: number;
   /** Measured round trips; default 5,000. */
   readonly roundTrips?: number;
-  /** A series of round trips ends here whatever its count; default 20 s each for warm-up and measure. */
+  /** The time limit for a series of round trips. Defaults to 20 s each for warm-up and measurement. */
   readonly roundTripMsMax?: number;
   /** Only peers whose name is listed; default all. */
   readonly only?: readonly PeerName[];
-  /** One line per step, for people who wait. */
+  /** Receives one progress line per step. */
   readonly log?: (line: string) => void;
 }
 
@@ -33,13 +29,13 @@ export interface PeerSubject {
   readonly variant: string;
   readonly server: "Redis" | "PostgreSQL";
   readonly serverVersion: string;
-  /** In words; the settings behind them are read back from the running server. */
+  /** A description of the settings, which are verified against the running server. */
   readonly durability: string;
 }
 
 export interface ThroughputRow extends PeerSubject {
   readonly what: "throughput";
-  /** Tasks a second, first submit → last outcome at rest in the server. */
+  /** Tasks per second, from the first submit until the server has stored the last outcome. */
   readonly median: number;
   readonly min: number;
   readonly max: number;
@@ -58,7 +54,7 @@ export interface RoundTripRow extends PeerSubject {
   readonly p99: number;
   readonly n: number;
   readonly warmup: number;
-  /** From what to what, and in which processes. */
+  /** Describes which span was timed, and in which processes. */
   readonly arrangement: string;
 }
 

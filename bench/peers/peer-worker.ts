@@ -1,4 +1,4 @@
-/** One worker of a peer, in whatever process this runs. */
+/** Starts one worker of a peer in the current process. */
 import { startBullmqWorker } from "./bullmq-api.ts";
 import type { BullmqWorkerSettings } from "./bullmq-api.ts";
 import { startGraphileWorker } from "./graphile-api.ts";

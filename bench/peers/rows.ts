@@ -1,4 +1,4 @@
-/** From measurements to rows. */
+/** Turns measurements into result rows. */
 import { measureThroughput } from "./measure.ts";
 import type { Arrangement, Rates } from "./measure.ts";
 import type { PeerOptions, PeerSubject, ThroughputRow } from "./model.ts";

@@ -1,8 +1,4 @@
-/**
- * The two servers that the peers need, as private instances with durable settings.
- *
- * Owns their settings. How a server is started and ended safely: launch.ts.
- */
+/** Configures private Redis and PostgreSQL servers with durable settings. launch.ts starts and stops them. */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { chownSync, mkdirSync, statfsSync, writeFileSync } from "node:fs";
@@ -39,7 +35,7 @@ export async function startRedis(fsync: RedisFsync): Promise<Started> {
         `save ""`,
         `appendonly yes`,
         `appendfsync ${fsync}`,
-        // A rewrite of the log in the middle of a round would be noise, against the peer.
+        // Rewriting the log during a round would unfairly slow the peer down.
         `auto-aof-rewrite-percentage 0`,
       ];
       writeFileSync(join(directory, "redis.conf"), settings.join("\n"), { mode: 0o600 });
@@ -49,7 +45,7 @@ export async function startRedis(fsync: RedisFsync): Promise<Started> {
   return { kind: "started", server };
 }
 
-/** PostgreSQL with its own defaults, and the two settings that make a commit durable stated. */
+/** Starts PostgreSQL with its defaults, and sets the two durability settings explicitly. */
 export async function startPostgres(): Promise<Started> {
   const binaries = findBinaries(["postgres", "initdb"]);
   if (binaries === undefined) return missing("PostgreSQL is not here (Debian: postgresql)");
@@ -81,7 +77,7 @@ export async function startPostgres(): Promise<Started> {
   return { kind: "started", server };
 }
 
-/** The servers write to the temporary directory; a sync to memory costs nothing and keeps nothing. */
+/** Warns if the temporary directory is in memory, where an fsync is free and not durable. */
 export function describeStorage(): string {
   const TMPFS = 0x01021994;
   return statfsSync(tmpdir()).type === TMPFS ? `; but ${tmpdir()} is in memory (set TMPDIR)` : "";

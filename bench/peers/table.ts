@@ -1,4 +1,4 @@
-/** Rows as text. */
+/** Formats result rows as a text table. */
 import type { PeerRow } from "./model.ts";
 
 export function formatPeers(rows: readonly PeerRow[]): string {

@@ -1,10 +1,6 @@
-/**
- * Counts what workers have done, task by task.
- *
- * T1. A task that ran twice or not at all fails the benchmark: a rate over a wrong count is no rate.
- */
+/** Counts the runs of each task. A task that ran twice or never fails the benchmark. */
 
-/** How often each task ran. Indexes go on over warm-up and rounds, so a late double is seen too. */
+/** How often each task ran. Indexes continue across rounds, so a late duplicate is detected too. */
 export class Tally {
   readonly seen: Uint8Array;
   done = 0;

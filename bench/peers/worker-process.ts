@@ -4,7 +4,7 @@ import type { PeerWorker } from "./peer-worker.ts";
 import { Tally } from "./tally.ts";
 import type { FromChild, ToChild } from "./workers.ts";
 
-/** Finer would cost the peer; this is far below what a round lasts. */
+/** Much shorter than a round. Reporting more often would slow the peer down. */
 const REPORT_MS = 5;
 
 let worker: PeerWorker | undefined;
@@ -17,7 +17,7 @@ process.on("message", (message: ToChild) => {
     process.exit(1);
   });
 });
-// The parent is gone: nobody counts any more.
+// Exit with the parent.
 process.once("disconnect", () => process.exit(1));
 
 async function handle(message: ToChild): Promise<void> {

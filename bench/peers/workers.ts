@@ -1,8 +1,8 @@
 /**
- * The processes that run a peer's workers: this one, or children of it.
+ * Runs a peer's workers in this process or in child processes.
  *
- * W1. Counts arrive here as they grow, so the clock can stop without asking the peer's server.
- * W2. A child ends when its channel to us closes, whatever the reason.
+ * - Workers report their counts as they go, so the clock can stop without polling the peer's server.
+ * - A child exits when its IPC channel closes.
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";

@@ -1,10 +1,10 @@
-/** What is done to the cluster while it works: SIGKILL to whoever matters most at that moment. */
+/** The faults that the demo injects: SIGKILL to a busy worker or to the leader. */
 import type { Skein } from "skein";
 
 export interface Blow {
-  /** Share of the work after which it falls. */
+  /** The fraction of the work after which the fault happens. */
   readonly at: number;
-  /** Returns who it was, and what to tell. */
+  /** Kills the process, and returns its id and a message for the user. */
   readonly fall: (skein: Skein) => Promise<{ readonly id: string; readonly text: string }>;
 }
 

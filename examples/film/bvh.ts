@@ -1,12 +1,13 @@
 /**
- * How are the triangles arranged, so that a ray meets few of them? A tree of boxes in flat arrays.
+ * A bounding volume hierarchy: a tree of boxes in flat arrays, so that a ray is tested against few triangles.
  *
- * B1: node n occupies eight numbers: box low (3), box high (3), first, count.
- * B2: count > 0: a leaf with triangles [first, first + count).
- *     count = 0: an inner node whose children are nodes `first` and `first + 1`.
- * B3: triangles are stored in leaf order, so a leaf reads one stretch of memory.
- * Everything is a Float32Array (whole numbers are exact up to 2^24), which keeps `read` in
- * intersect.ts monomorphic and therefore as fast as a bare index.
+ * - A node takes eight numbers: box low (3), box high (3), first, count.
+ * - If count > 0, the node is a leaf with triangles [first, first + count). Otherwise its children are nodes
+ *   `first` and `first + 1`.
+ * - Triangles are stored in leaf order, so a leaf reads contiguous memory.
+ *
+ * Everything is a Float32Array (integers are exact up to 2^24). That keeps `read` in intersect.ts monomorphic
+ * and as fast as a bare index.
  */
 import type { Mesh } from "./mesh.ts";
 

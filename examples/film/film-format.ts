@@ -1,4 +1,4 @@
-/** How do frames become one file that every browser plays? An endless GIF, by modern-gif. */
+/** Encodes frames as a looping GIF, which every browser plays. */
 import { decode, decodeFrames, encode } from "modern-gif";
 
 export interface FilmFrames {
@@ -20,7 +20,7 @@ export async function encodeFilm(film: FilmFrames): Promise<Uint8Array> {
 
 /** Reads a film back, to check what was really written. */
 export function decodeFilm(file: Uint8Array): FilmFrames {
-  // A copy, because modern-gif reads the whole buffer behind a view, and a Buffer shares its own.
+  // Copy, because modern-gif reads a view's whole ArrayBuffer, which a Buffer may share with others.
   const copy = Uint8Array.from(file);
   const gif = decode(copy);
   if (gif.width !== gif.height) throw new Error(`not square: ${gif.width}×${gif.height}`);

@@ -1,9 +1,9 @@
 /**
- * The main job: render a film on a cluster, and lose a worker on the way, and the leader too if asked.
+ * The demo: renders a film on a cluster that loses a worker, and optionally its leader, along the way.
  *
- * Starts masters and workers as processes, maps a path tracer over the tiles of all frames, kills a worker with
- * SIGKILL near the half, then the master that leads, reduces the tiles to one GIF, and checks what came out. The
- * summary is read back from the cluster.
+ * It starts masters and workers as processes, and maps a path tracer over the tiles of all frames. About
+ * halfway, it sends SIGKILL to a worker and then to the leader. Finally it reduces the tiles to one GIF and
+ * verifies the result. The summary is read back from the cluster.
  */
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -75,7 +75,7 @@ async function film(options: DemoOptions, dataDir: string): Promise<number> {
   return 0;
 }
 
-/** Shows the map until it has ended; each blow falls when its time has come. Returns whom they hit. */
+/** Shows the map's progress and injects each fault when it is due. Returns the victims' ids. */
 async function watch(
   skein: Skein,
   map: JobHandle<unknown>,

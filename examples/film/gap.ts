@@ -1,4 +1,4 @@
-/** What did the death of a leader cost? Read from what the cluster recorded, not from what the demo saw. */
+/** Measures the cost of the leader's death from the cluster's own records. */
 import type { JobHandle, Skein } from "skein";
 
 export interface Gap {
@@ -7,9 +7,9 @@ export interface Gap {
   readonly term: number;
   /** From the last outcome that the old leader recorded to the first start that the new one ordered. */
   readonly ms: number;
-  /** Of it, until the new leader was elected. */
+  /** The part of `ms` until the new leader was elected. */
   readonly electedMs: number;
-  /** Attempts that were running while nobody led, and ended as if nothing had been. */
+  /** Attempts that kept running while there was no leader, and ended normally. */
   readonly ranThrough: number;
   /** Attempts that were lost though their worker lived. */
   readonly restarted: number;

@@ -1,10 +1,10 @@
-/** What does a ray meet first? A walk down the tree of bvh.ts, the nearer child first. */
+/** Finds the first triangle that a ray hits, by walking the tree of bvh.ts with the nearer child first. */
 import type { Bvh } from "./bvh.ts";
 import { NODE_SIZE, TRIANGLE_SIZE } from "./bvh.ts";
 
 /**
- * One mutable ray is used over and over: a path tracer must not allocate. Whoever changes the
- * direction d also sets its inverse i, by `aim`.
+ * A ray is mutable and reused, to avoid allocation. Set the direction d with `aim`, which also sets its
+ * inverse i.
  */
 export interface Ray {
   ox: number;
@@ -66,7 +66,7 @@ export function read(array: Float32Array, index: number): number {
   return array[index] ?? 0;
 }
 
-/** Lowers `hit` to the closest triangle nearer than `hit.distance`; true when there is one. */
+/** Updates `hit` to the closest triangle nearer than `hit.distance`. Returns true if there is one. */
 export function closestTriangle(bvh: Bvh, ray: Ray, hit: TriangleHit): boolean {
   return walk(bvh, ray, hit, false);
 }
@@ -120,7 +120,7 @@ function enter(nodes: Float32Array, node: number, ray: Ray): number {
   const x1 = (read(nodes, node + 3 - nearX) - ray.ox) * ray.ix;
   const y1 = (read(nodes, node + 5 - nearY) - ray.oy) * ray.iy;
   const z1 = (read(nodes, node + 7 - nearZ) - ray.oz) * ray.iz;
-  // Not Math.max and Math.min: their care for NaN and -0 costs a tenth of the whole film.
+  // Math.max and Math.min handle NaN and -0, which would cost a tenth of the render time.
   const fromXY = x0 > y0 ? x0 : y0;
   const from = fromXY > z0 ? fromXY : z0;
   const toXY = x1 < y1 ? x1 : y1;

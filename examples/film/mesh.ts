@@ -1,4 +1,4 @@
-/** Where does the bunny come from? The Stanford scan, with smooth normals, one unit tall. */
+/** Loads the Stanford bunny, scales it to one unit tall, and computes smooth normals. */
 import bunny from "bunny";
 
 /** Three numbers per vertex, three vertex numbers per triangle. */
@@ -34,7 +34,7 @@ function rangeOf(positions: Float32Array, axis: number): { low: number; high: nu
   return { low, high };
 }
 
-/** A vertex normal is the sum of its triangles' cross products: their normals, by area. */
+/** A vertex normal is the area-weighted sum of its triangles' normals. */
 function smoothNormals(positions: Float32Array, triangles: Uint32Array): Float32Array {
   const normals = new Float32Array(positions.length);
   for (let t = 0; t < triangles.length; t += 3) {

@@ -1,4 +1,4 @@
-/** What can be said on the command line of the demo? */
+/** The demo's command-line options. */
 import { parseArgs } from "node:util";
 import { REFERENCE_FRAMES_MAX, REFERENCE_SIZE } from "./reference.ts";
 import { DEFAULT_FILM } from "./tasks-core.ts";

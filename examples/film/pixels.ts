@@ -1,4 +1,4 @@
-/** How do pixels travel in JSON? As differences to the pixel before, deflated, in base64. */
+/** Packs pixels for JSON: as differences from the previous pixel, deflated, in base64. */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 
 /** About half the bytes: a tile of the default film fits into 16 KiB, base64 included. */

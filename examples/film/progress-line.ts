@@ -1,4 +1,4 @@
-/** How is a running job shown? One live line on a terminal, a line each tenth elsewhere. */
+/** Shows a job's progress: one live line on a terminal, or otherwise a new line every 10%. */
 import type { JobProgress } from "skein";
 
 export class ProgressLine {
@@ -25,7 +25,7 @@ export class ProgressLine {
     }
   }
 
-  /** Something else to say; the line goes on below it. */
+  /** Prints a message above the progress line. */
   note(text: string): void {
     process.stderr.write(this.#live ? `\r\x1b[2K${text}\n` : `${text}\n`);
   }

@@ -1,7 +1,7 @@
 /**
- * Which moment of the turn does a picture show? Each frame is rendered once more, tiny and in one
- * piece, and the picture, made as tiny, is compared with all of them. Nothing here knows tiles,
- * tasks or file formats, so a film in the wrong order cannot agree with it by accident.
+ * Identifies which frame a picture shows, by shrinking it and comparing it with a tiny rendering of every
+ * frame. This code knows nothing about tiles, tasks or file formats, so it cannot share an ordering bug with
+ * the film.
  */
 import { renderRows } from "./render.ts";
 import type { Scene } from "./scene.ts";
@@ -18,7 +18,7 @@ export interface Match {
   readonly nextDifference: number;
 }
 
-/** Frames nearer to each other than 3° look the same at this size: tests hold up to here. */
+/** Frames less than 3° apart look the same at this size. Tests cover up to this many frames. */
 export const REFERENCE_FRAMES_MAX = 120;
 export const REFERENCE_SIZE = 32;
 const REFERENCE_SAMPLES = 16;

@@ -1,4 +1,4 @@
-/** Which colours have the pixels of one tile? A tile is a band of whole rows of one frame. */
+/** Renders one tile, which is a band of whole rows of one frame. */
 import { aim, createRay } from "./intersect.ts";
 import { createSampler, drawPair, hash } from "./sampler.ts";
 import { stageOf } from "./scene.ts";
@@ -58,7 +58,7 @@ function lightOfPixel(stage: Stage, picture: Picture, pixel: { x: number; y: num
   const { size, samples } = picture;
   const { eye, right, up, forward } = stage;
   const total: Light = { r: 0, g: 0, b: 0 };
-  // The frame is left out on purpose: grain that stays where it is, is not seen.
+  // The seed omits the frame on purpose: static grain is less visible than moving grain.
   sampler.seed = hash(pixel.y * size + pixel.x + 1);
   for (let sample = 0; sample < samples; sample++) {
     sampler.index = sample;

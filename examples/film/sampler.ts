@@ -1,7 +1,7 @@
 /**
- * Which directions does a path try? Points of a Sobol sequence, shuffled and scrambled by integer
- * hashes (Burley, "Practical Hash-based Owen Scrambling", 2020): even in every pair of dimensions,
- * so that 16 paths look like 60 random ones, and the same on every machine.
+ * Samples path directions from a Sobol sequence, shuffled and scrambled by integer hashes (Burley, "Practical
+ * Hash-based Owen Scrambling", 2020). The points are evenly spread in every pair of dimensions, so 16 paths
+ * look like 60 random ones. They are the same on every machine.
  */
 
 /** `u` and `v` in [0, 1) are the pair drawn last. */
@@ -16,7 +16,7 @@ export function createSampler(): Sampler {
   return { seed: 0, index: 0, u: 0, v: 0 };
 }
 
-/** Draws the pair of numbers number `dimension` of path number `index` of the pixel `seed`. */
+/** Draws `u` and `v` for one dimension of path `index` of the pixel `seed`. */
 export function drawPair(sampler: Sampler, dimension: number): void {
   const seed = hash(sampler.seed ^ Math.imul(dimension + 1, 0x9e3779b9));
   const reversed = permute(reverseBits(sampler.index), seed);

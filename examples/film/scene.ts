@@ -1,7 +1,6 @@
 /**
- * What is in the picture? The bunny on a turntable, a soft light, a sky, and a camera that goes
- * once around in the course of the film. Light and camera turn together around a resting bunny,
- * which looks like a turning bunny and needs one tree of triangles for all frames.
+ * The scene: a bunny on a turntable, a soft light, a sky, and a camera that circles once during the film. The
+ * light and camera move around a fixed bunny, so that all frames can share one tree of triangles.
  */
 import { buildBvh } from "./bvh.ts";
 import type { Bvh } from "./bvh.ts";
@@ -16,7 +15,7 @@ export interface Vector {
 /** Linear light, red green blue. */
 export type Colour = Vector;
 
-/** What all frames share; costs about 0.1 s, so it is made once per process. */
+/** The data that all frames share. Building it takes about 0.1 s, so each process does it once. */
 export interface Scene {
   readonly bvh: Bvh;
 }

@@ -1,4 +1,4 @@
-/** What does a ray find in the scene: which point, facing where, of what colour? */
+/** Finds the point, normal and color of the surface that a ray hits. */
 import { TRIANGLE_SIZE } from "./bvh.ts";
 import { closestTriangle, read } from "./intersect.ts";
 import type { Ray, TriangleHit } from "./intersect.ts";
@@ -20,7 +20,7 @@ export interface Surface {
   albedo: Colour;
 }
 
-/** Rays start this far off a surface, lest they meet it again. */
+/** Rays start this far off a surface, so that they do not hit it again. */
 const OFFSET = 2e-4;
 const hit: TriangleHit = { distance: 0, triangle: 0, u: 0, v: 0 };
 

@@ -1,7 +1,4 @@
-/**
- * What do the tasks of the film compute? Plain functions from JSON to JSON; tasks.ts makes tasks of
- * them. `prepareScene` (scene.ts) belongs in the render task's setup.
- */
+/** The film's computations as plain functions from JSON to JSON. tasks.ts wraps them as tasks. */
 import { encodeFilm } from "./film-format.ts";
 import { packPixels, unpackPixels } from "./pixels.ts";
 import { renderTile, rowsOf } from "./render.ts";
@@ -47,7 +44,7 @@ export function renderTask(scene: Scene, tile: Tile): RenderedTile {
   return { tile, pixels: packPixels(renderTile(scene, tile)) };
 }
 
-/** Puts every tile in its place, whatever the order of arrival; a gap or a double is an error. */
+/** Puts the tiles in place, in any order of arrival. A missing or duplicate tile is an error. */
 export async function assembleTask(results: readonly RenderedTile[]): Promise<AssembledFilm> {
   const [first] = results;
   if (first === undefined) throw new Error("a film needs at least one tile");

@@ -1,6 +1,6 @@
 /**
- * The tasks of the film. This module is what is bundled and sent to the workers, so it connects to
- * nothing: a module that defines tasks has no top-level effects.
+ * The film's tasks. This module is bundled and sent to the workers, so it must have no top-level side effects
+ * such as connecting to a cluster.
  */
 import { defineTask } from "skein";
 import { prepareScene } from "./scene.ts";
@@ -16,7 +16,7 @@ export const renderTileTask = defineTask({
   run: (tile: Tile, { setup: scene }): RenderedTile => renderTask(scene, tile),
 });
 
-/** All tiles to one film: its input is the outputs of the map, moved by the cluster. */
+/** Combines all tiles into one film. The cluster passes it the map's outputs as its input. */
 export const assembleFilm = defineTask({
   name: "assemble-film",
   run: ({ tiles }: { tiles: RenderedTile[] }): Promise<AssembledFilm> => assembleTask(tiles),

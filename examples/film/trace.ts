@@ -1,6 +1,6 @@
 /**
- * How much light comes along one ray? A path tracer: at every surface it looks at one point of the
- * light, then follows one diffuse bounce, and after the last bounce takes the sky for the rest.
+ * The path tracer. At each surface it samples one point of the light and follows one diffuse bounce. After
+ * the last bounce it approximates the remaining light with the sky.
  */
 import { aim, createRay, isBlocked } from "./intersect.ts";
 import type { Ray, TriangleHit } from "./intersect.ts";
@@ -27,7 +27,7 @@ const surface: Surface = createSurface();
 const shadowRay: Ray = createRay();
 const shadowHit: TriangleHit = { distance: 0, triangle: 0, u: 0, v: 0 };
 
-/** Adds the light that arrives along `ray` (which it spends) to `total`. */
+/** Adds the light that arrives along `ray` to `total`. Overwrites `ray`. */
 export function addLight(stage: Stage, ray: Ray, sampler: Sampler, total: Light): void {
   let r = 1;
   let g = 1;
@@ -103,7 +103,7 @@ function glossOf(ray: Ray): number {
   return 0.3 * cos8 * cos8 * cos8 * cos8;
 }
 
-/** Turns the ray into one that leaves the surface, by chance, the steeper the likelier. */
+/** Bounces the ray off the surface in a random, cosine-weighted direction. */
 function bounceRay(ray: Ray, sampler: Sampler): void {
   const angle = 2 * Math.PI * sampler.u;
   const radius = Math.sqrt(sampler.v);
@@ -146,14 +146,14 @@ function mix(from: Colour, to: Colour, share: number): Colour {
   return mixed;
 }
 
-/** What the camera sees behind everything: a glow in the middle of the picture. */
+/** The backdrop: a glow in the middle of the picture. */
 function backdropOf(stage: Stage, ray: Ray): Colour {
   const { forward } = stage;
   const cos = ray.dx * forward.x + ray.dy * forward.y + ray.dz * forward.z;
   return mix(scene.BACKDROP_CENTRE, scene.BACKDROP_EDGE, smoothStep((1 - cos) * 26));
 }
 
-/** What lights the scene from all around: a sky, and a coloured glow from behind. */
+/** The ambient light: a sky, and a colored glow from behind. */
 function skyOf(stage: Stage, ray: Ray): Colour {
   const sky = mix(scene.SKY_HORIZON, scene.SKY_ZENITH, Math.max(0, ray.dy));
   const toRim = Math.max(0, ray.dx * stage.rim.x + ray.dy * stage.rim.y + ray.dz * stage.rim.z);

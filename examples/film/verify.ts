@@ -1,10 +1,10 @@
-/** Is every frame of the finished file the one its number says, and every task's outcome there once? */
+/** Verifies that the film's frames are in order and that every task has exactly one outcome. */
 import type { JobHandle } from "skein";
 import { decodeFilm } from "./film-format.ts";
 import { createReference, whichFrame } from "./reference.ts";
 import { prepareScene } from "./scene.ts";
 
-/** Problems found, in words; none when all is right. */
+/** Returns a description of each problem found. */
 export function checkFrames(file: Uint8Array, frames: number): string[] {
   const film = decodeFilm(file);
   if (film.frames.length !== frames)
