@@ -35,7 +35,7 @@ const plain: Batch = {
 };
 
 describe("a batch as bytes", () => {
-  it("decodes to what was encoded (B1)", () => {
+  it("decodes to what was encoded", () => {
     fc.assert(
       fc.property(batches, (batch) => {
         const encoded = encodeBatch(batch);
@@ -48,7 +48,7 @@ describe("a batch as bytes", () => {
     );
   });
 
-  it("notices every single flipped bit (B1)", () => {
+  it("notices every single flipped bit", () => {
     fc.assert(
       fc.property(batches, fc.nat(), (batch, where) => {
         const bytes = Buffer.from(encodeBatch(batch).bytes);
@@ -70,13 +70,13 @@ describe("a batch as bytes", () => {
     expect(encodeBatch(plain).bytes.length - plain.bytes.length).toBeLessThanOrEqual(110);
   });
 
-  it("has its own hash for every change (B2)", () => {
+  it("has its own hash for every change", () => {
     const changed = [{ index: 2 }, { term: 2 }, { time: 9 }, { bytes: Buffer.from("Entries") }];
     const hashes = [{}, ...changed].map((change) => encodeBatch({ ...plain, ...change }).hash);
     expect(new Set(hashes).size).toBe(5);
   });
 
-  it("copies nothing when it is decoded (B3)", () => {
+  it("copies nothing when it is decoded", () => {
     const { bytes } = encodeBatch(plain);
     const decoded = decodeBatch(bytes);
     expect(decoded.bytes.buffer).toBe(bytes.buffer);

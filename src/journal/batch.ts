@@ -1,5 +1,5 @@
-// A batch as bytes. The same bytes are what engines store, what the chain hashes and what history
-// copies, so a batch is encoded once in its life.
+// Encodes and decodes batches. Engines store these bytes, the chain hashes them and the history copies them,
+// so each batch is encoded only once.
 //
 //      0  u32  CRC-32 of everything after it
 //      4  u8   0x4b   ("K": these bytes are a batch)
@@ -11,11 +11,11 @@
 //     88  u8   length n of the journal id, then its n bytes of UTF-8
 //     89+n     the entries, to the end
 //
-// All numbers are big-endian. With the ids that we make (20 characters) a header has 109 bytes.
+// All numbers are big-endian. With a generated journal id (20 characters), the header is 109 bytes long.
 //
-// B1  decode(encode(b)) = b, and any single flipped bit is noticed (CRC).
-// B2  The hash covers every byte, the CRC included: equal hashes are equal batches.
-// B3  Decoding copies nothing: entries are a view of what was given.
+// - decode(encode(b)) = b, and the CRC detects any single flipped bit.
+// - The hash covers every byte, including the CRC, so equal hashes mean equal batches.
+// - Decoding copies nothing. The entries are a view of the input.
 
 import { hash as digest, randomBytes, randomInt } from "node:crypto";
 import { crc32 } from "node:zlib";
@@ -32,7 +32,7 @@ export function encodeBatch(batch: Batch): EncodedBatch {
   checkHeader(batch);
   const { journalId, index, term, batchId, previousHash } = batch;
   const idBytes = Buffer.byteLength(journalId);
-  // Its own memory, not a slice of Node's pool: posting it to a thread copies the whole buffer.
+  // Avoid Node's buffer pool: posting a slice to a thread would copy the whole pool.
   const bytes = Buffer.allocUnsafeSlow(fixedBytes + idBytes + batch.bytes.byteLength);
   bytes[4] = magic;
   bytes[5] = headerVersion;
@@ -51,8 +51,8 @@ export function encodeBatch(batch: Batch): EncodedBatch {
 }
 
 /**
- * Checks CRC and format, and computes the hash. The chain is checked by `chain.ts`. `index`: where it was found,
- * for the message.
+ * Checks the CRC and the format, and computes the hash. `chain.ts` checks the chain. `index` is only used in
+ * error messages.
  */
 export function decodeBatch(given: Uint8Array, index?: number): StoredBatch {
   const bytes = asBuffer(given);
@@ -66,7 +66,7 @@ export function decodeChecked(bytes: Uint8Array, hash: string): StoredBatch {
   return { ...decodeHeader(bytes), bytes: entries, encoded: bytes, hash };
 }
 
-/** The header alone, of bytes that `encodeBatch` made; nothing is checked. */
+/** Decodes only the header of an encoded batch, without any checks. */
 export function decodeHeader(given: Uint8Array): BatchHeader {
   const bytes = asBuffer(given);
   return {
@@ -87,12 +87,12 @@ export function newBatchId(): string {
 
 const idAlphabet = "0123456789abcdefghjkmnpqrstvwxyz";
 
-/** 100 bits of chance in 20 characters that people can read to each other. */
+/** Returns 100 random bits as 20 characters that are easy to read aloud. */
 export function newJournalId(): string {
   return Array.from({ length: 20 }, () => idAlphabet[randomInt(32)]).join("");
 }
 
-/** Throws a TypeError where an id could not be stored as it is. */
+/** Throws a TypeError if the id cannot be stored unchanged. */
 export function checkJournalId(journalId: string): void {
   const length = Buffer.byteLength(journalId);
   if (length === 0 || length > journalIdBytesMax || /\p{Surrogate}/u.test(journalId)) {
@@ -100,7 +100,7 @@ export function checkJournalId(journalId: string): void {
   }
 }
 
-/** A wrong header is a bug of the caller, not damage: a TypeError, before anything is stored. */
+/** An invalid header is a bug in the caller, so it throws a TypeError instead of a halt. */
 function checkHeader(batch: BatchHeader): void {
   checkJournalId(batch.journalId);
   if (!isCount(batch.index) || batch.index === 0) throw wrong("index", batch.index);

@@ -20,7 +20,7 @@ export function nextBatch(journal: Journal, head: Head, size = 100): EncodedBatc
   });
 }
 
-/** Asks again while the engine is away, as the contract says; any other error is one. */
+/** Retries while the engine is unavailable. Rethrows all other errors. */
 export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -32,7 +32,7 @@ export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Appends until something other than `appended` is answered, at most `count` times. */
+/** Appends until the result is not `appended`, at most `count` times. */
 export async function fill(journal: Journal, { count = 1000, size = 100 } = {}) {
   let head = await patiently(() => journal.head());
   for (let done = 0; done < count; done++) {

@@ -1,5 +1,5 @@
-// The checks that tie one batch to the one before it. Engines use them when they read, masters when
-// they tail: a break is found by whoever meets it first.
+// Checks that each batch continues the one before it. Engines run these checks when they read, and masters
+// run them when they tail the journal.
 
 import { JournalHalt } from "./halt.ts";
 import type { EncodedBatch } from "./journal.ts";
@@ -7,7 +7,7 @@ import type { Head, StoredBatch } from "./journal.ts";
 
 const restore = "Stop this master, keep a copy of the file, and restore from another master";
 
-/** The head that a batch makes once it is stored. */
+/** Returns the journal's head after this batch is stored. */
 export function headOf({ index, term, hash, batchId }: StoredBatch | EncodedBatch): Head {
   return { index, term, hash, batchId };
 }
@@ -26,7 +26,7 @@ export function checkNext(journalId: string, previous: Head, batch: StoredBatch)
   }
 }
 
-/** What is a bug or damage rather than a lost race when `append` finds this head (E8). */
+/** Throws if the head that `append` found indicates a bug or damage rather than a lost race. */
 export function checkExtends(journalId: string, head: Head, batch: EncodedBatch): void {
   if (batch.journalId !== journalId) throw foreignJournal(journalId, batch.journalId);
   if (head.index < batch.index - 1) throw headWentBack(head.index, batch.index - 1);

@@ -1,4 +1,4 @@
-// What the conformance suite is given of an engine, and what one of its cases is.
+// The types of the conformance suite: the test bench that an engine provides, and a test case.
 
 import type { OpenJournalOptions } from "./engines.ts";
 import type { Journal } from "./journal.ts";
@@ -11,7 +11,7 @@ export interface JournalBench {
   flip(index: number): Promise<void>;
   /** Removes a stored batch behind the engine's back. */
   remove(index: number): Promise<void>;
-  /** How long `usage` may be behind what was stored or trimmed, while appends go on; 0 unless given. */
+  /** How long `usage` may lag behind appends and trims while appends continue. Default: 0. */
   readonly usageLagMs?: number;
   /** Only for engines that outlive a process. */
   readonly durable?: DurableBench;
@@ -21,11 +21,11 @@ export interface DurableBench {
   /** How another process opens the same journal. */
   readonly url: string;
   readonly options: OpenJournalOptions;
-  /** A folder for the files of the suite, not that of the journal. */
+  /** A folder for the suite's own files, separate from the journal's folder. */
   readonly scratch: string;
-  /** The engine's own word for it; used only where no fsync can be counted. */
+  /** Whether the engine is configured to fsync. Only used if fsyncs cannot be counted. */
   claimsToSync(): Promise<boolean>;
-  /** Only for engines that are processes of their own: the fsyncs of commits that they count so far. */
+  /** The engine's own count of commit fsyncs. Only for engines that run as separate processes. */
   countSyncs?(): Promise<number>;
 }
 

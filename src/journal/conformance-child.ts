@@ -1,5 +1,5 @@
-// A process of the conformance suite: appends as fast as it can and says so, until it has done its
-// count or is killed. A line is written only after the append was acknowledged.
+// A child process of the conformance suite. It appends as fast as it can until it reaches its count or is
+// killed. It prints a line after each acknowledged append.
 
 import { writeSync } from "node:fs";
 import { encodeBatch, newBatchId } from "./batch.ts";
@@ -12,7 +12,7 @@ export interface ChildPlan {
   readonly appends: number;
 }
 
-// Written by `conformance.ts` of the same version.
+// The plan comes from the same version of the suite, so it needs no validation.
 const plan = JSON.parse(process.argv[2] ?? "") as ChildPlan;
 await using journal = await openJournal(plan.url, plan.options);
 let head = await journal.head();

@@ -1,5 +1,5 @@
-// The part of the conformance suite that needs processes: what was acknowledged survives a kill at
-// any moment, and every commit reaches the disk. For engines that outlive a process.
+// The conformance cases for durable engines, which need child processes. Acknowledged appends must survive a
+// kill at any moment, and every commit must reach the disk.
 
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
@@ -62,7 +62,7 @@ async function checkAcknowledged(journal: Journal, lines: readonly string[]): Pr
   if (last !== undefined) assert.ok(index - Number(last) <= 1, `${index} after ${last}`);
 }
 
-/** Exported for the test that a way of counting tells a durable engine from another. */
+/** Exported so that a test can check that each counting method detects an engine that skips fsync. */
 export async function everyCommitIsSynced(
   bench: JournalBench,
   ways?: readonly SyncCounter["how"][],
@@ -85,7 +85,7 @@ export async function everyCommitIsSynced(
   return `${commits} commits, ${syncs} fsyncs, counted by ${counter.how}`;
 }
 
-/** The engine is a process of its own, and counts by itself. */
+/** The variant for engines that run as separate processes and count their own fsyncs. */
 async function everyCommitIsCounted(
   durable: DurableBench,
   countSyncs: () => Promise<number> | undefined,

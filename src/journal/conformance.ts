@@ -1,7 +1,8 @@
-// The proof that an engine keeps the contract in `journal.ts`. It knows no test runner: a case passes
-// if `run` does not throw, and may return a note worth printing. Each case gets a fresh, empty bench.
+// The conformance suite, which checks an engine against the contract in `journal.ts`. It works with any test
+// runner: a case passes if `run` does not throw, and it may return a note to print. Each case gets an empty
+// bench.
 //
-// Cases about processes (kill -9, fsyncs) are in `conformance-durable.ts`.
+// The cases that need processes (kill -9, fsyncs) are in `conformance-durable.ts`.
 
 import assert from "node:assert/strict";
 import { delay } from "../lib/abort.ts";
@@ -42,7 +43,7 @@ export const journalCases: readonly JournalCase[] = [
   ...durableCases,
 ];
 
-/** Only a broken engine needs as long. */
+/** Only a broken engine takes this long to notify a follower. */
 const ringMsMax = 10_000;
 
 type Changes = Partial<Omit<Batch, "index">>;
@@ -355,7 +356,7 @@ async function usage(bench: JournalBench): Promise<void> {
   assert.ok(freed(last.bytes), `${after.bytes} → ${last.bytes}`);
 }
 
-/** The usage once it is as it should be, or after the lag. */
+/** Polls the usage until it meets the condition or `lagMs` has passed. */
 async function usageOf(
   journal: Journal,
   holds: (bytes: number) => boolean,
@@ -366,7 +367,7 @@ async function usageOf(
     const usage = await journal.usage();
     if (holds(usage.bytes) || performance.now() >= end) return usage;
     await delay(20);
-    // What a commit freed may be counted with the next one.
+    // Space that one commit frees may only show after the next commit.
     await fill(journal, 1);
   }
 }
@@ -379,7 +380,7 @@ async function follows(bench: JournalBench): Promise<string | void> {
   const two = bell();
   const endOne = journal.follow(one.ring);
   const endTwo = journal.follow(two.ring);
-  // What is appended before the following is set up may be missed: append until both have heard.
+  // A follower may miss appends while it is being set up, so append until both have been notified.
   while (one.rings === 0 || two.rings === 0) await fill(other, 1);
   for (const by of [other, journal]) {
     const [onesNext, twosNext] = [one.next(), two.next()];
@@ -397,7 +398,7 @@ async function follows(bench: JournalBench): Promise<string | void> {
   endTwo();
 }
 
-/** Counts rings; `next` resolves with the next one, or fails after a long while. */
+/** Counts notifications. `next` resolves with the next one, or fails after `ringMsMax`. */
 function bell() {
   const waiting: (() => void)[] = [];
   const own = {

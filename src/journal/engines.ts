@@ -1,12 +1,12 @@
-// Who keeps the contract, by the scheme of a URL:
+// Opens a journal with the engine that the URL's scheme names:
 //
-//     memory:            a journal of its own, gone with the process
-//     memory:name        the one of that name in this process
-//     sqlite:/abs/path   one file on a local disk; sqlite:rel/path from the working directory
+//     memory:            a private journal that ends with the process
+//     memory:name        a journal shared by name within this process
+//     sqlite:/abs/path   one file on a local disk; sqlite:rel/path is relative to the working directory
 //     etcd://a:2379,b:2379,c:2379/prefix
-//                        keys below a prefix in an etcd cluster; etcds:// with TLS
+//                        keys under a prefix in an etcd cluster; etcds:// uses TLS
 //
-// To add an engine: a file that exports `open…Journal`, a line here, and `journalCases` run on it.
+// To add an engine, export an `open…Journal` function, list it here, and run `journalCases` against it.
 
 import type { Clock } from "../lib/clock.ts";
 import { openEtcdJournal } from "./etcd.ts";
@@ -16,9 +16,9 @@ import { MemoryStore, openMemoryJournal } from "./memory.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
 
 export interface OpenJournalOptions {
-  /** Of a new journal: its id. Of an old one: what it must be. */
+  /** The id to give a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
-  /** The quota of what the journal may occupy; none unless given. */
+  /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
   readonly clock?: Clock;
   /** For tests of an engine only. */

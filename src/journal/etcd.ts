@@ -1,16 +1,15 @@
-// The etcd engine: a journal that outlives any machine, for masters on several.
+// The etcd engine, for masters on several machines. The journal survives the loss of any one machine.
 //
-//     append, read, head, trim ──▶ etcd/store.ts ──▶ etcd/client.ts ──▶ one member, by HTTP/2
+//     append, read, head, trim ──▶ etcd/store.ts ──▶ etcd/client.ts ──▶ one member, over HTTP/2
 //     follow ──▶ etcd/watch.ts ───────────────────────────┘
 //
-// It owns what the answers mean to a journal. The transactions are in `etcd/store.ts`, the keys in
-// `etcd/keys.ts`, who is talked to in `etcd/client.ts`, what is refused at opening in
-// `etcd/preflight.ts`. `docs/etcd.md` is for whoever runs etcd.
+// This file maps etcd's responses to the journal contract. See `etcd/store.ts` for the transactions,
+// `etcd/keys.ts` for the keys, `etcd/preflight.ts` for the startup checks, and `docs/etcd.md` for operations.
 //
-// G1  An append that ends without an answer is `unknown`: etcd may do it still, or have done it (J3).
-// G2  A write that crosses the quota is stored by etcd and answered like one that is not. So a
-//     refusal for lack of space is believed only after the slot was read and is not ours.
-// G3  Whatever cannot be answered now is `EngineUnavailable`, never a halt.
+// - An append without a response is `unknown`, because etcd may have applied it or may still do so (J3).
+// - etcd stores the write that crosses its quota but still reports an error. An out-of-space refusal is
+//   therefore only trusted after a read shows that our batch is absent.
+// - A temporary failure is `EngineUnavailable`, never a halt.
 
 import { asError } from "../lib/as-error.ts";
 import { systemClock, type Clock } from "../lib/clock.ts";
@@ -41,26 +40,23 @@ import { EngineUnavailable } from "./unavailable.ts";
 export interface EtcdJournalOptions {
   /** Like "etcd://a:2379,b:2379,c:2379/skein"; see `etcd/url.ts`. */
   readonly url: string;
-  /** Of a new journal: its id. Of an old one: what it must be. */
+  /** The id to give a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
-  /** Lowers the quota that `usage` shows; etcd itself knows only its own. */
+  /** Lowers the quota that `usage` reports. etcd only enforces its own quota. */
   readonly bytesMax?: number;
   readonly clock?: Clock;
-  /** How long any call may take, but for compaction; 2 s unless given. */
+  /** The timeout for every call except compaction. Default: 2 s. */
   readonly callMs?: number;
 }
 
-/**
- * etcd takes requests up to 1.5 MiB (1,572,864 bytes) unless told failure: this leaves 128 KiB for
- * keys, the head and what etcd wraps around it.
- */
+/** etcd accepts requests up to 1.5 MiB by default. This leaves 128 KiB for keys, head and envelope. */
 const batchBytesMax = 1_408 * 1024;
 /**
  * A quarter of SQLite's: every inline byte crosses the network to each member, is written twice there
  * (log and database), and counts towards a quota of 2 GiB. A batch of 64 KiB still holds 16 of them.
  */
 const inlineBytesMax = 4 * 1024;
-/** Room for the rest of the transaction when the preflight tries how large a request may be. */
+/** Allowance for the rest of the transaction when the preflight probes the request size limit. */
 const requestRoom = 1024;
 
 /** Rejects with a halt if this etcd cannot hold this journal, with `EngineUnavailable` if none answers. */
@@ -81,7 +77,7 @@ export async function openEtcdJournal(options: EtcdJournalOptions): Promise<Etcd
   }
 }
 
-/** The id of the journal below the prefix, which is made if nothing at all is there. */
+/** Returns the id of the journal under the prefix. Creates the journal if the prefix is empty. */
 async function findOrCreate(client: EtcdClient, wanted: string | undefined): Promise<string> {
   const keys = new JournalKeys(client.place.prefix);
   const [from, end] = keys.all;
@@ -89,8 +85,8 @@ async function findOrCreate(client: EtcdClient, wanted: string | undefined): Pro
     opRange({ key: keys.journal }),
     opRange({ key: from, end, keysOnly: true, limit: 1 }),
   ];
-  // Only looked at first: an etcd whose quota is used up refuses each transaction that might write, and a master must
-  // start there all the same, since its trims make room.
+  // Read first. Over its quota, etcd refuses every transaction that might write, but a master must still be
+  // able to start, because its trims free space.
   const before = await client.call(methods.txn, txn({ success: look }), { linear: "read" });
   const found = journalIn(before, keys);
   if (found !== undefined) return found;
@@ -108,7 +104,7 @@ async function findOrCreate(client: EtcdClient, wanted: string | undefined): Pro
   throw new EngineUnavailable(`etcd neither made nor found a journal below ${from}`);
 }
 
-/** Undefined where nothing at all stands below the prefix; a halt where something else does. */
+/** Returns the journal id, or undefined if the prefix is empty. Halts if the prefix holds other data. */
 function journalIn(answer: Buffer, keys: JournalKeys): string | undefined {
   const values = txnAnswer(answer).ranges.flatMap((range) => range.values);
   const mark = values.find(({ key }) => key.equals(Buffer.from(keys.journal)));
@@ -136,7 +132,7 @@ export class EtcdJournal implements Journal {
   readonly batchBytesMax = batchBytesMax;
   readonly inlineBytesMax = inlineBytesMax;
   readonly journalId: string;
-  /** What the preflight found: log it. */
+  /** The preflight's findings, for the log. */
   readonly settings: EtcdSettings;
   readonly #parts: Parts;
   readonly #store: EtcdStore;
@@ -202,7 +198,7 @@ export class EtcdJournal implements Journal {
     return answered(this.#store.trimmed());
   }
 
-  /** Also compacts etcd up to here, without which nothing is freed. */
+  /** Also compacts etcd, because deleting keys alone frees no space. */
   async trim(below: number): Promise<void> {
     const revision = await answered(this.#store.trim(below));
     if (revision === undefined) return;
@@ -218,7 +214,7 @@ export class EtcdJournal implements Journal {
     const quota = status.quota || this.settings.quotaBytes;
     await this.#files.look(status, quota);
     const bytesMax = Math.min(quota, this.#parts.bytesMax);
-    // With the alarm raised etcd takes no writes, whatever was freed since: it is full until disarmed.
+    // While the alarm is raised, etcd refuses writes even if space was freed, so it counts as full.
     const isFull = status.errors.some((one) => one.includes("NOSPACE"));
     const bytes = isFull ? Math.max(inUse, bytesMax) : inUse;
     return { bytes, bytesMax, diskFree: Number.MAX_SAFE_INTEGER };
@@ -232,7 +228,7 @@ export class EtcdJournal implements Journal {
         const batches = await this.readAfter(last);
         last = batches.at(-1)?.index ?? end;
       } catch (error) {
-        // A trim overtook the walk: it goes on where the journal begins now.
+        // A trim overtook the verification. Continue at the new start of the journal.
         if (!(error instanceof JournalHalt) || error.kind !== "trimmed") throw error;
         last = await this.trimmed();
       }
@@ -257,7 +253,7 @@ export class EtcdJournal implements Journal {
     client.close(closed(client.place.prefix));
   }
 
-  /** Where the status is closed to this user; the preflight has seen that the metrics are not. */
+  /** The fallback if this user may not read the status. The preflight checked that the metrics are readable. */
   async #usedBytes(): Promise<number> {
     const { client } = this.#parts;
     const metrics = client.endpoint && (await readMetrics(client.endpoint, client.place));
@@ -284,7 +280,7 @@ export class EtcdJournal implements Journal {
     }
   }
 
-  /** G2. etcd has answered, so what the slot holds now is what became of this append. */
+  /** Checks whether the batch was stored despite the quota error. etcd has responded, so the read is final. */
   async #withoutSpace({ index, batchId }: EncodedBatch, cause: Error): Promise<AppendResult> {
     try {
       const stored = await this.#store.read(index);
@@ -297,7 +293,7 @@ export class EtcdJournal implements Journal {
   }
 }
 
-/** G3. */
+/** Turns every error except a halt into `EngineUnavailable`. */
 async function answered<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;

@@ -1,6 +1,5 @@
-// The one error of this layer: something is wrong with the journal that no retry can repair, so
-// the master that met it must stop (J5). Everything that can be lived with is a value instead
-// (`AppendResult`), so a caller needs no other `catch`.
+// A halt is a journal error that no retry can fix, so the master must stop (J5). Recoverable outcomes are
+// values (`AppendResult`) or `EngineUnavailable`.
 
 export type HaltKind =
   /** An index that must exist is missing. */
@@ -9,17 +8,17 @@ export type HaltKind =
   | "broken_chain"
   /** The batch or the file belongs to another journal. */
   | "foreign_journal"
-  /** The journal is shorter than what was seen of it before. */
+  /** The journal is shorter than it was before. */
   | "head_went_back"
-  /** Bytes are not what was written. */
+  /** The stored bytes differ from those written. */
   | "corrupt"
-  /** A newer version wrote what this one cannot read (L11). */
+  /** A newer version wrote data that this version cannot read. */
   | "newer_version"
   /** The index was trimmed away; load a snapshot instead. */
   | "trimmed"
-  /** The disk did not take or give bytes; what it holds now is unknown until it is reopened. */
+  /** A disk read or write failed. The contents are unknown until the journal is reopened. */
   | "fsync_failed"
-  /** The engine or the place cannot keep the promises of a journal. */
+  /** The engine or its location cannot provide a journal's guarantees. */
   | "preflight"
   /** The engine's own thread or connection died. */
   | "engine_failed";

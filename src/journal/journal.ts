@@ -1,7 +1,7 @@
 // The journal: the ordered, durable, fenced record of every decision of a cluster.
 //
-// This file is the contract that every engine keeps. `memory.ts` is its reference, `conformance.ts`
-// its proof, `engines.ts` the list of who keeps it.
+// This file is the contract for all engines. `memory.ts` is the reference implementation, `conformance.ts`
+// tests an engine, and `engines.ts` lists them.
 //
 //     trimmed() = 2            readAfter(4)             head().index = 7
 //          │                ┌──────┴───────┐                  │
@@ -10,46 +10,45 @@
 //      ─ ─ ─ ─ ─ ┴─────┴─────┴─────┴─────┴─────┘ ─ ─ ─ ─
 //       gone        each holds the hash of the one before it
 //
-// It owns: order, the fence, durability, and that bytes come back as they were given.
-// It does not own: what the bytes mean, who leads, when to trim, retries of any kind (J6).
+// The journal owns order, fencing, durability and integrity. It does not interpret the bytes, choose the
+// leader, decide when to trim, or retry.
 //
-// What an engine promises:
-// E1  Indexes are contiguous from 1. The caller chooses the index; the engine only says yes or no.
-// E2  `append` compares in one atomic step: head index = `expected` **and** head term ≤ the batch's
-//     term. Of all who try one index exactly one gets `appended`.
-// E3  `appended` is answered after the batch is durable, never before (P1).
-// E4  `refused` promises that nothing was stored nor ever will be. `conflict` promises that this
-//     call stored nothing. `unknown` promises nothing: read the index and see (J3).
-// E5  What is stored is never changed; it only disappears from the front, by `trim`. The head is
-//     never trimmed, so the last hash and term are always known.
-// E6  The same batch may be given to `append` again; the bytes given are never changed or detached.
-// E7  Damage is never skipped or repaired: it is thrown as a `JournalHalt` (J5). `append` rejects
-//     with nothing else, and after a halt of kind `fsync_failed` or `engine_failed` the journal
-//     answers nothing more: close it, open it again, `verify`, start over.
-// E8  A `expected` above the head means that the journal lost what its caller has seen: that is a
-//     halt (`head_went_back`), not a conflict. So is a batch whose `previousHash` is not the
-//     head's hash (`broken_chain`) or whose journal id is another (`foreign_journal`).
-// E9  Reads, verification, checkpoints and trims do not hold up appends by more than a slice.
-// E10 Every call ends. What the engine cannot answer now (it is away, or slow) rejects with
-//     `EngineUnavailable`, and with `unknown` for `append`: that is no halt. Nothing is tried again
-//     inside (J6): ask again after a pause. Opening keeps to it as well: an engine that starts, elects, is
-//     slow or is locked is unavailable; a halt says that a person has to do something.
+// Every engine guarantees:
+// - Order: indexes are contiguous from 1. The caller chooses the index, and the engine accepts or rejects it.
+// - Fence: `append` checks atomically that head index = `expected` **and** head term ≤ the batch's term.
+//   Exactly one of the writers that compete for an index gets `appended` (J2).
+// - Durability: `appended` is returned only after the batch is durable (P1).
+// - Outcomes: `refused` means that nothing was or will be stored. `conflict` means that this call stored
+//   nothing. After `unknown`, the caller must read the index to find out (J3).
+// - Immutability: stored batches never change. `trim` removes them from the front but keeps the head, so the
+//   last hash and term are always known.
+// - Resending: the same batch may be passed to `append` again. Its bytes are never changed or detached.
+// - Damage: it is thrown as a `JournalHalt`, never skipped or repaired (J5). `append` rejects with no other
+//   error. After `fsync_failed` or `engine_failed`, all calls fail: close the journal, reopen it, `verify`,
+//   and start over.
+// - Lost data: an `expected` above the head means that the journal lost batches, so it is a halt
+//   (`head_went_back`) rather than a conflict. So is a wrong `previousHash` (`broken_chain`) or journal id
+//   (`foreign_journal`).
+// - Appends first: reads, verification, checkpoints and trims delay an append by at most one slice of work.
+// - Every call ends: if the engine is unreachable or slow, `append` returns `unknown` and other calls reject
+//   with `EngineUnavailable`. The caller retries after a pause; the engine never does (J6). The same goes for
+//   opening an engine that is starting, electing or locked. A halt always means that an operator must act.
 
 export interface BatchHeader {
   readonly journalId: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly index: number;
   /** The number of the leadership that wrote it. */
   readonly term: number;
-  /** 32 hex digits, chosen by the writer: how it knows its own batch again. */
+  /** 32 hex digits, chosen by the writer so that it can recognize its own batch. */
   readonly batchId: string;
   /** 64 hex digits: the hash of the batch before it, zeros at index 1. */
   readonly previousHash: string;
   /** The version of the encoding of the entries; opaque here. */
   readonly format: number;
-  /** Cluster time in ms (T1). */
+  /** Cluster time in ms, which never decreases. */
   readonly time: number;
-  /** Wall clock in ms since 1970 (T1). */
+  /** Wall-clock time in ms since 1970. */
   readonly wall: number;
 }
 
@@ -58,7 +57,7 @@ export interface Batch extends BatchHeader {
   readonly bytes: Uint8Array;
 }
 
-/** What `encodeBatch` makes of a batch: what is appended. */
+/** The result of `encodeBatch`, ready to append. */
 export interface EncodedBatch {
   readonly bytes: Uint8Array;
   readonly journalId: string;
@@ -85,7 +84,7 @@ export type AppendResult =
   | { readonly kind: "refused"; readonly why: string; readonly code: RefusalCode }
   | { readonly kind: "unknown"; readonly cause: Error };
 
-/** The last batch in short; index 0 of an empty journal. */
+/** A summary of the last batch. An empty journal has index 0. */
 export interface Head {
   readonly index: number;
   readonly term: number;
@@ -93,23 +92,23 @@ export interface Head {
   readonly batchId: string;
 }
 
-/** For J7: submits are refused long before one of these is used up. */
+/** The journal's space. Masters refuse submits well before the quota or the disk is full. */
 export interface JournalUsage {
-  /** What the journal occupies now; space that trims freed for reuse is not counted. */
+  /** The bytes in use, excluding space that trims have freed for reuse. */
   readonly bytes: number;
-  /** Where the engine itself refuses: its quota. */
+  /** The quota at which the engine refuses appends. */
   readonly bytesMax: number;
-  /** What the disk below still has. */
+  /** The free bytes on the underlying disk. */
   readonly diskFree: number;
 }
 
-/** What is wrong with an engine although it works: for the log, for `skein status`, and for alerts. */
+/** A problem with an engine that still works. It appears in the log, `skein status` and alerts. */
 export interface EngineWarning {
   /** Stays the same while the text changes. */
   readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full";
   /** A whole sentence. */
   readonly text: string;
-  /** What ends it, as a whole sentence. */
+  /** The remedy, as a whole sentence. */
   readonly todo: string;
 }
 
@@ -118,9 +117,9 @@ export interface Journal extends AsyncDisposable {
   readonly engine: string;
   /** The largest encoded batch that is accepted. */
   readonly batchBytesMax: number;
-  /** The largest payload that should stand inline in an entry (A1). */
+  /** The largest payload that should be stored inline in an entry. */
   readonly inlineBytesMax: number;
-  /** Stores a batch at `expected` + 1 if that is next and no newer term has written (E2). */
+  /** Stores a batch at `expected` + 1 if that index is next and no newer term has written. */
   append(expected: number, batch: EncodedBatch): Promise<AppendResult>;
   /** The batch at an index, or undefined above the head and below the trim point. */
   read(index: number): Promise<StoredBatch | undefined>;
@@ -135,25 +134,25 @@ export interface Journal extends AsyncDisposable {
   /** Drops every index < `below`, in slices, and never the head. */
   trim(below: number): Promise<void>;
   usage(): Promise<JournalUsage>;
-  /** What whoever runs the engine should know now, found when it was opened or by the last trim: whole sentences. */
+  /** Advice for the operator, in whole sentences, from the preflight or the last trim. */
   readonly notes?: readonly string[];
-  /** Of a journal on a file system in memory: the name of that. All of it is lost at a reboot. */
+  /** The name of the file system, if it is in memory. A reboot then loses the journal. */
   readonly inMemory?: string | undefined;
-  /** What is wrong now and wants a person, as the last call of `usage` has found it. */
+  /** Problems that need an operator, as of the last call to `usage`. */
   readonly warnings?: readonly EngineWarning[];
-  /** Of an engine with members of its own, of which a majority must live: how many there are. */
+  /** The number of members, for engines that need a majority (etcd). */
   members?(): number | undefined;
-  /** Walks the chain from `from` (default: the oldest kept); throws the halt that fits. */
+  /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;
   /**
-   * Rings when the journal may have grown, whoever wrote. It may ring in vain and it may miss:
-   * whoever follows also looks by itself now and then. Returns a function that ends it. Missing where
-   * nobody else writes, or nothing tells.
+   * Calls `ring` when any writer may have appended, and returns a function that unsubscribes. Notifications
+   * can be spurious or lost, so followers must also poll. Absent if the engine has no other writers or no
+   * notifications.
    */
   follow?(ring: () => void): () => void;
   /**
-   * Pids of the processes that keep all others from appending, by the word of the kernel; undefined where it does
-   * not tell. Missing where no process of this machine could.
+   * Returns the pids that hold the write lock, or undefined if the kernel does not report them. Absent if no
+   * local process can block appends.
    */
   lockedBy?(): readonly number[] | undefined;
 }
@@ -163,5 +162,5 @@ export const zeroHash = "0".repeat(64);
 
 export const emptyHead: Head = { index: 0, term: 0, hash: zeroHash, batchId: "0".repeat(32) };
 
-/** What `readAfter` returns at once unless told otherwise. */
+/** The default size limit of `readAfter`. */
 export const readBytesDefault = 4 * 1024 * 1024;

@@ -1,5 +1,5 @@
-// A process that does to a SQLite journal what a leading master does: it appends without a pause, looks at the journal's
-// usage now and then, and prints each index that was acknowledged, until it is killed.
+// A process that uses a SQLite journal like a leader until it is killed. It appends continuously, polls the
+// usage, and prints each acknowledged index.
 
 import { writeSync } from "node:fs";
 import { nextBatch, patiently } from "./batches.fixture.ts";

@@ -1,8 +1,7 @@
-// The reference engine: a journal in an array. It is the contract in its shortest form, and what
-// tests and the one-process cluster run on. It keeps nothing beyond the process.
+// The reference engine, which keeps the journal in an array. Tests and the in-process cluster use it.
 //
-// A `MemoryStore` is the disk, a journal is one master's connection to it: several journals on one
-// store race as several masters on one engine do. Latency and faults belong to the connection.
+// A `MemoryStore` stands in for the disk, and a journal is one master's connection to it. Journals on the
+// same store race as masters do on a real engine. Latency and faults are set per connection.
 
 import { delay } from "../lib/abort.ts";
 import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
@@ -20,33 +19,33 @@ import type {
 } from "./journal.ts";
 
 export interface MemoryJournalOptions {
-  /** Of a new store: its id. Of an old one: what it must be. */
+  /** The id to give a new store, or the id that an existing store must have. */
   readonly journalId?: string;
-  /** What several journals share; a store of its own unless given. */
+  /** A store to share with other journals. Default: a new store. */
   readonly store?: MemoryStore;
   readonly batchBytesMax?: number;
   readonly bytesMax?: number;
   readonly latencyMs?: number;
 }
 
-/** What happens to the next append instead of what it asked for. */
+/** A fault to inject into an append. */
 export type MemoryFault =
-  /** It is not stored, and nobody says so. */
+  /** The batch is not stored, and the result is `unknown`. */
   | { readonly kind: "lose" }
-  /** It is stored, and nobody says so. */
+  /** The batch is stored, and the result is `unknown`. */
   | { readonly kind: "lose_answer" }
   | { readonly kind: "refuse"; readonly code: RefusalCode }
-  /** The disk fails under it: this journal halts. */
+  /** The disk fails, and this journal halts. */
   | { readonly kind: "fail" };
 
 export class MemoryStore {
   readonly journalId: string;
-  /** The first one stands at index `trimmed` + 1. */
+  /** The first batch has index `trimmed` + 1. */
   readonly batches: EncodedBatch[] = [];
   head: Head = emptyHead;
   trimmed = 0;
   bytes = 0;
-  /** Called after every append, by whichever journal. */
+  /** Called after every append through any journal. */
   readonly followers = new Set<() => void>();
 
   constructor(journalId: string = newJournalId()) {
@@ -72,7 +71,7 @@ export class MemoryJournal implements Journal {
   readonly inlineBytesMax = 16 * 1024;
   /** For tests: how long every call takes, half of it before and half after it does its work. */
   latencyMs: number;
-  /** For tests: each append takes the first one. */
+  /** For tests: each append consumes the first fault. */
   readonly faults: MemoryFault[] = [];
   readonly #store: MemoryStore;
   readonly #bytesMax: number;
@@ -154,7 +153,7 @@ export class MemoryJournal implements Journal {
   }
 
   follow(ring: () => void): () => void {
-    // Its own function: two that follow with the same one are two.
+    // The wrapper keeps two subscriptions with the same callback distinct.
     const own = () => queueMicrotask(() => this.#follows.has(own) && ring());
     this.#follows.add(own);
     this.#store.followers.add(own);
@@ -206,7 +205,7 @@ export class MemoryJournal implements Journal {
       const batch = this.#at(next);
       size += batch.bytes.length;
       if (found.length > 0 && size > limitBytes) break;
-      // The oldest kept batch continues one that is gone: its link is taken on trust.
+      // The predecessor of the oldest batch was trimmed, so that link cannot be checked.
       previous ??= index === 0 ? emptyHead : { ...emptyHead, index, hash: batch.previousHash };
       checkNext(journalId, previous, batch);
       found.push(batch);
@@ -222,7 +221,7 @@ export class MemoryJournal implements Journal {
     return decodeBatch(stored.bytes, index);
   }
 
-  /** Does the work at one moment in the middle of the latency. */
+  /** Runs `work` atomically, halfway through the latency. */
   async #after<T>(work: () => T): Promise<T> {
     if (this.latencyMs > 0) await delay(this.latencyMs / 2);
     else await Promise.resolve();

@@ -1,11 +1,10 @@
-// A journal that begins in the middle: for a cluster that is restored from a backup. All before its first batch
-// counts as trimmed.
+// Creates a journal that starts at a later index, for restoring a backup. Earlier indexes count as trimmed.
 
 import type { EncodedBatch } from "./journal.ts";
 import { closeConnection, openConnection, pragma } from "./sqlite-connection.ts";
 import { JournalHalt } from "./halt.ts";
 
-/** Makes the file; it must be new. */
+/** Throws if the file already holds batches. */
 export function beginSqliteJournal(path: string, first: EncodedBatch): void {
   const { journalId, index, term, batchId, hash, bytes } = first;
   const ask = { path, journalId, bytesMax: undefined, unsafeSynchronous: undefined };

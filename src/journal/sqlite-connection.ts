@@ -1,11 +1,9 @@
-// One connection to the journal's database: opens or creates it, sets it up, and reads back that it
-// is what a journal needs (J6). Used inside the threads only.
+// Opens or creates the journal's database, configures the connection, and verifies the settings (J6).
 //
-// Q1  WAL and `synchronous=FULL` are read back, not assumed: some builds default to less.
-// Q2  No connection checkpoints by itself (`wal_autocheckpoint=0`): that would put milliseconds into
-//     somebody's commit.
-// Q3  The `DatabaseSync` lives as long as its statements: @photostructure/sqlite does not keep it
-//     alive for them, and a statement of a collected database crashes the process.
+// - WAL mode and `synchronous=FULL` are read back, because some builds default to weaker settings.
+// - Automatic checkpoints are off, because they would add milliseconds to a commit.
+// - The `DatabaseSync` must outlive its statements. @photostructure/sqlite does not keep it alive, and a
+//   statement of a garbage-collected database crashes the process.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { checkJournalId, newJournalId } from "./batch.ts";
@@ -18,7 +16,7 @@ import type { OpenAsk, SqliteSettings } from "./sqlite-calls.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 export interface Connection {
-  /** Q3: held here although only its statements are used. */
+  /** This reference keeps the database alive for its statements. */
   readonly db: DatabaseSyncInstance;
   readonly path: string;
   readonly journalId: string;
@@ -56,7 +54,7 @@ export function openConnection(ask: OpenAsk): Connection {
     try {
       return open(ask);
     } catch (error) {
-      // Changing to WAL does not wait for locks: two masters that create the file at once meet here.
+      // Switching to WAL does not wait for locks, so two masters that create the file can collide.
       if (troubleOf(error) === "busy" && tries < openTries) continue;
       throw openTrouble(ask.path, error);
     }
@@ -77,8 +75,8 @@ function open(ask: OpenAsk): Connection {
     if (ask.journalId !== undefined && journalId !== ask.journalId) {
       throw foreignJournal(ask.journalId, journalId);
     }
-    // After a failed fsync the page cache may hold what the disk does not. Copying the WAL into the
-    // database writes those pages anew, so that nothing rests on the cache alone (J5).
+    // After a failed fsync, the page cache may hold data that the disk lacks. A checkpoint writes those pages
+    // again, so nothing depends on the cache alone.
     db.exec("PRAGMA wal_checkpoint(PASSIVE)");
     const pageBytes = Number(pragma(db, "PRAGMA page_size"));
     if (ask.bytesMax !== undefined) {
@@ -91,7 +89,7 @@ function open(ask: OpenAsk): Connection {
   }
 }
 
-/** A database of somebody else is left exactly as it is. */
+/** Refuses another application's database, or a newer layout, before changing anything. */
 function checkOwner(db: DatabaseSyncInstance, path: string): void {
   const owner = Number(pragma(db, "PRAGMA application_id"));
   const tables = Number(pragma(db, "SELECT count(*) FROM sqlite_schema"));
@@ -109,7 +107,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
 }
 
 function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
-  db.exec(`PRAGMA page_size = ${pageBytesWanted}`); // Only does something before the first table.
+  db.exec(`PRAGMA page_size = ${pageBytesWanted}`); // Only takes effect in an empty database.
   const journalMode = String(pragma(db, "PRAGMA journal_mode = WAL"));
   if (journalMode !== "wal") {
     throw cannotLie(ask.path, `its journal mode stayed "${journalMode}" instead of WAL`, {
@@ -130,10 +128,10 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   return { version: String(pragma(db, "SELECT sqlite_version()")), journalMode, synchronous };
 }
 
-/** Makes the tables if they are missing, by whoever comes first, and tells the journal's id. */
+/** Creates the tables if they are missing, and returns the journal id. */
 function create(db: DatabaseSyncInstance, wanted: string | undefined): string {
   if (wanted !== undefined) checkJournalId(wanted);
-  // Taken even if nothing is missing: a lock that somebody keeps shows now, not at the first append.
+  // Always take the write lock, so that a stuck lock shows up now instead of at the first append.
   db.exec("BEGIN IMMEDIATE");
   try {
     if (Number(pragma(db, "PRAGMA user_version")) < schemaVersion) {
@@ -154,7 +152,7 @@ function create(db: DatabaseSyncInstance, wanted: string | undefined): string {
 function openTrouble(path: string, error: unknown): Error {
   switch (troubleOf(error)) {
     case "busy":
-      // No halt: a copy that is being made, or a master that was stopped inside a commit, lets go of it.
+      // This is temporary: a running backup, or a master paused during a commit, will release the lock.
       return new EngineUnavailable(
         `no journal at ${path} yet: another process keeps it locked. Find it with: fuser -v ${path}`,
         { cause: error },

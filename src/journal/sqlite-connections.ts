@@ -1,12 +1,12 @@
-// The two connections of a SQLite journal, each in a thread of its own, and what becomes of them when their files do not.
+// Owns the two threads of a SQLite journal, each with one connection, and recovers from deleted files.
 //
-// N1  The first halt of kind fsync_failed or engine_failed stops the journal as a whole (E7).
-// N2  Where the log or its index was deleted (somebody "cleared up"), all is copied into the database and both
-//     connections are closed and opened again. What was acknowledged before that was noticed is lost only if every
-//     process that has the journal open dies within that second.
-// N3  Other programs have to close the journal too before it can be opened again (F2 of `sqlite-files.ts`). Masters that
-//     append nothing close first. The one that appends goes on meanwhile: each append is in the database before it counts.
-// N4  A database that was deleted or moved is a halt. What it holds is saved beside its place first.
+// - The first `fsync_failed` or `engine_failed` halt stops the whole journal.
+// - If the WAL or its index is deleted, the WAL is checkpointed and both connections are reopened.
+//   Acknowledged batches are only lost if every process that has the journal open dies in the second before
+//   this is noticed.
+// - Reopening must wait until other processes have closed the journal. Masters that are not appending close
+//   first. Meanwhile the appending master continues, and checkpoints each append before acknowledging it.
+// - A deleted or moved database is a halt. Its contents are first saved next to the original path.
 
 import { realpath } from "node:fs/promises";
 import { delay } from "../lib/abort.ts";
@@ -27,12 +27,12 @@ import { EngineUnavailable } from "./unavailable.ts";
 
 /** How long most calls may take. */
 export const callMs = 60_000;
-/** Trims, verification and copies of a large journal take as long as they take. */
+/** Effectively no limit, for trimming, verifying or copying a large journal. */
 export const longMs = 2 ** 31 - 1;
-/** Who has appended within this time leads, or is about to. */
+/** A master that has appended within this time is the leader or is about to be. */
 const appendsMs = 5_000;
 const againMs = 200;
-/** How long it is told that files were deleted, after that was mended. */
+/** How long the warning about deleted files remains after the recovery. */
 const toldMs = 600_000;
 
 interface Threads {
@@ -48,12 +48,12 @@ export class SqliteConnections {
   #threads: Threads;
   #underWay = 0;
   #onIdle = () => {};
-  /** While the connections are closed and opened again. */
+  /** Set while the connections are being reopened. */
   #away: EngineUnavailable | undefined;
   #stopped: JournalHalt | undefined;
   #renewal: Promise<void> | undefined;
   #appendedAt = -Infinity;
-  /** N2: files that are gone by name, and since when they are back; undefined while all is well. */
+  /** The names of deleted files, and when they were restored. Undefined if none were deleted. */
   #deleted: { readonly names: string; readonly backAt: number | undefined } | undefined;
 
   static async open(ask: OpenAsk, clock: Clock): Promise<SqliteConnections> {
@@ -89,7 +89,7 @@ export class SqliteConnections {
     }
   }
 
-  /** Looks whether all files are where they were; halts if the database is not. */
+  /** Checks that all files are still in place. Halts if the database is not. */
   async look(): Promise<void> {
     if (this.#away || this.#stopped) return;
     const { files } = this.#threads;
@@ -139,14 +139,14 @@ export class SqliteConnections {
     }
   }
 
-  /** N3. */
+  /** While the WAL is deleted, an append is only durable after a checkpoint. */
   async #appended(): Promise<void> {
     this.#appendedAt = this.#clock.now();
     if (this.#deleted && this.#deleted.backAt === undefined)
       await this.#send("copyLog", null, callMs);
   }
 
-  /** N2. Leaves all as it is where it cannot be done yet: the next look tries again. */
+  /** Reopens the connections. If that is not possible yet, the next `look` retries. */
   async #renew(): Promise<void> {
     const names = this.#deleted?.names ?? "";
     const isAlone = othersAt(this.#ask.path)?.length === 0;
@@ -156,7 +156,7 @@ export class SqliteConnections {
     try {
       if (this.#underWay > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
       const { restBytes } = await this.#send("copyLog", null, callMs);
-      // Somebody reads an old state of it, so not all could be copied: closed now, the rest would be lost.
+      // A reader blocked part of the checkpoint. Closing now would lose that part.
       if (restBytes > 0) return;
       await removeImpostors(this.#ask.path, this.#threads.files);
       await closeThreads(this.#threads);
@@ -182,7 +182,7 @@ export class SqliteConnections {
     return undefined;
   }
 
-  /** N4. */
+  /** Saves the contents of a deleted or replaced database, and stops the journal. */
   async #lost(isReplaced: boolean): Promise<JournalHalt> {
     const { path } = this.#ask;
     this.#away = new EngineUnavailable(`${path} is gone: what it held is being saved`);
@@ -240,7 +240,7 @@ async function closeThreads({ writer, reader }: Pick<Threads, "writer" | "reader
   await writer.close(callMs);
 }
 
-/** The index of the log, where SQLite puts its locks: beside the file itself, not beside a link to it. */
+/** The path of the WAL index, which holds SQLite's locks. SQLite resolves symlinks first. */
 export async function indexOf(path: string): Promise<string> {
   return `${await realpath(path)}-shm`;
 }

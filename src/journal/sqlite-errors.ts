@@ -1,4 +1,4 @@
-// What SQLite's result codes mean for a journal. One place decides which of them stops a master.
+// Maps SQLite's result codes to journal outcomes, and decides which of them stop a master.
 
 import { asError } from "../lib/as-error.ts";
 import { isSqliteNoSpace } from "../lib/no-space.ts";
@@ -34,7 +34,7 @@ const troubles: ReadonlyMap<number, SqliteTrouble> = new Map([
 /** The file was moved or deleted under the open connection: its next commit would be lost. */
 const readOnlyMoved = 1032;
 
-/** `path`: of the journal, where it may be lack of space that SQLite does not call so. */
+/** Given the journal's `path`, this also detects a lack of space that SQLite reports as an I/O error. */
 export function troubleOf(error: unknown, path?: string): SqliteTrouble {
   if (path !== undefined && isSqliteNoSpace(error, path)) return "full";
   const code = codeOf(error);
@@ -42,7 +42,7 @@ export function troubleOf(error: unknown, path?: string): SqliteTrouble {
   return code === readOnlyMoved ? "io" : (troubles.get(code & 0xff) ?? "other");
 }
 
-/** The answer of an append that SQLite did not take; throws where the master must stop. */
+/** Returns the result of a failed append. Throws if the master must stop. */
 export function appendTrouble(error: unknown, path?: string): AppendResult {
   const cause = asError(error);
   const trouble = troubleOf(error, path);
@@ -66,8 +66,8 @@ export function appendTrouble(error: unknown, path?: string): AppendResult {
 }
 
 /**
- * The halt that fits a failed disk or file; `EngineUnavailable` for what passes by itself, or as soon as there is room
- * again; any other error as it is.
+ * Returns a halt for a failed disk or damaged file, `EngineUnavailable` for a lock or a full disk, and any
+ * other error unchanged.
  */
 export function haltOf(error: unknown, path?: string): Error {
   const cause = asError(error);

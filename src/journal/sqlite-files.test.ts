@@ -1,4 +1,4 @@
-// What others do to the files of a SQLite journal while it is open: delete, move, replace, and read them.
+// Tests an open SQLite journal whose files are deleted, moved, replaced or read by another program.
 
 import { DatabaseSync } from "@photostructure/sqlite";
 import { spawn } from "node:child_process";
@@ -36,10 +36,10 @@ async function open(at = path): Promise<SqliteJournal> {
   return journal;
 }
 
-/** As a master does once a second. */
+/** Polls the usage, as a master does once a second. */
 const look = (journal: SqliteJournal) => patiently(() => journal.usage());
 
-/** Opens what stands there by name: all that a crash of every process would leave. */
+/** Opens a copy of the files that still have names, which is all that a crash would leave. */
 async function afterCrash(): Promise<SqliteJournal> {
   const copy = join(folder, "crashed");
   mkdirSync(copy);

@@ -1,9 +1,9 @@
-// The files of a SQLite journal as others see them: journal.db, journal.db-wal and journal.db-shm beside it.
+// Detects when journal.db, journal.db-wal or journal.db-shm is deleted or replaced.
 //
-// F1  An open connection goes on with a file whose name is gone, and all that it writes there is lost with the last
-//     process that has it open. So each file is looked at by name.
-// F2  Whoever opens the journal while others go on with a log or an index without a name would make new ones: two that
-//     disagree, and the database is damaged. So nobody opens it before they have closed it.
+// - An open connection keeps writing to a deleted file, and that data is lost when the last process closes
+//   it. So each file is checked by name.
+// - Opening the journal while others use a deleted WAL or index would create a second one and corrupt the
+//   database. So opening waits until the others have closed it.
 
 import { DatabaseSync } from "@photostructure/sqlite";
 import { existsSync, realpathSync } from "node:fs";
@@ -12,7 +12,7 @@ import { lockReaders } from "../lib/lock-holders.ts";
 import { troubleOf } from "./sqlite-errors.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
-/** Inodes by name; undefined where nothing stands. */
+/** The inode at each file name, or undefined if the file is missing. */
 export interface JournalFiles {
   readonly database: number | undefined;
   readonly log: number | undefined;
@@ -34,15 +34,12 @@ export async function filesAt(path: string): Promise<JournalFiles> {
 
 const nothing = (): undefined => undefined;
 
-/** Pids of the other processes that have the journal open; undefined where the system does not tell. */
+/** The pids of other processes that have the journal open, or undefined if the system does not report them. */
 export function othersAt(path: string): readonly number[] | undefined {
   return lockReaders(path, sharedBytes)?.filter((pid) => pid !== process.pid);
 }
 
-/**
- * Takes away what stands at the names of log and index, when the journal's own have lost theirs: it belongs to nobody,
- * since F2 keeps others out.
- */
+/** Removes files that replaced this connection's WAL or index. `waitForOthers` ensures they are unused. */
 export async function removeImpostors(path: string, own: JournalFiles): Promise<void> {
   const found = await filesAt(path);
   const real = await realpath(path);
@@ -51,8 +48,8 @@ export async function removeImpostors(path: string, own: JournalFiles): Promise<
 }
 
 /**
- * F2. Returns when log and index stand beside the database, or when nobody has it open; to be called before it is opened.
- * Throws `EngineUnavailable` after a second.
+ * Call this before opening the journal. It blocks until the WAL and its index exist or no other process has
+ * the database open. Throws `EngineUnavailable` after one second.
  */
 export function waitForOthers(path: string): void {
   const end = performance.now() + aloneMs;
@@ -72,14 +69,14 @@ function hasBoth(path: string): boolean {
   return ["-wal", "-shm"].every((one) => existsSync(real + one));
 }
 
-/** In its exclusive mode SQLite opens a database with a log only where no other connection has it open. */
+/** In exclusive mode, SQLite only opens a WAL database if no other connection has it open. */
 function isAlone(path: string): boolean {
   const db = new DatabaseSync(path, { timeout: 0 });
   try {
     db.exec("PRAGMA locking_mode = EXCLUSIVE; SELECT count(*) FROM sqlite_schema");
     return true;
   } catch (error) {
-    // What else is wrong with it is found by whoever opens it.
+    // Other errors surface when the journal is opened.
     return troubleOf(error) !== "busy";
   } finally {
     db.close();

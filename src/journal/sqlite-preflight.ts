@@ -1,5 +1,5 @@
-// What would break P1 is refused before the first append (J6): the place of the file here, the
-// settings of the connection in `sqlite-connection.ts`.
+// Refuses SQLite versions and file locations that could lose acknowledged writes (J6). `sqlite-connection.ts`
+// checks the connection's settings.
 
 import { accessSync, constants, existsSync, fsyncSync, openSync, closeSync } from "node:fs";
 import { mkdirSync, statSync } from "node:fs";
@@ -21,7 +21,7 @@ export function checkVersion(version: string): void {
   });
 }
 
-/** Creates the folder if it is missing; throws where a journal must not or cannot lie. */
+/** Creates the folder if it is missing. Throws if the location is unsafe or unusable. */
 export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   const folder = dirname(resolve(path));
   makeFolder(folder);
@@ -64,8 +64,8 @@ export function cannotLie(
 }
 
 /**
- * A new folder is itself only durable once its parent is fsynced. Made one by one: `mkdir` with
- * `recursive` never returns under /proc (Node 20).
+ * A new folder is only durable once its parent is fsynced. Folders are created one at a time, because a
+ * recursive `mkdir` never returns under /proc (Node 20).
  */
 function makeFolder(folder: string): void {
   if (existsSync(folder)) return;

@@ -1,9 +1,9 @@
-// The SQL of a journal: what each call does on one connection. Synchronous; used inside the threads.
+// The SQL behind each journal operation. It runs synchronously on one connection, inside a thread.
 //
-// R1  The fence is one INSERT whose SELECT looks at the head: SQLite takes the write lock before it
-//     reads, so no other process can come between the look and the write (E2).
-// R2  Whatever reads more than one row does so in one transaction, so a trim cannot cut it short.
-// R3  No iterator is left open: it would keep a read mark, and the WAL could never start over.
+// - The fence is one INSERT whose SELECT checks the head. SQLite takes the write lock before it reads, so no
+//   other process can write in between (J2).
+// - A read of several rows uses one transaction, so a trim cannot cut it short.
+// - No iterator is left open, because its read mark would keep the WAL from restarting.
 
 import type { DatabaseSyncInstance, StatementSyncInstance } from "@photostructure/sqlite";
 import { closeSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
@@ -93,7 +93,7 @@ export class SqliteStore {
     });
   }
 
-  /** At least one batch if there is one; checked by CRC, hash and chain. */
+  /** Returns at least one batch if any exists. Checks the CRC, the hash and the chain. */
   readAfter(index: number, limitBytes: number): RawBatch[] {
     return this.#inRead(() => {
       const trimmed = this.trimmed();
@@ -105,7 +105,7 @@ export class SqliteStore {
     });
   }
 
-  /** Deletes one slice of what is below; tells whether more is left. */
+  /** Deletes one slice of the batches before `below`. Returns false if none were left. */
   trimSlice(below: number): boolean {
     const last = this.#lastWithin(0, Math.min(below, this.head().index), sliceBytes);
     if (last === undefined) return false;
@@ -121,7 +121,7 @@ export class SqliteStore {
     return true;
   }
 
-  /** Copies the write-ahead log into the database, beside appends: the second time what came during the first. */
+  /** Checkpoints the WAL without blocking appends. The second pass copies frames added during the first. */
   copyLog(): CopiedLog {
     this.#checkpoint("PASSIVE");
     const { frames, copied } = this.#checkpoint("PASSIVE");
@@ -129,7 +129,7 @@ export class SqliteStore {
     return { walBytes: frames * pageBytes, restBytes: (frames - copied) * pageBytes };
   }
 
-  /** Copies the rest and lets the log start over, unless somebody reads from it: that is not waited for. */
+  /** Checkpoints the rest of the WAL and restarts it. Gives up at once if a reader is using it. */
   startOver(): { isOver: boolean } {
     this.#db.exec("PRAGMA busy_timeout = 0");
     try {
@@ -146,7 +146,7 @@ export class SqliteStore {
     return { isBusy: busy !== 0, frames, copied };
   }
 
-  /** Another process may have saved an earlier state of the same file there: it is replaced. */
+  /** Copies the database to `to`, replacing any earlier copy that another process saved there. */
   save(to: string): void {
     const draft = `${to}-${process.pid}`;
     rmSync(draft, { force: true });
@@ -185,7 +185,7 @@ export class SqliteStore {
     return rows.map(({ idx, hash, bytes }) => {
       const batch = decodeBatch(bytes, idx);
       if (batch.hash !== hex(hash) || batch.index !== idx) throw misplaced(idx);
-      // The oldest kept batch continues one that is gone: its link is taken on trust.
+      // The predecessor of the oldest batch was trimmed, so that link cannot be checked.
       previous ??= { ...emptyHead, index: after, hash: batch.previousHash };
       checkNext(journalId, previous, batch);
       previous = headOf(batch);

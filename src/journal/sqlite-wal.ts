@@ -1,11 +1,11 @@
-// Keeps the write-ahead log of a SQLite journal short, and says who keeps it long.
+// Keeps the write-ahead log (WAL) of a SQLite journal short, and reports programs that prevent this.
 //
-//     appends ──16 MiB──▶ reading thread: copy the log beside appends ──▶ writing thread: let the log start over
+//     appends ──16 MiB──▶ reader thread: checkpoint alongside appends ──▶ writer thread: restart the WAL
 //
-// L1  Nobody waits for a reader. SQLite's own way to wait (`busy_timeout` with RESTART) keeps the write lock meanwhile,
-//     so one open read transaction of any program would hold up every append.
-// L2  The writing thread copies only what was appended while the reading thread copied the rest: a few MiB at most.
-// L3  Where a reader is in the way, the next try comes after as much has been appended again, or a while later.
+// - A checkpoint never waits for a reader. SQLite holds the write lock while it waits (`busy_timeout` with
+//   RESTART), so an open read transaction in any program would block every append.
+// - The writer thread only copies the few MiB that were appended during the reader thread's checkpoint.
+// - If a reader blocks the restart, it is retried after another 16 MiB or after `againMs`.
 
 import { delay } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -19,26 +19,26 @@ type Call = <K extends CallKind>(kind: K, ask: Calls[K]["ask"]) => Promise<Calls
 export interface WalKeeperOptions {
   readonly call: Call;
   readonly clock: Clock;
-  /** The index of the log, where SQLite puts its locks. */
+  /** The path of the WAL index, which holds SQLite's locks. */
   readonly shared: string;
 }
 
 const copyEveryBytes = 16 * 1024 * 1024;
-/** More than this the writing thread does not copy: its time belongs to appends. */
+/** The most that the writer thread copies, because copying delays appends. */
 const restBytesMax = 8 * 1024 * 1024;
-/** Standbys read for a moment at a time, so a few quick tries find one without a reader. */
+/** Standbys only read briefly, so a few quick retries find a moment without a reader. */
 const [quickTries, quickMs] = [3, 50];
-/** A reader that goes while nothing is appended is noticed after so long. */
+/** The retry interval for a blocked restart while nothing is appended. */
 const againMs = 10_000;
-/** From this size on somebody is told. */
+/** The WAL size that triggers a warning. */
 const longBytes = 4 * copyEveryBytes;
-/** WAL_READ_LOCK(0) to (4) in the file format of SQLite (walformat.html, "WAL Locks"): whoever reads holds one. */
+/** WAL_READ_LOCK(0) to (4) in SQLite's file format (walformat.html, "WAL Locks"). Each reader holds one. */
 const readLockBytes = [123, 127] as const;
 
 export class WalKeeper {
   readonly #o: WalKeeperOptions;
   #appendedBytes = 0;
-  /** Of the log, when a reader last kept it from starting over; else 0. */
+  /** The size of the WAL if a reader blocked the last restart, otherwise 0. */
   #heldBytes = 0;
   #triedAt = 0;
   #work: Promise<void> | undefined;
@@ -48,18 +48,18 @@ export class WalKeeper {
     this.#o = options;
   }
 
-  /** To be told of every append. */
+  /** Call this after every append. */
   appended(bytes: number): void {
     this.#appendedBytes += bytes;
     if (this.#appendedBytes >= copyEveryBytes) this.#begin();
   }
 
-  /** To be called now and then. */
+  /** Call this periodically to retry a blocked restart. */
   look(): void {
     if (this.#heldBytes > 0 && this.#o.clock.now() - this.#triedAt >= againMs) this.#begin();
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no checkpoint is running. */
   idle(): Promise<void> {
     return this.#work ?? Promise.resolve();
   }
@@ -85,7 +85,7 @@ export class WalKeeper {
     this.#triedAt = this.#o.clock.now();
     this.#work = this.#startOver()
       .catch(() => {
-        // A halt is kept by the journal for all later calls; anything else is tried again the next time.
+        // The journal rethrows a halt on all later calls. Other failures are retried next time.
       })
       .finally(() => {
         this.#work = undefined;

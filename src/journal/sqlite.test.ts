@@ -14,7 +14,7 @@ import { syncCounter } from "./sync-count.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 const root = mkdtempSync(join(tmpdir(), "skein-sqlite-"));
-/** Left by a run of a few tests only. */
+/** Mounts to clean up, in case only some of the tests run. */
 const mounted: string[] = [];
 afterAll(() => {
   for (const folder of mounted) spawnSync("umount", ["-l", folder]);
@@ -28,7 +28,7 @@ function freshFolder(): string {
   return folder;
 }
 
-/** Closed when the test is over. */
+/** Opens a journal that is closed when the test ends. */
 async function open(options: SqliteJournalOptions) {
   const journal = await openSqliteJournal(options);
   onTestFinished(() => journal[Symbol.asyncDispose]());
@@ -159,7 +159,7 @@ describe("a SQLite journal that meets a limit other than a full disk", () => {
     const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
     const url = `sqlite:${join(freshFolder(), "journal.db")}`;
     const plan = JSON.stringify({ url, options: {}, appends: 1_000 });
-    // No file may have more than 1 MiB; a write beyond that fails as one beyond a quota does.
+    // Limit files to 1 MiB. A larger write fails the same way as one over a quota.
     const limited = `trap "" XFSZ; ulimit -f 1024; exec "$@"`;
     const child = spawnSync("bash", ["-c", limited, "bash", process.execPath, file, plan]);
     expect(child.stdout.toString().split("\n").length).toBeGreaterThan(2);

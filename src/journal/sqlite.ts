@@ -1,15 +1,15 @@
 // The SQLite engine: one file, one row per batch, every commit fsynced.
 //
-//     this thread ──append, head, trim──▶ thread A: the connection that writes
-//                 ──read, verify, usage, copyLog──▶ thread B: a connection beside it
+//     this thread ──append, head, trim────────────▶ writer thread
+//                 ──read, verify, usage, copyLog──▶ reader thread
 //
-// It owns what the answers mean to a journal. The threads are in `sqlite-connections.ts`, the SQL in
-// `sqlite-store.ts`, what is set and checked at opening in `sqlite-connection.ts` and `sqlite-preflight.ts`.
+// This file maps the threads' results to the journal contract. See `sqlite-connections.ts` for the threads,
+// `sqlite-store.ts` for the SQL, and `sqlite-connection.ts` and `sqlite-preflight.ts` for the startup checks.
 //
-// S1  Thread A never reads ranges, and copies no more of the WAL than its last few MiB: its time belongs to appends.
-// S2  The WAL is copied and starts over every 16 MiB of appends, unless somebody reads from it: see `sqlite-wal.ts`.
-// S3  Several masters on one machine may open one file; SQLite's locks order their appends.
-// S4  Files that were deleted, moved or replaced are noticed when `usage` is asked: see `sqlite-connections.ts`.
+// - The writer thread stays free for appends. It never reads ranges, and checkpoints a few MiB at most.
+// - The WAL is checkpointed and restarted every 16 MiB, unless a reader is using it (`sqlite-wal.ts`).
+// - Several masters on one machine may open the same file. SQLite's locks order their appends.
+// - `usage` also detects files that were deleted, moved or replaced.
 
 import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
@@ -29,9 +29,9 @@ import { WalKeeper } from "./sqlite-wal.ts";
 export interface SqliteJournalOptions {
   /** The file; it and its folder are created if they are missing. */
   readonly path: string;
-  /** Of a new journal: its id. Of an old one: what it must be. */
+  /** The id to give a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
-  /** The quota of what the journal may occupy; none unless given. */
+  /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
   readonly clock?: Clock;
   /** For tests of the engine only. */
@@ -41,11 +41,11 @@ export interface SqliteJournalOptions {
   };
 }
 
-/** An append that takes longer is answered `unknown`; the caller then reads the index (J3). */
+/** A slower append returns `unknown`, and the caller then reads the index (J3). */
 const appendMs = 10_000;
 const batchBytesMax = 4 * 1024 * 1024;
 const inlineBytesMax = 16 * 1024;
-/** WAL_WRITE_LOCK in the file format of SQLite (walformat.html, "WAL Locks"): whoever appends holds it. */
+/** WAL_WRITE_LOCK in SQLite's file format (walformat.html, "WAL Locks"). It is held during an append. */
 const writeLockByte = 120;
 
 export async function openSqliteJournal(options: SqliteJournalOptions): Promise<SqliteJournal> {
@@ -78,7 +78,7 @@ export class SqliteJournal implements Journal {
   readonly batchBytesMax = batchBytesMax;
   readonly inlineBytesMax = inlineBytesMax;
   readonly journalId: string;
-  /** What the writing connection says about itself. */
+  /** The settings read back from the writer's connection. */
   readonly settings: SqliteSettings;
   readonly #parts: Parts;
   readonly #connections: SqliteConnections;
@@ -177,7 +177,7 @@ export class SqliteJournal implements Journal {
 
   #appended({ index, bytes }: EncodedBatch): void {
     this.#seen = Math.max(this.#seen, index);
-    // A commit writes whole pages, and the leaf page besides those of the batch itself.
+    // A commit writes whole pages: those of the batch, plus one leaf page.
     const { pageBytes } = this.#connections.opened;
     this.#wal.appended((Math.ceil(bytes.length / pageBytes) + 1) * pageBytes);
   }
@@ -194,7 +194,7 @@ export class SqliteJournal implements Journal {
   }
 }
 
-/** Posting a view copies all of the memory below it: a small view of a large pool gets its own. */
+/** Posting a view copies its whole underlying buffer, so a partial view is copied out first. */
 function ownMemory(bytes: Uint8Array): Uint8Array {
   return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }

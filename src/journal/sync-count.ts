@@ -1,11 +1,11 @@
-// Counts the fsyncs of a process, for the conformance suite: an engine that calls itself durable is
-// not believed. Two ways, by what the machine has:
+// Counts the fsyncs of a process, so that the conformance suite can verify that an engine is durable. It uses
+// whichever method the machine supports:
 //
-//   strace   watches the system calls of the process and all its threads
-//   preload  a library, compiled when it is needed, that stands before fsync and fdatasync
+//   strace   traces the system calls of the process and all its threads
+//   preload  intercepts fsync and fdatasync with a library that is compiled on demand
 //
-// The library can also fail every fsync after the first few, with EIO, as a dying disk does.
-// Where neither exists the suite can only ask the engine what it is set to, and says so.
+// The library can also simulate a dying disk by failing every fsync after the first few with EIO. If neither
+// method works, the suite only checks the engine's settings and reports that.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ export interface SyncCounter {
   readonly how: "strace" | "preload";
   /** How to start a command so that its fsyncs are counted. */
   readonly wrap: (command: string, args: readonly string[], failAfter?: number) => Started;
-  /** Successful ones so far. */
+  /** The number of successful fsyncs so far. */
   readonly count: () => number;
 }
 
@@ -25,7 +25,7 @@ export interface Started {
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** A counter that keeps its files in `folder`, or undefined where nothing can count. */
+/** Returns a counter that keeps its files in `folder`, or undefined if no method works here. */
 export function syncCounter(
   folder: string,
   allowed: readonly SyncCounter["how"][] = ["strace", "preload"],

@@ -1,9 +1,8 @@
-// The other error of this layer, besides the halt: the engine did not answer now. Nothing is known
-// to be wrong with the journal, so whoever asked may ask again.
+// The journal's temporary error. Unlike a halt, it does not indicate damage.
 
 /**
- * Thrown by every call but `append` (which answers `unknown` instead) when the engine could not be
- * reached or did not answer in time. It is no halt: ask again after a pause, or give up and say so.
+ * The engine was unreachable or timed out. The caller may retry after a pause. Every call can throw this
+ * except `append`, which returns `unknown` instead.
  */
 export class EngineUnavailable extends Error {
   override readonly name = "EngineUnavailable";

@@ -1,4 +1,4 @@
-// The only helpers of cancellation: a linked controller and a delay that ends early.
+// Cancellation helpers: a linked abort controller and an abortable delay.
 
 /** A controller that is aborted with its parent; the link is gone once the child is aborted. */
 export function linkAbortController(parent?: AbortSignal): AbortController {

@@ -1,20 +1,20 @@
-// How many processors and how much memory this process may use: those of the machine, or fewer in a container or a
-// service with limits (cgroups of both versions). Node's own figures are the machine's.
+// Finds how many CPUs and how much memory this process may use. Node reports the machine's totals, but a
+// container or service may have lower limits (cgroups v1 or v2).
 
 import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 
 export interface Capacity {
-  /** Of the machine. */
+  /** The machine's total, like `memoryBytes`. */
   readonly cpus: number;
   readonly memoryBytes: number;
-  /** What the cgroup allows; undefined: no limit. */
+  /** The cgroup's limit, or undefined if there is none. */
   readonly cgroupCpus: number | undefined;
   readonly cgroupMemoryBytes: number | undefined;
 }
 
-/** Where groups of a controller are, and which of them is this process's. */
+/** A controller's mount point, and this process's group within it. */
 interface Place {
   readonly folder: string;
   readonly group: string;
@@ -25,7 +25,7 @@ interface Limits {
   readonly memory: number | undefined;
 }
 
-/** `root` is where /proc and /sys are looked for: for tests. */
+/** Tests pass a `root` that contains their own /proc and /sys. */
 export function capacity(root = "/"): Capacity {
   const machine = { cpus: availableParallelism(), memoryBytes: totalmem() };
   const limits = placesIn(root).flatMap(({ folder, group }) =>
@@ -35,12 +35,12 @@ export function capacity(root = "/"): Capacity {
   return {
     ...machine,
     cgroupCpus: least(limits.map(({ cpus }) => cpus)),
-    // Version 1 says "no limit" by a number that no machine has.
+    // cgroups v1 reports "no limit" as a huge number.
     cgroupMemoryBytes: memory !== undefined && memory < machine.memoryBytes ? memory : undefined,
   };
 }
 
-/** What may be used of it: at least one processor, since a task needs that much unless it says otherwise. */
+/** Returns the effective limits, with at least one CPU, because a task needs one by default. */
 export function usable(of: Capacity = capacity()): { cpus: number; memoryBytes: number } {
   return {
     cpus: Math.max(1, Math.min(of.cpus, of.cgroupCpus ?? of.cpus)),
@@ -67,13 +67,13 @@ function placesIn(root: string): Place[] {
   return [...mounted, { folder: "/sys/fs/cgroup", group: "/" }];
 }
 
-/** A group as it is called below a mount that shows `top` as its root. */
+/** Returns the group's path relative to a mount whose root is `top`. */
 function below(group: string, top: string): string {
   if (top === "/") return group;
   return group === top || group.startsWith(`${top}/`) ? group.slice(top.length) : "/";
 }
 
-/** A group and those above it: the least limit of all holds. */
+/** Returns a group and its ancestors. The lowest limit among them applies. */
 function groupsAbove(group: string): string[] {
   const parts = group.split("/").filter((part) => part !== "" && part !== "..");
   return ["", ...parts.map((_, i) => parts.slice(0, i + 1).join("/"))];
@@ -81,7 +81,7 @@ function groupsAbove(group: string): string[] {
 
 function limitsIn(folder: string): Limits {
   const number = (name: string) => Number.parseInt(textOf(join(folder, name)), 10);
-  // "max 100000" or "50000 100000": of so many microseconds, so many.
+  // Quota and period in microseconds: "max 100000" or "50000 100000".
   const [quota = "", period = ""] = textOf(join(folder, "cpu.max")).split(" ");
   return {
     cpus:
@@ -95,7 +95,7 @@ function share(quota: number, period: number): number | undefined {
   return quota > 0 && period > 0 ? quota / period : undefined;
 }
 
-/** Of "max", or of a file that is not there, comes no number. */
+/** Both "max" and a missing file parse as NaN. */
 function known(value: number): number | undefined {
   return Number.isNaN(value) ? undefined : value;
 }
@@ -113,7 +113,7 @@ function textOf(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
-    // Another system, or a group without this controller.
+    // This is not Linux, or the group does not use this controller.
     return "";
   }
 }

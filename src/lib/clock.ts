@@ -1,4 +1,4 @@
-// Time as a port: the simulator has its own. Nothing else in the system reads a clock directly.
+// The clock interface, which lets tests and the simulator supply their own time.
 
 /** Cancels a timer; calling it twice, or after the timer fired, does nothing. */
 export type CancelTimer = () => void;
@@ -12,7 +12,7 @@ export interface Clock {
   after(delayMs: number, fire: () => void): CancelTimer;
 }
 
-/** Node fires a timer with more than this at once: 24.8 days. */
+/** Node fires a timer immediately if its delay exceeds this (24.8 days). */
 const timerMsMax = 2 ** 31 - 1;
 
 export const systemClock: Clock = {

@@ -1,9 +1,9 @@
-// Things to close, in reverse order of opening; each exactly once, even if another one fails.
+// Closes resources in reverse order of opening. Each is closed exactly once, even if another one fails.
 
 export class Closer implements AsyncDisposable {
   #steps: (() => unknown)[] = [];
 
-  /** Remembers something that is closed with this. */
+  /** Registers a resource to close. */
   use<T extends AsyncDisposable>(resource: T): T {
     this.#steps.push(() => resource[Symbol.asyncDispose]());
     return resource;
@@ -13,7 +13,7 @@ export class Closer implements AsyncDisposable {
     this.#steps.push(step);
   }
 
-  /** Everything moves to a new closer: disposing this one closes nothing any more. */
+  /** Moves all resources to a new closer and leaves this one empty. */
   move(): Closer {
     const next = new Closer();
     next.#steps = this.#steps;

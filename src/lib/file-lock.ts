@@ -1,9 +1,9 @@
-// One process per folder, by the word of the kernel.
+// A kernel-backed lock that keeps two processes from using the same folder.
 //
-// The lock is SQLite's on an empty database beside `file`: the kernel lets it go when the process dies, however
-// it dies, and it holds between containers that share a folder. A file that names a process id could do neither:
-// an id says nothing in another namespace, and two that found a stale one each removed the other's. `file` itself
-// only tells people who holds the lock.
+// It is SQLite's lock on an empty database next to `file`. The kernel releases it however the process dies,
+// and it works across containers that share a folder. A pid file can do neither: a pid means nothing in
+// another namespace, and two processes that find a stale file can each remove the other's. `file` itself only
+// describes the holder.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { accessSync, constants, readFileSync, rmSync } from "node:fs";
@@ -14,34 +14,34 @@ import { writeWholeSync } from "./whole-file.ts";
 
 export interface FileLock {
   readonly taken: true;
-  /** More than once does no harm. */
+  /** Safe to call more than once. */
   release(): void;
 }
 
 export interface LockHeld {
   readonly taken: false;
-  /** Who has it, for people: "process 42 on laptop". */
+  /** The holder, for messages: "process 42 on laptop". */
   readonly by: string;
-  /** It has been told to end, and will let go by itself. */
+  /** The holder is shutting down and will release the lock. */
   readonly isEnding: boolean;
 }
 
 export interface Patience {
-  /** A process that was told to end a moment ago may not have written that down yet. */
+  /** How long to wait for any holder. One that was just told to stop may not have recorded that yet. */
   readonly graceMs?: number | undefined;
-  /** Called once, if there is something to wait for. */
+  /** Called once if the holder is shutting down. */
   readonly onWait?: ((by: string) => void) | undefined;
 }
 
-/** With its file. A database that nobody refers to is closed by the garbage collector, and its lock with it. */
+/** Held locks and their files. Without this reference, garbage collection would release the lock. */
 const held = new Map<DatabaseSyncInstance, string>();
 const busy = 5;
 const graceMsDefault = 1_000;
-/** Longer than a worker lets tasks run on and its reports wait, and a master hands over. */
+/** Longer than a worker needs to finish its tasks and reports, or a master needs to hand over. */
 const endingMsMax = 30_000;
 const lookMs = 50;
 
-/** Waits for a holder that is ending; one that works on is told at once, or nearly so. */
+/** Takes the lock, waiting for a holder that is shutting down. Otherwise gives up after `graceMs`. */
 export async function waitForFileLock(
   file: string,
   { graceMs = graceMsDefault, onWait }: Patience = {},
@@ -58,7 +58,7 @@ export async function waitForFileLock(
   }
 }
 
-/** Tells whoever wants a lock of this process that it will be free soon. */
+/** Marks all locks of this process as about to be released. */
 export function sayEnding(): void {
   for (const file of held.values()) tell(file, " ending");
 }
@@ -81,7 +81,7 @@ export function takeFileLock(file: string): FileLock | LockHeld {
       try {
         rmSync(file, { force: true });
       } catch {
-        // A disk that can only be read by now. The text is for people, and the next one overwrites it.
+        // The disk may have become read-only. The next holder overwrites the file.
       }
       db.close();
     },
@@ -92,7 +92,7 @@ function open(path: string): DatabaseSyncInstance {
   try {
     return new DatabaseSync(path, { timeout: 0 });
   } catch (error) {
-    // Node says better why a folder takes no file.
+    // Node's error explains an unwritable folder better than SQLite's does.
     accessSync(dirname(path), constants.W_OK);
     throw error;
   }
@@ -102,7 +102,7 @@ function tell(file: string, more = ""): void {
   try {
     writeWholeSync(file, `${process.pid} ${hostname()}${more}\n`);
   } catch {
-    // A full disk takes no more. The lock holds all the same, and this is only for people.
+    // The disk may be full. The lock still holds without this description.
   }
 }
 
@@ -112,7 +112,7 @@ function holderIn(file: string): Pick<LockHeld, "by" | "isEnding"> {
     const by = host === "" ? "another process" : `process ${pid} on ${host}`;
     return { by, isEnding: state === "ending" };
   } catch {
-    // It has not written it yet, or does not any more.
+    // The holder has not written the file yet, or has already removed it.
     return { by: "another process", isEnding: false };
   }
 }

@@ -1,5 +1,5 @@
-// What kind of file system a folder is on: several machines may share it, which is no place for what one machine locks;
-// or it is in memory, and gone at a reboot.
+// Detects whether a folder is on a shared file system, where locks are unreliable, or on an in-memory one,
+// which a reboot erases.
 
 import { execFileSync } from "node:child_process";
 import { realpathSync, statfsSync } from "node:fs";
@@ -9,8 +9,8 @@ export type FileSystem =
   | { readonly kind: "shared" | "memory"; readonly name: string };
 
 /**
- * By the magic number of statfs(2). On these, locks or the shared memory of WAL do not hold between
- * machines, so two masters could both believe that they own the file.
+ * Shared file systems by their statfs(2) magic number. Locks or the WAL's shared memory do not work across
+ * machines on these, so two masters could both believe that they own a file.
  */
 const shared: ReadonlyMap<number, string> = new Map([
   [0x6969, "NFS"],
@@ -42,14 +42,14 @@ const inMemory: ReadonlyMap<number, string> = new Map([
 
 const mountMs = 2_000;
 
-/** `folder` must be there. */
+/** The folder must exist. */
 export function fileSystemOf(folder: string): FileSystem {
   if (process.platform === "linux") return byNumber(statfsSync(folder).type);
   if (process.platform === "darwin") return byMounts(realpathSync(folder), mounts());
   return { kind: "disk" };
 }
 
-/** Linux, however the number is signed. */
+/** Classifies a Linux magic number, signed or unsigned. */
 export function byNumber(type: number): FileSystem {
   const name = shared.get(type >>> 0);
   if (name !== undefined) return { kind: "shared", name };
@@ -61,8 +61,8 @@ export function byNumber(type: number): FileSystem {
 const mountLine = /^.*? on (\/.*) \(([^()]+)\)$/;
 
 /**
- * macOS, whose numbers differ from one start to the next: by what `mount` prints. What is on this machine's own disks is
- * called "local" there; so is FUSE, which may be anything.
+ * Classifies by the output of `mount` on macOS, where type numbers change between boots. Local disks have the
+ * flag "local". FUSE mounts have it too, but they may be remote.
  */
 export function byMounts(folder: string, printed: string): FileSystem {
   const found = printed
@@ -80,6 +80,6 @@ function mounts(): string {
   try {
     return execFileSync("/sbin/mount", { encoding: "utf8", timeout: mountMs });
   } catch {
-    return ""; // Then nothing is known to be wrong.
+    return ""; // Assume a local disk.
   }
 }

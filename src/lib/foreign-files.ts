@@ -1,5 +1,5 @@
-// Files of a data directory that this process may not use: somebody ran Skein there as another user, mostly as root
-// "just to try". Found at the start, for later each part would fail by itself, again and again, in words of its own.
+// Finds files in a data directory that this process may not use, usually because Skein once ran there as
+// root. Checking at startup gives one clear error instead of repeated failures in every component.
 
 import { accessSync, constants, readdirSync, statSync } from "node:fs";
 import type { Stats } from "node:fs";
@@ -9,17 +9,17 @@ import { join } from "node:path";
 export interface ForeignFiles {
   /** "/data/masters/m1/logs, /data/token and 12 more". */
   readonly names: string;
-  /** The command that mends it. */
+  /** The command that fixes the ownership. */
   readonly todo: string;
 }
 
-/** A start is to stay quick. */
+/** Limits the scan so that startup stays fast. */
 const looksMax = 5_000;
 const shownMax = 3;
 
 /**
- * Looks at `paths` within the data directory `root`, and at all below those that end in a slash. Undefined when nothing
- * was found. What belongs to this user, or is not there, is never foreign, whatever its mode.
+ * Checks `paths` within the data directory `root`, recursively for those that end in a slash. Returns
+ * undefined if all are usable. Missing files and this user's own files never count, regardless of their mode.
  */
 export function foreignFiles(root: string, paths: readonly string[]): ForeignFiles | undefined {
   const found: string[] = [];
@@ -37,7 +37,7 @@ export function foreignFiles(root: string, paths: readonly string[]): ForeignFil
   return { names, todo: `sudo chown -R ${ownName()} ${quoted(root)}` };
 }
 
-/** Undefined too for what lies in a folder that is closed to this user: that one is found by itself. */
+/** Also returns undefined inside an inaccessible folder. That folder is reported instead. */
 function statsOf(path: string): Stats | undefined {
   try {
     return statSync(path);
@@ -53,7 +53,7 @@ function isForeign(path: string, stats: Stats): boolean {
     accessSync(path, stats.isDirectory() ? R_OK | W_OK | X_OK : R_OK | W_OK);
     return false;
   } catch (error) {
-    // A read-only disk is another matter.
+    // A read-only disk is not an ownership problem.
     return (error as NodeJS.ErrnoException).code === "EACCES";
   }
 }

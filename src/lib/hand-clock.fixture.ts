@@ -27,7 +27,7 @@ export class HandClock implements Clock {
     };
   }
 
-  /** Fires what is due on the way, in order; of what is due at once, in the order it was asked for. */
+  /** Advances time and fires due timers in order. Ties fire in the order they were set. */
   pass(ms: number): void {
     const until = this.#now + ms;
     for (;;) {
@@ -40,7 +40,7 @@ export class HandClock implements Clock {
     this.#now = until;
   }
 
-  /** The process stood still: what was due fires late. */
+  /** Simulates a stalled process: time advances, and due timers fire late. */
   stall(ms: number): void {
     this.#now += ms;
   }

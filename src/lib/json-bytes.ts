@@ -1,10 +1,10 @@
-// JSON as bytes, for answers that hold many thousand numbers: typed arrays become arrays of numbers whose digits are
-// written in place, in a quarter of the time that JSON.stringify takes for the same.
+// Writes JSON directly to bytes, for responses with thousands of numbers. Typed arrays become JSON arrays, in
+// a quarter of the time that JSON.stringify takes.
 
-/** To a hundredth. */
+/** Values are rounded to two decimal places. */
 export type NumberColumn = Uint8Array | Uint32Array | Float64Array;
 
-/** A value with columns in the place of its arrays of numbers. */
+/** `T` with typed arrays in place of its number arrays. */
 export type InColumns<T> = T extends readonly number[]
   ? NumberColumn
   : T extends object
@@ -17,9 +17,9 @@ export function jsonBytes(value: unknown): Uint8Array {
   return writer.done();
 }
 
-/** The longest that `#digits` writes, with its comma. */
+/** Enough for the longest number on the fast path, including its comma. */
 const numberBytesMax = 16;
-/** Whole parts below this are integers of 31 bits. */
+/** The fast path needs an integer part that fits in 31 bits. */
 const digitsBelow = 2 ** 31 - 1;
 const [comma, minus, point, zero] = [0x2c, 0x2d, 0x2e, 0x30];
 

@@ -54,7 +54,7 @@ test("a file that this process has no lock on is not told of", () => {
   db = new DatabaseSync(file);
 });
 
-/** A program that begins to write, says so, and stays. */
+/** A program that starts a write transaction, reports it, and keeps running. */
 function writesTo(path: string): string {
   return `
     const { DatabaseSync } = require("@photostructure/sqlite");

@@ -1,4 +1,4 @@
-// Who holds a lock on a file, by the word of the kernel. Linux only.
+// Finds the processes that hold locks on a file, using /proc/locks. Linux only.
 
 import { readFileSync, statSync } from "node:fs";
 
@@ -13,14 +13,14 @@ interface Lock {
 }
 
 /**
- * Pids of those who keep others from this byte of the file: fcntl's locks, as SQLite takes them. Undefined where the
- * kernel does not tell: this process must have a lock of its own on the file, and it must be in the list.
+ * Returns the pids with an fcntl write lock (the kind SQLite uses) on this byte. The kernel's list is only
+ * trusted if it shows a lock of this process on the file. Otherwise the result is undefined.
  */
 export function lockHolders(file: string, byte: number): readonly number[] | undefined {
   return pidsOf(file, "WRITE", [byte, byte]);
 }
 
-/** Pids of those who share a lock on any of these bytes; undefined as above. */
+/** Like `lockHolders`, but for read locks on any byte in the range. */
 export function lockReaders(
   file: string,
   bytes: readonly [first: number, last: number],
@@ -43,7 +43,7 @@ function pidsOf(
 
 function locksOn(file: string): readonly Lock[] | undefined {
   try {
-    // Never opened: the kernel drops all locks of a process on a file when it closes any descriptor of it.
+    // Do not open the file: closing any descriptor for it would drop all of this process's locks on it.
     const inode = String(statSync(file, { bigint: true }).ino);
     return readFileSync("/proc/locks", "utf8")
       .split("\n")

@@ -37,7 +37,7 @@ export function createLog(options: LogOptions = {}, fields: LogFields = {}): Log
   };
 }
 
-/** A log that says nothing: for tests and for libraries that were given none. */
+/** Discards all lines. For tests, and as the default in libraries. */
 export const silentLog: Log = createLog({ write: () => {} });
 
 function jsonLine(level: LogLevel, message: string, fields: LogFields): string {

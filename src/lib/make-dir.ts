@@ -1,7 +1,6 @@
-// A folder and all that is missing above it.
+// Durably creates a folder and any missing parents.
 //
-// Node's own `recursive` never comes back where a parent exists and takes no children, as in /proc: it makes the
-// parent, which is there, and tries again, for ever.
+// Node's `recursive` option loops forever if a parent exists but accepts no children, as in /proc.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -23,9 +22,9 @@ export function makeDir(path: string, mode?: number): void {
 function make(folder: string, mode: number | undefined): void {
   mkdirSync(folder, mode);
   try {
-    // Else a power cut may take the folder with all that was made durable in it.
+    // Otherwise a power failure could lose the folder, including the files synced inside it.
     syncFolderSync(dirname(folder));
   } catch {
-    // A parent that may be entered but not read, as /home is on some machines.
+    // The parent may be searchable but not readable, as /home is on some machines.
   }
 }

@@ -1,10 +1,10 @@
-// Where the masters of a data directory left their addresses: one file each, in a folder of its own.
+// Finds the address files that masters write to their folders in the data directory.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface LeftAddress {
-  /** Of the master. */
+  /** The master's id. */
   readonly id: string;
   readonly url: string;
 }
@@ -17,7 +17,7 @@ export function addressFile(dataDir: string, id: string): string {
   return join(mastersDir(dataDir), id, "address");
 }
 
-/** Of those that run, and of those that were killed before they could take theirs away; by id. */
+/** Returns the addresses sorted by id, including stale ones that killed masters left behind. */
 export function leftAddresses(dataDir: string): LeftAddress[] {
   return foldersIn(mastersDir(dataDir))
     .toSorted()
@@ -31,7 +31,7 @@ function foldersIn(dir: string): string[] {
   try {
     return readdirSync(dir);
   } catch {
-    return []; // no master has worked here
+    return []; // No master has run here.
   }
 }
 
@@ -39,6 +39,6 @@ function textOf(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
-    return ""; // it does not run
+    return ""; // This master is not running.
   }
 }

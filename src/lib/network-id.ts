@@ -1,16 +1,16 @@
-// Which kernel and which network a process lives in. Two processes that say the same share their loopback
-// interface and the addresses of this machine: then "connection refused" is the word of the kernel that would
-// know. A tunnel, a forwarded port or a container makes 127.0.0.1 mean something else, and says another id.
+// Identifies the kernel and network namespace of this process. Processes with the same id share their
+// loopback interface and local addresses, so "connection refused" between them is reliable. Across a tunnel,
+// forwarded port or container, 127.0.0.1 means something else and the ids differ.
 
 import { execFileSync } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { bootId } from "./proc.ts";
 
-/** Empty where the system does not say; an empty id is like no other, itself included. */
+/** Returns "" if the id is unknown. An empty id must not match any id, even another empty one. */
 export function networkId(): string {
   try {
-    // The name tells machines apart that were resumed from one image of a running machine.
+    // The host name distinguishes machines that were resumed from the same memory image.
     return `${boot()} ${hostname()}`;
   } catch {
     return "";

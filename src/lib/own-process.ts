@@ -1,25 +1,25 @@
-// A process, named beyond doubt: its pid, its start time, and where that pid is one. Linux only; elsewhere undefined.
+// Identifies a process uniquely by its pid, start time and pid namespace. Linux only.
 //
-// The name tells who is to be signalled. It never tells that a process has ended: one that is not seen here may live in
-// another container or on another machine.
+// Use the identity to decide which process to signal, never to conclude that one has exited. A process that
+// is not visible here may be running in another container or on another machine.
 
 import { bootId, pidNamespace, startTime, statFields, switchesOf } from "./proc.ts";
 
 export interface ProcessName {
   readonly pid: number;
-  /** In clock ticks since boot, as /proc says it. */
+  /** The start time in clock ticks since boot, from /proc. */
   readonly started: string;
-  /** The boot of the machine, and in it the namespace that pids are counted in: containers have one each. */
+  /** The machine's boot id and the pid namespace. Each container has its own namespace. */
   readonly machine: string;
 }
 
-/** This process; an empty object where the system does not tell. */
+/** Identifies this process. Returns an empty object on unsupported systems. */
 export function ownProcess(): { readonly process?: ProcessName } {
   const name = nameOf(process.pid);
   return name ? { process: name } : {};
 }
 
-/** The process that has this pid now; undefined when there is none, or the system does not tell. */
+/** Identifies the process with this pid. Returns undefined if there is none or the system is unsupported. */
 export function nameOf(pid: number): ProcessName | undefined {
   const machine = thisMachine();
   if (machine === undefined) return undefined;
@@ -27,7 +27,7 @@ export function nameOf(pid: number): ProcessName | undefined {
   return started === undefined ? undefined : { pid, started, machine };
 }
 
-/** Whether exactly this process lives here; false too when it runs on another machine or in another container. */
+/** Whether this exact process is running here. False if it runs on another machine or in another container. */
 export function isAlive({ pid, started, machine }: ProcessName): boolean {
   return machine === thisMachine() && startTime(pid) === started;
 }
@@ -39,11 +39,11 @@ function thisMachine(): string | undefined {
 }
 
 /**
- * The stop (SIGSTOP, Ctrl-Z) that exactly this process is in, here; undefined when it is in none, or a debugger holds
- * it (state t). Equal at two looks: it is the same stop, and the process has not run in between.
+ * Returns a token if this exact process is stopped (SIGSTOP, Ctrl-Z), but not if a debugger holds it (state
+ * t). If two calls return the same token, the process did not run between them.
  */
 export function stopOf(name: ProcessName): string | undefined {
-  // The counts first: what is said of them holds if it is stopped after they were read.
+  // Read the counts first. They are only meaningful if the process is still stopped afterward.
   const switches = switchesOf(name.pid) ?? "";
   return isAlive(name) && statFields(name.pid)?.[0] === "T" ? switches : undefined;
 }

@@ -1,4 +1,4 @@
-// What the system tells of a process and of the boot it lives in; undefined where it does not tell.
+// Reads facts about processes and the current boot, mostly from /proc. Unavailable facts are undefined.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
@@ -7,7 +7,7 @@ import { endianness } from "node:os";
 /** AT_PAGESZ */
 const pageSizeKey = 6;
 
-/** What tells a process from a later one with the same pid; undefined when there is none. */
+/** The start time distinguishes a process from a later one with the same pid. */
 export function startTime(pid: number): string | undefined {
   // In clock ticks since boot.
   if (process.platform === "linux") return statFields(pid)?.[19];
@@ -25,23 +25,23 @@ export function statFields(pid: number | string): string[] | undefined {
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
-/** The name of its program, as `ps` shows it. Linux only. */
+/** The program name, as `ps` shows it. Linux only. */
 export function programOf(pid: number): string | undefined {
   return read(`/proc/${pid}/comm`)?.trim();
 }
 
-/** How often its main thread was given the CPU and left it: the same at two looks, it has not run between. Linux only. */
+/** The main thread's context switch counts. They stay the same while it does not run. Linux only. */
 export function switchesOf(pid: number): string | undefined {
   const counts = read(`/proc/${pid}/status`)?.match(/(?<=ctxt_switches:\s+)\d+/g);
   return counts?.join(" ");
 }
 
-/** Of this machine since it booted. Linux only. */
+/** An id that changes with every boot. Linux only. */
 export function bootId(): string | undefined {
   return read("/proc/sys/kernel/random/boot_id")?.trim();
 }
 
-/** Where pids of this process mean what they mean to it: "pid:[4026531836]". Linux only. */
+/** This process's pid namespace, like "pid:[4026531836]". Linux only. */
 export function pidNamespace(): string | undefined {
   try {
     return readlinkSync("/proc/self/ns/pid");
@@ -50,15 +50,15 @@ export function pidNamespace(): string | undefined {
   }
 }
 
-/** The program of process 1, which inherits what others leave behind. Linux only. */
+/** The program name of process 1, which adopts orphaned processes. Linux only. */
 export function firstProgram(): string | undefined {
   const [path = ""] = (read("/proc/1/cmdline") ?? "").split(/[\0 ]/);
   return path === "" ? undefined : path.slice(path.lastIndexOf("/") + 1);
 }
 
-/** Bytes of a page of memory, in which the system counts: 4 KiB on most machines, 16 or 64 on some with ARM or POWER. */
+/** The memory page size: 4 KiB on most machines, 16 or 64 KiB on some ARM and POWER machines. */
 export function pageBytes(vector: Buffer = auxiliaryVector()): number {
-  // Pairs of machine words: what it is, and its value (getauxval(3)).
+  // The vector holds key-value pairs of machine words (getauxval(3)).
   const word = ["arm", "ia32", "mips", "mipsel"].includes(process.arch) ? 4 : 8;
   const at = (offset: number) =>
     endianness() === "LE" ? vector.readUIntLE(offset, 4) : vector.readUIntBE(offset + word - 4, 4);
@@ -80,7 +80,7 @@ function read(file: string): string | undefined {
   try {
     return readFileSync(file, "latin1");
   } catch {
-    // It ended meanwhile, or there is no /proc.
+    // The process has exited, or there is no /proc.
     return undefined;
   }
 }

@@ -17,17 +17,17 @@ import { Worker, type WorkerOptions } from "node:worker_threads";
 /** Starts the module at `url` (usually `new URL("./x-thread.ts", import.meta.url)`). */
 export function startThread(url: URL, options: WorkerOptions = {}): Worker {
   const file = runnableFile(url);
-  // Flags of a loader that the parent runs under are of no use to JavaScript, and slow to start.
+  // The thread runs plain JavaScript, so the parent's loader flags would only slow its startup.
   return new Worker(pathToFileURL(file), { execArgv: [], ...options });
 }
 
 const bundled = new Map<string, string>();
 
-/** The path of JavaScript that does what the module at `url` says: itself if it is compiled. */
+/** Returns the path of runnable JavaScript for the module at `url`, bundling it if necessary. */
 export function runnableFile(url: URL): string {
   const source = fileURLToPath(url);
   const compiled = source.replace(/\.ts$/, ".js");
-  // `tsc` rewrites import paths but not `new URL("./x.ts")`: beside compiled code lies x.js.
+  // `tsc` rewrites import paths but not `new URL("./x.ts")`, so compiled code has to look for x.js.
   if (!source.endsWith(".ts") || (!existsSync(source) && existsSync(compiled))) return compiled;
   const known = bundled.get(source);
   if (known !== undefined) return known;

@@ -1,9 +1,9 @@
-// Spans, for whoever wants them. We make them through the API of OpenTelemetry, which does nothing by itself; what
-// records and sends them is the user's: registered in the process, or, for masters and slots, the two packages below,
-// loaded when the environment names an exporter.
+// Optional tracing through the OpenTelemetry API, which records nothing by itself. The user either registers
+// a provider or, for masters and slots, names an exporter in the environment. The latter loads the two
+// packages below.
 //
-//   V1  Nothing is loaded, and nothing is paid but one look at a global, in a process where nobody traces.
-//   V2  Tracing never stops a process and never fails a request: what is missing is said once.
+// - Without tracing, nothing is loaded, and the only cost is checking one global.
+// - Tracing never stops a process or fails a request. A missing package is logged once.
 
 import type { Context, Span, SpanOptions } from "@opentelemetry/api";
 import { createRequire } from "node:module";
@@ -13,11 +13,11 @@ type Api = typeof import("@opentelemetry/api");
 type Sdk = typeof import("@opentelemetry/sdk-trace-node");
 
 const require = createRequire(import.meta.url);
-/** Where the API keeps who has registered: the same for all of its copies of major version 1. */
+/** The global in which every copy of API version 1 keeps its registrations. */
 const registered = Symbol.for("opentelemetry.js.api.1");
 let loaded: Api | undefined;
 
-/** The API, if anybody has registered with it in this process. */
+/** Returns the API if a provider is registered in this process. */
 export function tracing(): Api | undefined {
   if (!(registered in globalThis)) return undefined;
   return (loaded ??= require("@opentelemetry/api") as Api);
@@ -45,17 +45,17 @@ export function startSpan(api: Api, name: string, options: SpanOptions, parent: 
   return api.trace.getTracer("skein").startSpan(name, options, parent);
 }
 
-/** What a span says to others; undefined when it has nothing to say. */
+/** Returns the span's context for other processes, or undefined if it is not valid. */
 export function parentOf(api: Api, span: Span): RemoteParent | undefined {
   const context = span.spanContext();
   if (!api.isSpanContextValid(context)) return undefined;
   return { traceId: context.traceId, spanId: context.spanId, flags: context.traceFlags };
 }
 
-// ── what records and sends, when the environment asks for it ─────────────────────────────────
+// ── exporting, if the environment enables it ──
 
 export interface Exporting extends AsyncDisposable {
-  /** Sends what waits, within a second or so. */
+  /** Sends the buffered spans. Waits at most about a second. */
   flush(): Promise<void>;
 }
 
@@ -66,9 +66,9 @@ const nothing: Exporting = { flush: async () => {}, async [Symbol.asyncDispose](
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Whether the environment asks for spans to be sent, in OpenTelemetry's own words. */
+/** Whether the standard OpenTelemetry variables enable exporting. */
 export function wantsExport(env: Environment): boolean {
-  // In any case, as the specification says.
+  // The specification makes this value case-insensitive.
   const disabled = env["OTEL_SDK_DISABLED"]?.trim().toLowerCase() === "true";
   if (disabled || env["OTEL_TRACES_EXPORTER"] === "none") return false;
   return [
@@ -78,7 +78,7 @@ export function wantsExport(env: Environment): boolean {
   ].some((name) => (env[name] ?? "") !== "");
 }
 
-/** Registers an exporter in this process if the environment asks for one, and nobody has before. */
+/** Registers an exporter if the environment enables one and no provider is registered yet. */
 export function startExport(service: string, log: Log, env: Environment = process.env): Exporting {
   if (!wantsExport(env) || registered in globalThis) return nothing;
   if (!canExport(log, env)) return nothing;
@@ -90,7 +90,7 @@ export function startExport(service: string, log: Log, env: Environment = proces
   }
 }
 
-/** Says what is missing, if something is; for a process that starts others which will need it. */
+/** Checks that exporting can work, and logs why not. A parent process can check this for its children. */
 export function canExport(
   log: Log,
   env: Environment = process.env,
@@ -134,7 +134,7 @@ function load(service: string, env: Environment): Exporting {
   const provider = new NodeTracerProvider({
     resource: toResource(resourceOf(service, env)),
     spanProcessors: [
-      // A slot may be killed at any moment: what it has is sent soon.
+      // A slot may be killed at any moment, so spans are sent promptly.
       new BatchSpanProcessor(new OTLPTraceExporter(), {
         scheduledDelayMillis: delay ? Number(delay) : flushMs,
       }),
@@ -155,7 +155,7 @@ type Resource = NonNullable<
   NonNullable<ConstructorParameters<Sdk["NodeTracerProvider"]>[0]>["resource"]
 >;
 
-/** By the SDK's own copy of a package that nobody else names: found from where the SDK stands. */
+/** The resources package is only an indirect dependency, so it is resolved from the SDK's location. */
 function toResource(attributes: Record<string, string>): Resource {
   const fromSdk = createRequire(require.resolve(sdk));
   const fromBase = createRequire(fromSdk.resolve("@opentelemetry/sdk-trace-base"));
@@ -165,11 +165,11 @@ function toResource(attributes: Record<string, string>): Resource {
   return resources.resourceFromAttributes(attributes);
 }
 
-/** Who sends: OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES win. */
+/** Returns the resource attributes. OTEL_SERVICE_NAME and OTEL_RESOURCE_ATTRIBUTES take precedence. */
 export function resourceOf(service: string, env: Environment): Record<string, string> {
   const own = (env["OTEL_RESOURCE_ATTRIBUTES"] ?? "")
     .split(",")
-    // A value may hold further "=".
+    // A value may itself contain "=".
     .map((pair) => (/^([^=]*)=(.*)$/s.exec(pair) ?? []).slice(1).map((part) => part.trim()))
     .filter(([name, value]) => name && value)
     .map(([name = "", value = ""]) => [name, safeDecode(value)] as const);

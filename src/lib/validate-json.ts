@@ -1,11 +1,11 @@
-// What a schema says of a value that came as JSON, which has no undefined: nothing at all travels as null. So a schema
-// that refuses null is asked about undefined too. Client and slot must agree on this.
+// Validates a value that arrived as JSON, where undefined is sent as null. If the schema rejects null,
+// undefined is tried too. The client and the slot must agree on this.
 
 interface Result {
   readonly issues?: unknown;
 }
 
-/** The first answer without issues, else that about null. */
+/** Returns the first result without issues, or otherwise the result for the original value. */
 export function validateJson<R extends Result>(
   validate: (value: unknown) => R | Promise<R>,
   value: unknown,

@@ -1,4 +1,4 @@
-// The version of this package, as its package.json says.
+// The version of this package, from package.json.
 
 import { readFileSync } from "node:fs";
 

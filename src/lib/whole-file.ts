@@ -1,5 +1,5 @@
-// Files that are whole or not there. Whoever reads one after a crash or a power cut finds the old content or the new
-// one, never an empty file: the bytes are on the disk before the name is, and the name before the call is over.
+// Writes files atomically and durably. After a crash or power failure, a file has its old or its new content.
+// The bytes are synced before the rename, and the rename is synced before the call returns.
 
 import { randomBytes } from "node:crypto";
 import {
@@ -15,10 +15,10 @@ import {
 import { open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 
-/** Its owner's alone, whatever the umask says. */
+/** Only the owner has access, regardless of the umask. */
 const ownersAlone = 0o600;
 
-/** Only one process at a time may write a file. Its draft stands beside it. */
+/** Only one process at a time may write a given file, because the draft has a fixed name. */
 export async function writeWhole(file: string, content: string | Uint8Array): Promise<void> {
   const draft = `${file}.draft`;
   try {
@@ -31,12 +31,12 @@ export async function writeWhole(file: string, content: string | Uint8Array): Pr
     }
     await renameDurably(draft, file);
   } catch (error) {
-    await rm(draft, { force: true }).catch(() => {}); // the first error says more
+    await rm(draft, { force: true }).catch(() => {}); // The first error is more useful.
     throw error;
   }
 }
 
-/** For a start, when nothing else waits. */
+/** The blocking variant, for use at startup. */
 export function writeWholeSync(file: string, content: string): void {
   const draft = `${file}.draft`;
   writeDraft(draft, content);
@@ -44,7 +44,7 @@ export function writeWholeSync(file: string, content: string): void {
   syncFolderSync(dirname(file));
 }
 
-/** Makes a file that several processes may want to make; false where there is one already. */
+/** Creates a file that several processes may race to create. Returns false if it already exists. */
 export function makeWholeSync(file: string, content: string): boolean {
   const draft = `${file}.${randomBytes(4).toString("hex")}.draft`;
   writeDraft(draft, content);
@@ -66,7 +66,7 @@ export async function renameDurably(draft: string, file: string): Promise<void> 
   await syncFolder(dirname(file));
 }
 
-/** A new name in a folder may be lost with the power until the folder is synced. */
+/** Until its folder is synced, a new file name can be lost in a power failure. */
 export async function syncFolder(folder: string): Promise<void> {
   if (process.platform === "win32") return;
   const handle = await open(folder, "r");
@@ -99,7 +99,7 @@ function writeDraft(draft: string, content: string, flag = "w"): void {
   }
 }
 
-/** Some file systems have no links: the file then exists for a moment before its content does. */
+/** The fallback for file systems without hard links. The file is briefly visible without its content. */
 function makeWithoutLink(file: string, content: string, cause: unknown): boolean {
   const { code } = cause as NodeJS.ErrnoException;
   if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(code ?? "")) throw cause;

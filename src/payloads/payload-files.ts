@@ -1,11 +1,11 @@
-// Where payloads lie on the disk, and the few steps that must survive a crash.
+// The layout of payloads on disk, and the file operations that must survive a crash.
 //
-//   <dir>/ab/abcdef….<size>     a payload: its SHA-256 and its size are its name
-//   <dir>/incoming/…            being written; whatever is here at open was left by a crash
-//   <dir>/damaged/…             set aside because its bytes are not what its name says
+//   <dir>/ab/abcdef….<size>     a payload, named by its SHA-256 and its size
+//   <dir>/incoming/…            drafts; any found at startup were left by a crash
+//   <dir>/damaged/…             files whose bytes do not match their name
 //
-// F1  A name is made of a hash that matched `hashPattern` and of numbers: never of a user's text.
-// F2  A file gets its final name only after its bytes are fsynced.
+// - File names consist of a validated hash and numbers, never of user text.
+// - A file gets its final name only after its bytes are fsynced.
 
 import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { rename, statfs } from "node:fs/promises";
@@ -25,7 +25,7 @@ export interface Places {
 
 const namePattern = /^([0-9a-f]{64})\.(\d{1,15})$/;
 
-/** Makes the folders, durably, so that no put has to. */
+/** Durably creates all folders up front, so that `put` never has to. */
 export async function makePlaces(dir: string): Promise<Places> {
   const places = { dir, incoming: join(dir, "incoming"), damaged: join(dir, "damaged") };
   mkdirSync(dir, { recursive: true });
@@ -37,7 +37,7 @@ export async function makePlaces(dir: string): Promise<Places> {
   return places;
 }
 
-/** Hash → size of all that is there. Files that cannot be right are set aside, and said so. */
+/** Returns the size of every stored payload by hash. Sets aside and logs files with a wrong name or size. */
 export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadHash, number>> {
   for (const name of readdirSync(places.incoming)) {
     log.info("removed a payload that was not finished before the last stop", { name });
@@ -52,7 +52,7 @@ export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadH
       if (hash?.startsWith(folderName(i)) && digits === String(size)) sizes.set(hash, size);
       else await setAside(places, join(folder, name), `it has ${size} bytes`, log);
     }
-    // A hundred thousand files take a third of a second: the loop lives on meanwhile.
+    // Yield to the event loop: scanning 100,000 files takes a third of a second.
     if (i % 16 === 15) await new Promise((resolve) => setImmediate(resolve));
   }
   return sizes;
@@ -63,7 +63,7 @@ export function payloadFile(places: Places, hash: PayloadHash, size: number): st
   return join(places.dir, hash.slice(0, 2), `${hash}.${size}`);
 }
 
-/** Gives a finished file its name, durably (F2). */
+/** Durably gives a finished file its name. */
 export async function publish(draft: string, file: string): Promise<void> {
   await renameDurably(draft, file);
 }
@@ -78,10 +78,10 @@ export async function setAside(places: Places, file: string, why: string, log: L
   });
 }
 
-/** Smaller ones are always tried: results are never refused for a disk that is merely nearly full. */
+/** Payloads up to this size skip the space check, so a nearly full disk does not refuse results. */
 const smallBytes = 1024 * 1024;
 
-/** Throws when a large payload would take the last room, which everything else of the master needs too. */
+/** Throws if a large payload would use the disk space reserved for the rest of the master. */
 export async function checkRoom(folder: string, hash: PayloadHash, bytes: number): Promise<void> {
   if (bytes <= smallBytes) return;
   const { bavail, bsize } = await statfs(folder).catch((cause: unknown) => {
@@ -96,7 +96,7 @@ export async function checkRoom(folder: string, hash: PayloadHash, bytes: number
 
 const roomHint = "Free space on the master's disk, then send it again.";
 
-/** What the disk said, in our words. */
+/** Converts a file system error to a SkeinError. */
 export function diskError(cause: unknown, what: string): SkeinError {
   if (cause instanceof SkeinError) return cause;
   if (isNoSpace(cause)) {

@@ -245,7 +245,7 @@ describe("damage", () => {
   });
 });
 
-test("a process killed in the middle of a put leaves only whole payloads (P1)", async () => {
+test("a process killed in the middle of a put leaves only whole payloads", async () => {
   const script = join(dir, "child.mts");
   const url = (path: string) => JSON.stringify(pathToFileURL(path).href);
   writeFileSync(

@@ -1,14 +1,13 @@
-// Payloads on one machine's disk, by content: what is too large to travel inline (A1).
+// A content-addressed store on the local disk, for payloads that are too large to send inline (A1).
 //
-// Owns a folder, alone: one process, one store. Does not own: which payloads may be freed (an entry
-// says so), and copies on other masters.
+// One store in one process owns the folder. The store does not decide which payloads to free (a journal entry
+// does), and it does not copy them to other masters.
 //
-//   P1  What `put` resolved is fsynced, under its name, and its bytes have its hash.
-//   P2  A put that fails, or dies with its process, leaves nothing that `has` would name.
-//   P3  No put waits for another one's client: each writes its own draft, the first to finish wins
-//       and the others only drain. A slow client cannot hold up a quick one.
-//   P4  Renames and deletions of one hash follow each other, so that freeing an old copy never
-//       removes a new one.
+// - When `put` resolves, the payload matches its hash and is fsynced under its final name.
+// - A `put` that fails or crashes leaves nothing that `has` would report.
+// - A slow client cannot block a fast one. Each `put` writes its own draft, the first to finish wins, and the
+//   others only drain their source.
+// - Renames and deletions of one hash are serialized, so freeing an old copy never removes a new one.
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -21,33 +20,33 @@ import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { checkRoom, codeOf, diskError, makePlaces, payloadFile, publish } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
-/** Bytes `start` … `end - 1`, as in `slice`; cut to what is there. */
+/** Bytes `start` … `end - 1`, as in `slice`. The range is clamped to the payload's size. */
 export interface PayloadRange {
   readonly start: number;
   readonly end: number;
 }
 
 export interface PayloadRead extends PayloadRange {
-  /** Of the whole payload. */
+  /** The size of the whole payload. */
   readonly size: number;
-  /** Consume it or destroy it: it holds the file open, also when the payload is deleted. */
+  /** Consume or destroy the stream. It holds the file open even if the payload is deleted. */
   readonly stream: Readable;
 }
 
 export interface PayloadStore {
   has(hash: PayloadHash): boolean;
   size(hash: PayloadHash): number | undefined;
-  /** Resolves with the size once it is durable. A source that is not taken whole is closed. */
+  /** Resolves with the size once the payload is durable. Closes a source that it only partly reads. */
   put(hash: PayloadHash, source: PayloadSource, options: PutOptions): Promise<number>;
-  /** Undefined when it is not here. Not checked on the way: who receives it knows the hash. */
+  /** Streams a payload, or returns undefined if it is missing. The receiver must verify the hash. */
   read(hash: PayloadHash, range?: Partial<PayloadRange>): Promise<PayloadRead | undefined>;
-  /** The whole, checked. Undefined when it is not here, or was found damaged and set aside. */
+  /** Reads and verifies a whole payload. Returns undefined if it is missing or damaged. */
   bytes(hash: PayloadHash): Promise<Uint8Array | undefined>;
-  /** Reads it all; what is damaged is set aside and counts as missing from then on. */
+  /** Checks a payload's hash. A damaged payload is set aside and counts as missing from then on. */
   verify(hash: PayloadHash): Promise<"intact" | "damaged" | "missing">;
-  /** Bytes freed. Hashes that are not here are skipped. */
+  /** Returns the number of bytes freed. Skips unknown hashes. */
   delete(hashes: Iterable<PayloadHash>): Promise<number>;
-  /** All that is here: for comparing with what the state names after a restart. */
+  /** Lists all stored hashes, for comparison with the state after a restart. */
   hashes(): IterableIterator<PayloadHash>;
   usage(): { readonly payloads: number; readonly bytes: number };
 }
@@ -56,7 +55,7 @@ export type PayloadSource = Uint8Array | AsyncIterable<Uint8Array>;
 
 export interface PutOptions {
   readonly maxBytes: number;
-  /** How many will come, where that is known: what has no room is refused before it fills the disk. */
+  /** The expected size, if known. It lets the store refuse a payload before it fills the disk. */
   readonly bytes?: number;
 }
 
@@ -81,9 +80,9 @@ class DiskStore implements PayloadStore {
   readonly #places: Places;
   readonly #log: Log;
   readonly #sizes: Map<PayloadHash, number>;
-  /** Puts from memory: they cannot stall, so equal ones are one. */
+  /** Running puts from memory. They cannot stall, so puts of the same hash share one write. */
   readonly #fromMemory = new Map<PayloadHash, Promise<number>>();
-  /** The last rename or deletion of a hash (P4). */
+  /** The last pending rename or deletion of each hash. */
   readonly #settling = new Map<PayloadHash, Promise<void>>();
   #bytes = 0;
   #drafts = 0;
@@ -182,7 +181,7 @@ class DiskStore implements PayloadStore {
     try {
       await publish(draft, file);
     } catch (cause) {
-      // Its name may be there without being durable: better not there at all.
+      // The rename may have happened without being durable, so remove the file.
       await rm(file, { force: true }).catch(() => {});
       throw diskError(cause, `Payload ${hash} cannot be stored`);
     }
@@ -231,7 +230,7 @@ class DiskStore implements PayloadStore {
     const hasher = createHash("sha256");
     let left = size;
     try {
-      // In slices, hashed as they come: half a gigabyte in one go would stop the loop for as long.
+      // Hash in slices, because half a gigabyte at once would block the event loop.
       for await (const chunk of handle.createReadStream({ highWaterMark: sliceBytes })) {
         const bytes = chunk as Uint8Array; // a stream without an encoding gives buffers
         left -= bytes.length;
@@ -253,17 +252,17 @@ class DiskStore implements PayloadStore {
     await setAside(this.#places, payloadFile(this.#places, hash, size), "other hash", this.#log);
   }
 
-  /** From the set at once: whoever asks from now on hears that they are not here. */
+  /** The payloads count as missing immediately, before their files are removed. */
   async delete(hashes: Iterable<PayloadHash>): Promise<number> {
     let freed = 0;
     const removals: Promise<void>[] = [];
     for (const hash of hashes) {
       const size = this.#sizes.get(hash);
       if (size === undefined) continue;
-      // A crash before the file is gone leaves one that nobody names, which is harmless.
+      // A crash before the removal only leaves an unreferenced file, which is harmless.
       this.#forget(hash, size);
       freed += size;
-      // One that was put again meanwhile stays.
+      // Keep a payload that was stored again in the meantime.
       const remove = async () => {
         if (this.#sizes.has(hash)) return;
         await rm(payloadFile(this.#places, hash, size), { force: true });
@@ -285,7 +284,7 @@ class DiskStore implements PayloadStore {
       return await open(payloadFile(this.#places, hash, size), "r");
     } catch (cause) {
       if (codeOf(cause) !== "ENOENT") throw diskError(cause, `Payload ${hash} cannot be read`);
-      // Deleted meanwhile by ourselves, or by somebody's hand.
+      // The file was just deleted, either by this store or by hand.
       await this.#alone(hash, () => this.#missed(hash, size));
       return undefined;
     }
@@ -297,7 +296,7 @@ class DiskStore implements PayloadStore {
     this.#forget(hash, size);
   }
 
-  /** Runs `step` after all earlier ones of this hash (P4). */
+  /** Runs `step` after all earlier steps for this hash. */
   async #alone(hash: PayloadHash, step: () => Promise<void>): Promise<void> {
     const before = this.#settling.get(hash);
     const running = before ? before.then(step, step) : step();
@@ -343,7 +342,7 @@ class Draft {
     }
   }
 
-  /** Removes it unless it was renamed; never fails: it may be called because of another error. */
+  /** Removes the draft unless it was renamed. Never throws, so that it cannot mask another error. */
   async discard(): Promise<undefined> {
     if (!this.#closed) await this.#handle.close().catch(() => {});
     this.#closed = true;

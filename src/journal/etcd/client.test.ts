@@ -1,4 +1,4 @@
-// Against a stand-in at the socket, for what a real etcd of the version at hand does not do.
+// These tests use a fake etcd server, for behavior that the installed version does not show.
 
 import { describe, expect, it } from "vitest";
 import { EngineUnavailable } from "../unavailable.ts";

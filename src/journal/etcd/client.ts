@@ -1,17 +1,17 @@
-// Calls to an etcd cluster: one connection at a time, to its leader where that can be had.
+// Makes calls to an etcd cluster over one connection at a time, preferably to its leader.
 //
-// K1  A call is written once, to one member. If it fails the connection is left, and the next call
-//     dials anew. Nothing is repeated, with one exception: a call that etcd refused for its token,
-//     and so did not look at, is written again with a new one.
-// K2  A call ends within its limit, dialling included.
-// K3  A member that falls silent is found out within `askMs` + `silentMs`, also when only a watch
-//     waits for it. The question is a call of its own: pings of HTTP/2 more often than every 5 s
-//     make etcd close the connection.
-// K4  Every answer must come from the same etcd cluster, and one that came after another may not
-//     show an older revision: that would be a restored copy. Both are halts.
-// K5  etcd before 3.5.28 and 3.6.9 may answer a read with an old state after one of its processes was paused. So what
-//     a read shows is no proof of K4: a transaction that passes through etcd's log is asked, and then the read again.
-// K6  A user in the URL does no harm where users are switched off, now or later.
+// - No retries: a call is sent once, to one member. If it fails, the connection is dropped and the next call
+//   dials again. The exception is a call refused for its token. etcd has not processed it, so it is resent
+//   with a new token.
+// - A call ends within its time limit, including the time to dial.
+// - Health checks: a silent member is detected within `askMs` + `silentMs`, even if only a watch is open. The
+//   check is a regular call, because etcd closes connections that send HTTP/2 pings more often than every 5
+//   s.
+// - Every response must come from the same cluster, and revisions must not decrease, which would indicate a
+//   restored backup. Both violations are halts.
+// - Stale reads: etcd before 3.5.28 and 3.6.9 may return old state after one of its processes was paused. So
+//   a read with an older revision is checked with a transaction through etcd's log, and then repeated.
+// - Credentials in the URL are harmless if authentication is disabled, now or later.
 
 import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -32,7 +32,7 @@ export interface ClientOptions {
 
 export interface EtcdCallOptions {
   readonly limitMs?: number;
-  /** Of answers that are linearizable: whether the call only reads, or passes through etcd's log (K4, K5). */
+  /** Set for linearizable calls, whose revision is checked. A "write" passes through etcd's log. */
   readonly linear?: "read" | "write";
 }
 
@@ -46,7 +46,7 @@ const callMsDefault = 2_000;
 const dialMs = 1_000;
 const askMs = 250;
 const silentMs = 750;
-/** A read that shows an old state so often, though etcd's log does not, comes from a member that is no good. */
+/** A member that returns this many stale reads in a row is considered faulty. */
 const staleReadsMax = 5;
 const staleReadMs = 50;
 
@@ -55,15 +55,15 @@ export class EtcdClient {
   readonly #clock: Clock;
   readonly #callMs: number;
   #connection: EtcdConnection | undefined;
-  /** Left, but with calls still under way. */
+  /** Dropped connections that still have calls in flight. */
   readonly #retired = new Set<EtcdConnection>();
   #dialling: Promise<Dialled> | undefined;
-  /** What the first answer said; all others must agree. */
+  /** The cluster id in the first response. All later responses must match it. */
   #clusterId: string | undefined;
   #revision = 0;
-  /** The leader as it was known when the connection was chosen, or since. */
+  /** The member id of the last known leader. */
   #leader = noLeader;
-  /** K6. The token is undefined where etcd wants none; undefined as a whole before it was asked. */
+  /** Undefined before the login. The token is undefined if authentication is disabled. */
   #login: { readonly token: string | undefined } | undefined;
   #cancelAsk: CancelTimer = () => {};
   #stopped: JournalHalt | undefined;
@@ -111,7 +111,7 @@ export class EtcdClient {
     }
   }
 
-  /** One question, many answers. Ends with an error at the latest when the connection does. */
+  /** Opens a response stream. It ends with an error, at the latest when the connection closes. */
   async stream(method: string, message: Uint8Array, options: StreamOptions): Promise<() => void> {
     const connection = await this.#connect(this.#callMs);
     const token = await this.#tokenFor(connection, this.#clock.now() + this.#callMs);
@@ -127,7 +127,7 @@ export class EtcdClient {
     return end;
   }
 
-  /** Of the member that is talked to; with a hidden leader, only its header says something. */
+  /** Returns the connected member's status. If the leader is `hiddenLeader`, only the header is meaningful. */
   async status(): Promise<Status> {
     const connection = await this.#connect(this.#callMs);
     const status = await this.#statusOf(connection, this.#callMs);
@@ -135,7 +135,7 @@ export class EtcdClient {
     return status;
   }
 
-  /** Of every member that answers, each over a connection of its own: for what differs between them. */
+  /** Returns the status of every member that responds, using a temporary connection to each. */
   async statusOfAll(): Promise<readonly { readonly endpoint: string; readonly status: Status }[]> {
     const { endpoints, tls } = this.place;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
@@ -145,7 +145,7 @@ export class EtcdClient {
     return found.answered.map(({ connection: { endpoint }, status }) => ({ endpoint, status }));
   }
 
-  /** Where the member that is talked to has its page of metrics. */
+  /** The connected member's endpoint, which also serves its metrics. */
   get endpoint(): string | undefined {
     return this.#connection?.endpoint;
   }
@@ -175,18 +175,18 @@ export class EtcdClient {
       } catch (error) {
         const stale = error instanceof EtcdRefusal && error.kind === "token";
         if (!stale || !this.place.user || tries > 1) throw error;
-        this.#login = undefined; // K1: refused before it was looked at.
+        this.#login = undefined; // Safe to resend: etcd did not process the call.
       }
     }
   }
 
-  /** K5: halts if etcd's log has not come as far as what was seen of it. False if it does not tell. */
+  /** Halts if etcd's log is behind the revision seen earlier. Returns false if etcd refuses the check. */
   async #checkLog(
     connection: EtcdConnection,
     { seen, end }: { seen: number; end: number },
   ): Promise<boolean> {
     const key = `${this.place.prefix}journal`;
-    // It does nothing, since its condition never holds; but it could write, and so it passes through the log.
+    // The condition never holds, so nothing is written, but a possible write passes through the log.
     const message = txn({ compare: [valueIs(key, "<", "")], success: [opPut(key, "")] });
     try {
       const answer = await this.#ask(connection, { method: methods.txn, message, end });
@@ -194,7 +194,7 @@ export class EtcdClient {
       if (revision < seen) throw revisionWentBack(revision, seen);
       return true;
     } catch (error) {
-      // With its quota used up etcd refuses what could write: if all reads agree, they are believed.
+      // Over its quota, etcd refuses possible writes. The caller then trusts the reads if they all agree.
       if (!(error instanceof EtcdRefusal)) throw error;
       return false;
     }
@@ -217,8 +217,9 @@ export class EtcdClient {
   }
 
   /**
-   * With users switched on, some etcds (3.5.28 to 3.5.31 and their siblings) tell their status to administrators only.
-   * A read that is linearizable shows as well that the member is alive and has a leader.
+   * With authentication enabled, some versions (3.5.28 to 3.5.31 and their siblings) only report their status
+   * to administrators. The fallback is a linearizable read, which also shows that the member is alive and has
+   * a leader.
    */
   async #statusOf(connection: EtcdConnection, limitMs: number): Promise<Status> {
     const end = this.#clock.now() + limitMs;
@@ -254,7 +255,7 @@ export class EtcdClient {
     }
   }
 
-  /** One at a time; whoever wants a connection meanwhile gets that one. */
+  /** Concurrent callers share one dial. */
   #dial(all: boolean): Promise<Dialled> {
     const { endpoints, tls } = this.place;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
@@ -296,7 +297,7 @@ export class EtcdClient {
     connection.retire();
   }
 
-  /** K3. */
+  /** Schedules the next health check. */
   #askSoon(connection: EtcdConnection): void {
     this.#cancelAsk();
     this.#cancelAsk = this.#clock.after(askMs, () => void this.#askHealth(connection));
@@ -305,7 +306,7 @@ export class EtcdClient {
   async #askHealth(connection: EtcdConnection): Promise<void> {
     try {
       const { leader } = await this.#statusOf(connection, silentMs);
-      // D1: it moved, or this member lost it. The connection stays until a better one is there.
+      // Redial if the leader changed or this member lost it. Keep the connection until there is a better one.
       const moved = leader === noLeader || leader !== this.#leader;
       if (leader !== noLeader) this.#leader = leader;
       if (moved) await this.#dial(false).catch(() => {});
@@ -315,7 +316,6 @@ export class EtcdClient {
     if (this.#connection === connection) this.#askSoon(connection);
   }
 
-  /** K4. */
   #checkCluster(connection: EtcdConnection, { clusterId }: Header): void {
     if (this.#clusterId === undefined || clusterId === this.#clusterId) return;
     const halt = foreignCluster(connection.endpoint, this.#clusterId, clusterId);

@@ -1,4 +1,4 @@
-// What a trim says when etcd does not free what was deleted: against a stand-in, since a real one always may.
+// Tests how a trim reports a failed compaction. The server is a fake, because a real one always compacts.
 
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../lib/clock.ts";
@@ -11,7 +11,7 @@ import { bytesField, messageField, numberField } from "./protobuf.ts";
 
 const keys = new JournalKeys("/skein/");
 
-/** As a transaction of etcd answers: done, and a range of one key for each of these. */
+/** Builds a successful transaction response with one single-key range for each pair. */
 function answerOf(...found: readonly (readonly [key: string, value: Uint8Array | string])[]) {
   const ranges = found.map(([key, value]) => {
     const pair = messageField(2, bytesField(1, key), bytesField(5, value));

@@ -1,8 +1,8 @@
 // One HTTP/2 connection to one etcd member, and gRPC calls over it.
 //
-// C1  A call is written once. Nothing here repeats anything (J6).
-// C2  Every call has a limit, and ends at it whatever the other side does.
-// C3  A connection that failed is never used again; `ended` tells, and so does every call on it.
+// - A call is sent once and never retried (J6).
+// - Every call ends by its time limit, regardless of the peer.
+// - A failed connection is never reused. `ended` resolves, and every call on it fails.
 
 import { connect, constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 import type { IncomingHttpHeaders } from "node:http2";
@@ -28,22 +28,22 @@ export interface CallOptions {
 export interface StreamOptions {
   readonly token?: string | undefined;
   readonly onMessage: (message: Buffer) => void;
-  /** Once, however it ends. */
+  /** Called exactly once, however the stream ends. */
   readonly onEnd: (error: Error) => void;
 }
 
-/** What may be under way towards us before we have read it: a page of batches. */
+/** The receive window, large enough for a page of batches. */
 const windowBytes = 8 * 1024 * 1024;
 /** In MB: Node's default of 10 would refuse calls beside one large page. */
 const maxSessionMemory = 128;
-/** The longest limit of any call: a compaction. */
+/** The longest timeout of any call, which is that of a compaction. */
 const retireMs = 60_000;
 
 export class EtcdConnection {
   readonly endpoint: string;
-  /** Resolves once it is of no use any more, with the reason. */
+  /** Resolves with the reason once the connection accepts no more calls. */
   readonly ended: Promise<Error>;
-  /** Resolves once nothing of it is left, retired or not. */
+  /** Resolves once the session has fully closed. */
   readonly closed: Promise<void>;
   readonly #session: ClientHttp2Session;
   readonly #clock: Clock;
@@ -69,7 +69,7 @@ export class EtcdConnection {
     return this.#reason === undefined;
   }
 
-  /** One question, one answer. Rejects with `EngineUnavailable`, `EtcdRefusal` or a halt. */
+  /** Makes a unary call. Rejects with `EngineUnavailable`, `EtcdRefusal` or a halt. */
   call(method: string, message: Uint8Array, options: CallOptions): Promise<Buffer> {
     const { limitMs, token } = options;
     return new Promise((resolve, reject) => {
@@ -89,7 +89,7 @@ export class EtcdConnection {
     });
   }
 
-  /** One question, many answers, until `onEnd`. Returns a function that ends it. */
+  /** Opens a response stream. Returns a function that cancels it. */
   stream(method: string, message: Uint8Array, options: StreamOptions): () => void {
     const { token, onMessage, onEnd } = options;
     const stream = this.#request(method, token, {
@@ -100,7 +100,7 @@ export class EtcdConnection {
     return () => stream?.close(constants.NGHTTP2_CANCEL);
   }
 
-  /** Takes no more calls, and closes when those under way have ended; a silent peer keeps it no longer. */
+  /** Refuses new calls and closes once the calls in flight have ended, or after `retireMs`. */
   retire(): void {
     this.#over(new Error("another member is asked from now on"));
     this.#session.close();
@@ -131,8 +131,8 @@ export class EtcdConnection {
   }
 
   /**
-   * C2. When a timer of ours is late because this process was busy, the answer may lie unread in the
-   * socket: `setImmediate` comes after the next look at sockets.
+   * Enforces a call's time limit. If this process was busy, the response may be waiting unread in the socket
+   * when the timer fires. `setImmediate` lets the event loop poll the sockets first.
    */
   #limit(stream: ClientHttp2Stream, limitMs: number): CancelTimer {
     return this.#clock.after(limitMs, () =>
@@ -150,7 +150,7 @@ export class EtcdConnection {
   }
 }
 
-/** A call that waited for a connection which could not be made names that only as its cause. */
+/** Unwraps the connection error, which Node reports only as the cause of a cancelled stream. */
 function rootOf(error: unknown): unknown {
   const wraps =
     error instanceof Error && "code" in error && error.code === "ERR_HTTP2_STREAM_CANCEL";
@@ -160,7 +160,7 @@ function rootOf(error: unknown): unknown {
 interface Exchange {
   readonly limitMs?: number;
   readonly onMessage: (message: Buffer) => void;
-  /** Once; without an error if etcd says that all went well. */
+  /** Called exactly once, without an error if etcd reports success. */
   readonly onEnd: (error: Error | undefined) => void;
 }
 
@@ -229,7 +229,7 @@ function headersOf(method: string, token: string | undefined, limitMs: number | 
     ":path": method,
     "content-type": "application/grpc",
     te: "trailers",
-    // A stream that never ends asks to be told when its member has lost the others.
+    // An endless stream asks etcd to fail it when the member loses its leader.
     ...(limitMs === undefined
       ? { hasleader: "true" }
       : { "grpc-timeout": `${Math.max(1, Math.ceil(limitMs))}m` }),
@@ -241,6 +241,6 @@ function decodeMessage(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    return text; // A stray percent sign in an error message is no reason for another error.
+    return text; // A stray percent sign in an error message should not cause another error.
   }
 }

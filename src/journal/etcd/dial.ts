@@ -1,8 +1,8 @@
-// Finding the member to talk to: all endpoints are dialled at once and asked for their status.
+// Chooses the member to connect to by requesting the status of all endpoints at once.
 //
-// D1  The leader is preferred: a member that is not would pass every call on to it.
-// D2  A silent endpoint holds nobody up: the others' answers count after `patienceMs`.
-// D3  All endpoints belong to one etcd cluster. Two are a halt: what one acknowledges, the other lacks.
+// - The leader is preferred, because other members would forward every call to it.
+// - A silent endpoint delays the choice by at most `patienceMs` after the first usable response.
+// - Endpoints from two clusters are a halt, because each cluster lacks the other's acknowledged writes.
 
 import type { SecureContextOptions } from "node:tls";
 import { delay } from "../../lib/abort.ts";
@@ -17,7 +17,7 @@ export interface DialOptions {
   readonly endpoints: readonly string[];
   readonly tls: SecureContextOptions | undefined;
   readonly clock: Clock;
-  /** Hex; whichever answers first unless given. */
+  /** The expected cluster id, in hex. Defaults to that of the first member to respond. */
   readonly clusterId: string | undefined;
   /** Asks a member for its status; rejects if it does not answer in time. */
   readonly ask: (connection: EtcdConnection) => Promise<Status>;
@@ -36,14 +36,14 @@ export interface Trouble {
 }
 
 export interface Dialled extends Answered {
-  /** Of all that had answered by then, this one included. */
+  /** All members that had responded so far, including the chosen one. */
   readonly answered: readonly Answered[];
   readonly troubles: readonly Trouble[];
 }
 
 const patienceMs = 150;
 
-/** Rejects with `EngineUnavailable` if no endpoint has a leader, with a halt if D3 is broken. */
+/** Rejects with `EngineUnavailable` if no endpoint has a leader, and with a halt if cluster ids differ. */
 export async function dial(options: DialOptions): Promise<Dialled> {
   const search = new Search(options);
   try {
@@ -123,7 +123,7 @@ class Search {
 }
 
 export const noLeader = "0";
-/** There is one, but etcd does not tell this user who. */
+/** There is a leader, but this user may not see which member it is. */
 export const hiddenLeader = "hidden";
 
 const leads = ({ status }: Answered): boolean => status.leader === status.header.memberId;

@@ -1,26 +1,25 @@
-// What etcd says when it does not do what it was asked, by gRPC status code and message.
+// Classifies etcd's errors by gRPC status code and message.
 //
-// R1  `EtcdRefusal` is a definite no of etcd. Whether something was stored all the same follows from
-//     its `kind`; see there.
-// R2  Everything else that ends a call without an answer is `EngineUnavailable`: it may have been done.
+// - `EtcdRefusal` is a definite refusal. Its `kind` determines whether anything may have been stored.
+// - A call that ends without a definite response is `EngineUnavailable`. etcd may have applied it.
 
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 export type RefusalKind =
-  /** Over the quota. The write was stored if it is the one that crossed it: read to know. */
+  /** The quota is exceeded. The write that crossed it was stored, so read to find out. */
   | "no_space"
   /** Larger than `--max-request-bytes`. Nothing was stored. */
   | "too_large"
   /** The user may not do this. Nothing was stored. */
   | "forbidden"
-  /** No token, an old one, or one from before users were changed. Nothing was stored. */
+  /** The token is missing, expired, or older than a change of users. Nothing was stored. */
   | "token"
-  /** No login is needed: users are switched off. */
+  /** Authentication is disabled, so no login is needed. */
   | "no_users"
-  /** The revision is compacted already, or not there yet. */
+  /** The revision is already compacted or does not exist yet. */
   | "compacted"
-  /** Any other. Nothing is known about it. */
+  /** Any other refusal. The write may have been stored. */
   | "other";
 
 export class EtcdRefusal extends Error {
@@ -36,7 +35,7 @@ export class EtcdRefusal extends Error {
   }
 }
 
-/** Answers that say nothing about the request: cancelled, unknown, deadline, aborted, internal, unavailable. */
+/** Codes that leave the outcome open: cancelled, unknown, deadline, aborted, internal, unavailable. */
 const transient: ReadonlySet<number> = new Set([1, 2, 4, 10, 13, 14]);
 const dataLoss = 15;
 

@@ -1,4 +1,4 @@
-// A stand-in for etcd at the socket, for what a real etcd of the version at hand does not do.
+// A fake etcd server, for behavior that the installed version does not show.
 
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -20,7 +20,7 @@ export const header = (revision: number, cluster = 7) =>
   messageField(1, numberField(1, cluster), numberField(2, 1), numberField(3, revision));
 export const healthy = Buffer.concat([header(1), bytesField(2, "3.6.9"), numberField(4, 1)]);
 
-/** Every method is counted from 1. */
+/** The calls to each method are numbered from 1. */
 export async function etcdLike(stand: Stand): Promise<{ port: number; calls: string[] }> {
   const calls: string[] = [];
   const server = createServer();
@@ -55,15 +55,12 @@ function reply(stream: ServerHttp2Stream, answer: Answer): void {
 
 function listening(server: Http2Server): Promise<number> {
   return new Promise((resolve) => {
-    // On a port, so its address is an AddressInfo.
+    // A TCP server's address is an AddressInfo.
     server.listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
   });
 }
 
-/**
- * A clock that runs slowly. The client's limits tell a silent member from one that answers; on a busy machine the
- * stand-in answers late, and by this clock it is still in time.
- */
+/** A slowed clock keeps the client from timing out when the fake responds late on a busy machine. */
 const slowness = 20;
 const slowClock: Clock = {
   ...systemClock,

@@ -1,7 +1,8 @@
-// How much of its quota the file of each member takes.
+// Warns when a member's database file approaches the quota.
 //
-// etcd refuses writes by the size of its file, free pages in it included, and a file only shrinks when somebody
-// defragments it. What is in use, by which submits are refused, may be half of that: so it is told in time.
+// etcd enforces its quota on the file size, including free pages, and the file only shrinks when it is
+// defragmented. Skein refuses submits based on the bytes in use, which may be half of that, so operators need
+// a separate warning.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { EngineWarning } from "../journal.ts";
@@ -11,9 +12,9 @@ import { hiddenLeader } from "./dial.ts";
 import type { Status } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
 
-/** Of its quota: from there on somebody should defragment. */
+/** The share of the quota at which an operator should defragment. */
 const tellAt = 0.8;
-/** All members are asked so often; the one that is talked to at every look. */
+/** How often all members are polled. The connected member is checked on every `look`. */
 const everyMs = 60_000;
 
 interface MemberFile {
@@ -33,7 +34,7 @@ export class FileWatch {
     this.#clock = clock;
   }
 
-  /** `status`: of the member that is talked to. `quota`: of each member, in bytes. */
+  /** `status` is that of the connected member. `quota` is in bytes per member. */
   async look(status: Status, quota: number): Promise<void> {
     this.#isRefusing = status.errors.some((one) => one.includes("NOSPACE"));
     const { endpoint } = this.#client;
@@ -46,7 +47,7 @@ export class FileWatch {
       const all = await this.#client.statusOfAll();
       this.#files = await Promise.all(all.map((one) => this.#fileOf(one, quota)));
     } catch (error) {
-      // Whoever is away is asked again in a minute.
+      // Unreachable members are polled again in a minute.
       if (!(error instanceof EngineUnavailable)) throw error;
     }
   }

@@ -1,7 +1,7 @@
-// gRPC puts each message behind one byte of flags and four of length.
+// gRPC framing: each message is prefixed with one byte of flags and four bytes of length.
 
 const prefixBytes = 5;
-/** Above any page of batches that we ask for. */
+/** Larger than any page of batches that we request. */
 const messageBytesMax = 64 * 1024 * 1024;
 
 export function frame(message: Uint8Array): Buffer {
@@ -12,12 +12,12 @@ export function frame(message: Uint8Array): Buffer {
   return framed;
 }
 
-/** Puts messages together again from chunks of any size. */
+/** Reassembles messages from chunks of any size. */
 export class FrameReader {
   readonly #chunks: Buffer[] = [];
   #size = 0;
 
-  /** The messages that this chunk completes. Throws where they are compressed or far too large. */
+  /** Returns the messages that this chunk completes. Throws if one is compressed or too large. */
   push(chunk: Buffer): Buffer[] {
     this.#chunks.push(chunk);
     this.#size += chunk.length;

@@ -7,7 +7,7 @@ import { fieldsOf } from "./protobuf.ts";
 
 const keys = new JournalKeys("/skein/");
 
-/** What etcd does with a compare of values: byte by byte, and a prefix is less. */
+/** Compares values as etcd does: byte by byte, with a prefix sorting first. */
 function holds(compare: Buffer, stored: Buffer): boolean {
   const fields = fieldsOf(compare);
   const result = fields.find(({ field }) => field === 1)?.value ?? 0n;

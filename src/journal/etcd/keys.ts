@@ -1,21 +1,20 @@
-// What a journal is in etcd: a few keys below its prefix.
+// The keys and values of a journal in etcd.
 //
 //     prefix/journal                  "skein journal 1 <journal id>"
 //     prefix/head                     the head, 64 bytes, see below
 //     prefix/batch/0000000000000001   SHA-256 of the batch (32 bytes), then the encoded batch
 //     prefix/batch/0000000000000002   …
 //
-// etcd compares values byte by byte and knows =, < and > only. The head is laid out so that two such
-// compares are the whole fence (E2):
+// etcd compares values byte by byte, with =, < and > only. The head is laid out so that two comparisons
+// implement the whole fence (J2):
 //
 //     head = index (8 bytes) | hash (32) | term (8) | batch id (16)      numbers big-endian
 //
 //     head > index | hash                 ⎫  the index is the expected one, the hash is the one that the
 //     head < index | hash | term + 1      ⎭  batch continues, and the term is at most the batch's
 //
-// There is no record of what was trimmed: the journal begins where the oldest batch stands. A record
-// would be a write, which etcd refuses when its quota is used up; deletes it takes, and that is when
-// a trim is needed most.
+// The trim point is not recorded: the journal starts at its oldest batch. Over its quota, etcd accepts
+// deletes but refuses writes, and that is when a trim is needed most.
 
 import type { EncodedBatch } from "../journal.ts";
 import { JournalHalt } from "../halt.ts";
@@ -25,7 +24,7 @@ import { valueIs } from "./messages.ts";
 const idMark = "skein journal 1 ";
 const headBytes = 64;
 const hashBytes = 32;
-/** 2^53 has as many. */
+/** The number of digits in 2^53. */
 const indexDigits = 16;
 
 export class JournalKeys {
@@ -50,7 +49,7 @@ export class JournalKeys {
     return Number(key.toString("latin1").slice(this.#batch.length));
   }
 
-  /** What must hold for a batch to be the next one. */
+  /** The comparisons that must hold for this batch to be appended. */
   fence({ index, term, previousHash }: EncodedBatch): Buffer[] {
     const place = Buffer.concat([u64(index - 1), Buffer.from(previousHash, "hex")]);
     const above = Buffer.concat([place, u64(term + 1)]);
@@ -62,7 +61,7 @@ export function encodeId(journalId: string): string {
   return `${idMark}${journalId}`;
 }
 
-/** Undefined if it is not the mark of a journal. */
+/** Returns undefined if the value is not a journal marker. */
 export function decodeId(value: Buffer): string | undefined {
   const text = value.toString();
   return text.startsWith(idMark) ? text.slice(idMark.length) : undefined;

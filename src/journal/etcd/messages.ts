@@ -15,11 +15,11 @@ export const methods = {
 
 export type Bytes = Uint8Array | string;
 
-// ---- what is asked
+// ---- requests
 
 export interface RangeAsk {
   readonly key: Bytes;
-  /** Exclusive; the key alone unless given. */
+  /** The exclusive end of the range. Without it, only `key` is read. */
   readonly end?: Bytes;
   readonly limit?: number;
   readonly keysOnly?: boolean;
@@ -43,13 +43,13 @@ export const opDelete = (key: Bytes, end: Bytes): Buffer =>
 
 const comparisons = { "=": 0, ">": 1, "<": 2 } as const;
 
-/** Holds if the key exists and its value compares so, byte by byte. */
+/** Holds if the key exists and its value satisfies the bytewise comparison. */
 export function valueIs(key: Bytes, comparison: keyof typeof comparisons, value: Bytes): Buffer {
   const [result, target] = [numberField(1, comparisons[comparison]), numberField(2, 3)];
   return Buffer.concat([result, target, bytesField(3, key), bytesField(7, value)]);
 }
 
-/** Holds if nothing stands at the key, or anywhere before `end`: its create revision is 0. */
+/** Holds if the key, or the range up to `end`, does not exist (its create revision is 0). */
 export function isAbsent(key: Bytes, end: Bytes = ""): Buffer {
   return Buffer.concat([numberField(2, 1), bytesField(3, key), bytesField(64, end)]);
 }
@@ -68,12 +68,12 @@ export function txn({ compare = [], success, failure = [] }: TxnAsk): Buffer {
   ]);
 }
 
-/** With `physical` the answer waits until the space is free on the member that is asked. */
+/** Sets `physical`, so the member responds only after it has freed the space. */
 export function compaction(revision: number): Buffer {
   return Buffer.concat([numberField(1, revision), numberField(2, 1)]);
 }
 
-/** From now on, puts only. */
+/** Watches for puts, starting at the current revision. */
 export function watchKey(key: Bytes): Buffer {
   const withoutDeletes = messageField(5, Buffer.from([1]));
   return messageField(1, bytesField(1, key), withoutDeletes);
@@ -83,7 +83,7 @@ export function credentials(name: string, password: string): Buffer {
   return Buffer.concat([bytesField(1, name), bytesField(2, password)]);
 }
 
-// ---- what is answered
+// ---- responses
 
 export interface Header {
   /** Hex. */
@@ -92,7 +92,7 @@ export interface Header {
   readonly revision: number;
 }
 
-/** Every answer of etcd begins with it. */
+/** Every etcd response starts with a header. */
 export function headerOf(answer: Buffer): Header {
   const fields = fieldsOf(bytesOf(fieldsOf(answer), 1));
   return {
@@ -123,7 +123,7 @@ export interface TxnAnswer {
   readonly header: Header;
   /** Whether all compares held, so that `success` was done and not `failure`. */
   readonly succeeded: boolean;
-  /** Of its ranges, in order; an empty one for each other operation. */
+  /** One result per operation, in order. It is empty for operations other than ranges. */
   readonly ranges: readonly RangeAnswer[];
 }
 
@@ -142,10 +142,10 @@ export interface Status {
   /** Member id of the leader as this member knows it; "0" if it knows none. */
   readonly leader: string;
   readonly isLearner: boolean;
-  /** Of the file, and of what in it is used. */
+  /** The size of the database file, including free pages. */
   readonly bytes: number;
   readonly bytesInUse: number;
-  /** From 3.6 on; 0 before. */
+  /** Reported since etcd 3.6. Older versions yield 0. */
   readonly quota: number;
   /** Alarms that are raised, and the lack of a leader. */
   readonly errors: readonly string[];
@@ -174,7 +174,7 @@ export function tokenAnswer(answer: Buffer): string {
   return textOf(fieldsOf(answer), 2);
 }
 
-/** Whether a watch was ended by etcd, and why. */
+/** Returns the reason if etcd cancelled the watch. */
 export function watchEnded(answer: Buffer): string | undefined {
   const fields = fieldsOf(answer);
   const canceled = numberOf(fields, 4) === 1;

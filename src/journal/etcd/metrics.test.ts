@@ -29,7 +29,7 @@ it("tells a page that is closed from a member that is away or slow", async () =>
 function listening(server: Server): Promise<number> {
   onTestFinished(() => void server.close());
   return new Promise((resolve) => {
-    // On a port, so its address is an AddressInfo.
+    // A TCP server's address is an AddressInfo.
     server.listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
   });
 }

@@ -1,5 +1,5 @@
-// etcd's page of metrics, for what its API does not tell (to everyone): the quota before 3.6, and how
-// full it is where users are switched on and ours is no administrator.
+// Reads etcd's metrics page for figures that its API may not report: the quota before 3.6, and the usage if
+// authentication is enabled and our user is not an administrator.
 
 import { get as httpGet } from "node:http";
 import { get as httpsGet } from "node:https";
@@ -9,7 +9,7 @@ import type { EtcdPlace } from "./url.ts";
 
 export interface EtcdMetrics {
   readonly quota: number | undefined;
-  /** Of the file, and of what in it is used. */
+  /** The size of the database file, including free pages. */
   readonly bytes: number | undefined;
   readonly bytesInUse: number | undefined;
 }
@@ -18,8 +18,8 @@ const metricsMs = 1_000;
 const pageBytesMax = 4 * 1024 * 1024;
 
 /**
- * Undefined if there is no such page, or it may not be read: whoever asks says what follows. Rejects with
- * `EngineUnavailable` while the member is away or slow.
+ * Returns undefined if the page is missing or forbidden. Rejects with `EngineUnavailable` if the member is
+ * unreachable or slow.
  */
 export async function readMetrics(
   endpoint: string,
@@ -37,14 +37,14 @@ export async function readMetrics(
   };
   const quota = value("etcd_server_quota_backend_bytes");
   return {
-    // Without a quota etcd shows a negative one.
+    // etcd reports a negative value if it has no quota.
     quota: quota === undefined || quota > 0 ? quota : Number.MAX_SAFE_INTEGER,
     bytes: value("etcd_mvcc_db_total_size_in_bytes"),
     bytesInUse: value("etcd_mvcc_db_total_size_in_use_in_bytes"),
   };
 }
 
-/** A port that speaks no HTTP/1 cuts the connection; one that is away refuses it or is silent. */
+/** An unreachable member refuses the connection or times out. A port without HTTP/1 resets it instead. */
 function isAway(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const code = "code" in error ? error.code : undefined;

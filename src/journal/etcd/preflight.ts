@@ -1,5 +1,5 @@
-// What an etcd must be to hold a journal (J6): refused here is what would break P1, noted is what
-// its operator should know.
+// Checks that an etcd cluster can hold a journal (J6). A setup that could lose acknowledged writes is
+// refused. Lesser problems become notes for the operator.
 
 import { asError } from "../../lib/as-error.ts";
 import { JournalHalt } from "../halt.ts";
@@ -11,26 +11,26 @@ import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.t
 import { readMetrics } from "./metrics.ts";
 import type { EtcdPlace } from "./url.ts";
 
-/** What was found when the journal was opened, to be logged. */
+/** The preflight's findings, for the log. */
 export interface EtcdSettings {
   readonly clusterId: string;
-  /** Voting members; 0 if etcd does not tell this user. */
+  /** The number of voting members, or 0 if this user may not list them. */
   readonly members: number;
-  /** Of the members that answered, oldest first. */
+  /** The versions of the members that responded, oldest first. */
   readonly versions: readonly string[];
-  /** Where etcd refuses writes. */
+  /** The size at which etcd refuses writes. */
   readonly quotaBytes: number;
-  /** A request of this size was taken. */
+  /** etcd accepted a request of this size. */
   readonly requestBytes: number;
-  /** What an operator should know, in whole sentences. */
+  /** Advice for the operator, in whole sentences. */
   readonly notes: readonly string[];
 }
 
-/** For the largest request there is; a busy disk may take seconds for it. */
+/** The timeout for the largest possible request, which can take seconds on a busy disk. */
 const largeMs = 10_000;
 /** etcd's own default. */
 const quotaDefault = 2 * 1024 ** 3;
-/** For a cluster that is meant to keep running while members are replaced. */
+/** The fewest members that keep a cluster running while one is replaced. */
 const membersWanted = 3;
 
 export async function survey(client: EtcdClient, requestBytes: number): Promise<EtcdSettings> {
@@ -61,7 +61,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
   };
 }
 
-/** Throws for versions that lose or never had what a journal rests on. `members`: 0 if that is not known. */
+/** Throws for versions that are unsupported or can lose writes. `members` is 0 if unknown. */
 export function checkVersion(version: string, members = 0): void {
   const why = whyNot(version, members);
   if (why === undefined) return;
@@ -82,11 +82,11 @@ function whyNot(version: string, members: number): string | undefined {
     : undefined;
 }
 
-/** etcd's issue 14370: a single member answers before its log is on the disk. */
+/** A single member responds before its log is on disk (etcd-io/etcd#14370). */
 const losesAlone = (version: string): boolean =>
   isIn(version, [3, 4, 0], [3, 4, 21]) || isIn(version, [3, 5, 0], [3, 5, 5]);
 
-/** Advice about a version that may be used. */
+/** Returns advice about a supported version. */
 export function versionNotes(version: string, members = 0): string[] {
   const advice = `${current} or later is advised.`;
   const notes: string[] = [];
@@ -102,17 +102,17 @@ export function versionNotes(version: string, members = 0): string[] {
   if (notes.length > 0) return notes;
   if (isIn(version, [3, 4, 0], [3, 5, 0]))
     return [`etcd ${version} is of an old series; ${advice}`];
-  // There stale reads after a pause were mended, and a race of reads with a change of the leader.
+  // These releases fixed stale reads after a pause, and a race between reads and leader changes.
   const known = isIn(version, [3, 5, 0], [3, 5, 28]) || isIn(version, [3, 6, 0], [3, 6, 9]);
   return known ? [`etcd ${version} has known bugs; ${advice}`] : [];
 }
 
-/** The newest of each series that is kept up, as of December 2026. */
+/** The latest release of each maintained series, as of December 2026. */
 const current = "3.5.36, 3.6.16, 3.7.4";
 
 type Version = readonly [major: number, minor: number, patch: number];
 
-/** From the first on, and before the second. */
+/** Whether first ≤ version < end. */
 function isIn(version: string, first: Version, end: Version): boolean {
   return !isBefore(version, first) && isBefore(version, end);
 }
@@ -130,7 +130,7 @@ function memberNotes(members: number): string[] {
 
 const troubleNote = ({ error }: Trouble): string => `An endpoint did not answer: ${error.message}.`;
 
-/** Something answers that is no etcd, or is not to be trusted: waiting would not help. */
+/** Makes the error permanent if the peer is not etcd or is not trusted, because retrying would not help. */
 function notEtcd(error: unknown): unknown {
   if (!(error instanceof EngineUnavailable)) return error;
   const all: readonly unknown[] = error.cause instanceof AggregateError ? error.cause.errors : [];
@@ -159,7 +159,7 @@ const networkCodes: ReadonlySet<string> = new Set([
   "ERR_HTTP2_STREAM_ERROR",
 ]);
 
-/** Trouble that may pass by itself. */
+/** Whether the error may be temporary. */
 function isNetworkTrouble(error: Error): boolean {
   if (!(error instanceof EngineUnavailable)) return false;
   const cause = error.cause;
@@ -167,9 +167,9 @@ function isNetworkTrouble(error: Error): boolean {
   return !("code" in cause) || networkCodes.has(String(cause.code));
 }
 
-/** What a definite no means at a start: what passes by itself, or what a person has to mend. */
+/** Classifies a refusal at startup as temporary, or as a halt that an operator must fix. */
 export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPlace): Error {
-  // It has logged in just now: the member that was asked has not heard of its token yet.
+  // We have just logged in, and this member has not seen the token yet.
   if (refusal.kind === "token" && user) {
     return new EngineUnavailable(`etcd does not know our token yet: ${refusal.message}`, {
       cause: refusal,
@@ -191,7 +191,7 @@ export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPla
   });
 }
 
-/** A transaction of that size that does nothing: its condition never holds. */
+/** Sends a transaction of this size whose condition never holds, so it writes nothing. */
 async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void> {
   const key = `${client.place.prefix}journal`;
   const never = valueIs(key, "<", "");
@@ -200,7 +200,7 @@ async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void
     await client.call(methods.txn, ask, { limitMs: largeMs, linear: "write" });
   } catch (error) {
     if (!(error instanceof EtcdRefusal)) throw error;
-    if (error.kind === "no_space") return; // It holds what it holds; usage says so.
+    if (error.kind === "no_space") return; // A full etcd can still be opened, and `usage` reports it.
     throw new JournalHalt("preflight", {
       what: `etcd does not take a request of ${bytes} bytes below ${client.place.prefix}`,
       why: error.message,
@@ -222,7 +222,7 @@ async function countMembers(client: EtcdClient): Promise<number> {
   }
 }
 
-/** How full etcd may be said to be: halts where it tells this user neither that nor its quota. */
+/** Returns the quota, if known. Halts if this user cannot read etcd's usage. */
 async function findQuota(client: EtcdClient, { status, connection }: Dialled) {
   if (status.quota > 0) return status.quota;
   const isHidden = status.leader === hiddenLeader;

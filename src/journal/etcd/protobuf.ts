@@ -1,7 +1,7 @@
-// As much of protobuf as etcd's messages need: varints and length-delimited fields, by hand.
+// The subset of protobuf that etcd's messages need: varints and length-delimited fields.
 //
-// A message is written as a list of fields and read as a list of fields; what their numbers mean
-// stands in `messages.ts`. Numbers are bigints when read, since etcd's ids use all 64 bits.
+// A message is written and read as a list of fields. `messages.ts` defines the field numbers. Numbers are
+// read as bigints, because etcd's ids use all 64 bits.
 
 const varintType = 0;
 const bytesType = 2;
@@ -18,7 +18,7 @@ export function bytesField(field: number, value: Uint8Array | string): Buffer {
   return Buffer.concat([varint((field << 3) | bytesType), varint(bytes.length), bytes]);
 }
 
-/** A message inside a message; it is there even if it is empty. */
+/** Encodes a nested message, even if it is empty. */
 export function messageField(field: number, ...parts: readonly Uint8Array[]): Buffer {
   const size = parts.reduce((sum, { length }) => sum + length, 0);
   return Buffer.concat([varint((field << 3) | bytesType), varint(size), ...parts]);
@@ -28,11 +28,11 @@ export interface Field {
   readonly field: number;
   /** 0n unless it is a varint. */
   readonly value: bigint;
-  /** Empty unless it is length-delimited; a view of what was read. */
+  /** A view of the input. Empty for a varint. */
   readonly bytes: Buffer;
 }
 
-/** The fields of a message in their order. Throws where the bytes are not a message. */
+/** Returns the fields of a message in order. Throws if the bytes are malformed. */
 export function fieldsOf(message: Buffer): Field[] {
   const fields: Field[] = [];
   let at = 0;

@@ -1,10 +1,10 @@
-// The transactions of a journal in etcd: what each call asks, and what its answer means.
+// The etcd transactions behind each journal operation.
 //
-// T1  An append is one transaction: the fence (`keys.ts`), an empty slot and the journal's id are
-//     compared, slot and head are put. If a compare fails, the same step returns what was found.
-// T2  Every read sees the journal's id and the head in the same transaction as the batches.
-// T3  That a batch is missing is found where it should be; only then the oldest batch is looked up,
-//     to tell a trim from a gap. Looking it up is slow on long journals (etcd 3.4 walks all keys).
+// - An append is one transaction. It checks the fence (`keys.ts`), the journal id and that the slot is empty,
+//   and then writes the slot and the head. If a check fails, the same transaction returns the current values.
+// - Every read fetches the journal id and the head in the same transaction as the batches.
+// - A read only looks up the oldest batch when a batch is missing, to tell a trim from a gap. The lookup is
+//   slow on long journals, because etcd 3.4 scans all keys.
 
 import { decodeBatch } from "../batch.ts";
 import type { EncodedBatch } from "../journal.ts";
@@ -20,10 +20,10 @@ import { JournalKeys, type Slot } from "./keys.ts";
 import { compaction, isAbsent, methods, opDelete, opPut, opRange, txn } from "./messages.ts";
 import { txnAnswer, valueIs, type RangeAnswer, type TxnAsk } from "./messages.ts";
 
-/** Keys that one transaction of a trim deletes: a few milliseconds of etcd. */
+/** A trim deletes this many keys per transaction, which takes etcd a few milliseconds. */
 const trimSlice = 512;
 const compactMs = 60_000;
-/** Batches of the first page of a read, when their size is not known yet, and of any page. */
+/** Batches per page: for the first page, when their size is still unknown, and at most. */
 const [firstPage, pageMax] = [8, 32];
 
 export class EtcdStore {
@@ -32,7 +32,7 @@ export class EtcdStore {
   readonly #journalId: string;
   /** The highest head index seen: the journal must never end before it. */
   #seen = 0;
-  /** The last batch that a read returned: whoever tails asks for the next one. */
+  /** The last batch that a read returned. A tailing reader requests the next one. */
   #last: Head | undefined;
 
   constructor(client: EtcdClient, journalId: string) {
@@ -41,7 +41,7 @@ export class EtcdStore {
     this.#journalId = journalId;
   }
 
-  /** Rejects with a halt or with what the client throws; then it is not known what happened. */
+  /** Rejects with a halt, or with a client error that leaves the outcome unknown. */
   async append(batch: EncodedBatch): Promise<AppendResult> {
     const keys = this.#keys;
     const slot = keys.batch(batch.index);
@@ -80,7 +80,7 @@ export class EtcdStore {
     return undefined;
   }
 
-  /** At least one batch if there is one; checked by CRC, hash and chain. */
+  /** Returns at least one batch if any exists. Checks the CRC, the hash and the chain. */
   async readAfter(index: number, limitBytes: number): Promise<StoredBatch[]> {
     const found: StoredBatch[] = [];
     let size = 0;
@@ -98,7 +98,7 @@ export class EtcdStore {
         size += slot.bytes.length;
         if (found.length > 0 && size > limitBytes) return this.#remember(found);
         const batch = decoded(slot);
-        // The oldest kept batch continues one that is gone: its link is taken on trust.
+        // The predecessor of the oldest batch was trimmed, so that link cannot be checked.
         const previous = last ?? trusted(batch);
         checkNext(this.#journalId, previous, batch);
         found.push(batch);
@@ -138,7 +138,7 @@ export class EtcdStore {
     return revision;
   }
 
-  /** Frees what is deleted. Returns what stood in the way, if anything: it is tried again with the next trim. */
+  /** Frees the space of deleted keys. Returns the error if that fails; the next trim retries. */
   async compact(revision: number): Promise<Error | undefined> {
     try {
       await this.#client.call(methods.compact, compaction(revision), { limitMs: compactMs });
@@ -150,7 +150,7 @@ export class EtcdStore {
     }
   }
 
-  /** T2. */
+  /** The operations that read the journal id and the head. */
   #preamble(): Buffer[] {
     return [opRange({ key: this.#keys.journal }), opRange({ key: this.#keys.head })];
   }
@@ -166,7 +166,7 @@ export class EtcdStore {
     return txnAnswer(await this.#client.call(methods.txn, txn(ask), { linear: "write" }));
   }
 
-  /** `seen`: what was seen before the question was asked. */
+  /** Checks the results of the preamble. `seen` is the highest head index known before the request. */
   #begin(ranges: readonly RangeAnswer[], seen: number) {
     const [journal, headRange, ...rest] = ranges;
     const found = decodeId(journal?.values[0]?.value ?? Buffer.alloc(0));
@@ -179,7 +179,7 @@ export class EtcdStore {
     return { head, rest };
   }
 
-  /** Up to `count` batches after an index; with the one before them if `last` is not that. */
+  /** Reads up to `count` batches after an index, plus their predecessor if `last` is unknown. */
   async #page(after: number, last: Head | undefined, count: number) {
     const linked = after === 0 ? emptyHead : last;
     const key = this.#keys.batch(linked ? after + 1 : after);
@@ -210,7 +210,7 @@ export class EtcdStore {
   }
 }
 
-/** How many batches to ask for next: what fits into the bytes that are left, by what was found so far. */
+/** Estimates how many batches fit in the remaining bytes, from their average size so far. */
 function pageOf(bytesLeft: number, found: readonly StoredBatch[]): number {
   if (found.length === 0) return bytesLeft > 1 ? firstPage : 1;
   const average = found.reduce((sum, { bytes }) => sum + bytes.length, 0) / found.length;

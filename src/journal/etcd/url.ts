@@ -1,10 +1,10 @@
-// Where the etcd of a journal is, from its URL:
+// Parses the URL of an etcd journal:
 //
 //     etcd://[user:password@]host:2379,host:2379/prefix         without TLS
 //     etcds://…  or  ?ca=file&cert=file&key=file                with TLS
 //
-// `ca` is whom to trust, and then nobody else; without it, whom Node trusts (Mozilla's list). `cert` and `key` are for etcds that ask clients
-// for a certificate. User and password are percent-encoded where they hold `:`, `@` or `/`.
+// `ca` replaces Node's default certificate authorities (Mozilla's list). `cert` and `key` are the client
+// certificate. Any `:`, `@` or `/` in the user or password must be percent-encoded.
 
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
@@ -13,7 +13,7 @@ import { JournalHalt } from "../halt.ts";
 export interface EtcdPlace {
   /** Like "http://host:2379". */
   readonly endpoints: readonly string[];
-  /** Of every key of this journal; ends with "/". */
+  /** The prefix of all keys of this journal. It ends with "/". */
   readonly prefix: string;
   readonly tls?: SecureContextOptions;
   readonly user?: { readonly name: string; readonly password: string };
@@ -42,7 +42,7 @@ export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
 
 function endpointOf(scheme: string, host: string): string {
   const origin = `${scheme}://${host}`;
-  // A default port would be that of the web, not etcd's.
+  // The port is required, because the URL default would be 80 or 443.
   if (!/.:\d+$/.test(host) || !URL.canParse(origin)) throw wrong(`"${host}" is not host:port`);
   return origin;
 }

@@ -1,8 +1,8 @@
-// Rings when the journal may have grown: a watch on the key of its head.
+// Watches the head key and notifies a follower when the journal may have grown.
 //
-// W1  It rings once whenever the watch is set up anew: what happened in between is not known. So no
-//     watch ever starts in the past, and compaction cannot be in its way.
-// W2  A watch that ends for any reason but its owner's is set up again, with back-off.
+// - The follower is also notified each time the watch is established, because it may have missed changes. So
+//   a watch never starts at a past revision, and compaction cannot break it.
+// - A watch is reopened with backoff until its owner cancels it.
 
 import { backoffMs } from "../../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -30,14 +30,14 @@ export function followKey(
     if (ended) return;
     if (watchEnded(message) !== undefined) return end();
     tries = 0;
-    ring(); // W1: the first message says that the watch is set up.
+    ring(); // The first message only confirms the watch, but changes may have been missed.
   };
   const open = async () => {
     try {
       end = await client.stream(methods.watch, watchKey(key), { onMessage, onEnd: again });
       if (ended) end();
     } catch (error) {
-      // A halt is met by whoever reads; there is nothing more to hear of.
+      // A halt is final. The follower gets it on its next read.
       if (!(error instanceof JournalHalt)) again();
     }
   };

@@ -1,4 +1,4 @@
-// Which of some lines were here when a follower had read what had come up to then. Inside the thread only.
+// Finds which of the given lines had already arrived at a follower's last read. Runs in the log thread.
 
 import type { GivenQuery } from "./log-calls.ts";
 import type { LogSegments } from "./log-segments.ts";
@@ -8,7 +8,7 @@ export function givenLines(
   segments: LogSegments,
   { job, lines, came }: GivenQuery,
 ): readonly string[] {
-  /** Lines often end in the same piece as the one before. */
+  /** Caches the last piece, because consecutive lines often end in the same one. */
   let last: { readonly of: string; readonly ends: ReadonlySet<number> } | undefined;
   return lines.filter((id) => {
     const [task = 0, attempt = 0, behind = 0] = id.split(".").map(Number);

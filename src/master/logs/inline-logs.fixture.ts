@@ -1,4 +1,4 @@
-// Logs of a master as they are, without a thread.
+// A log store that uses real segments but no thread.
 
 import { systemClock } from "../../lib/clock.ts";
 import { givenLines } from "./given-lines.ts";

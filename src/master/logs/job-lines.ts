@@ -1,6 +1,7 @@
-// Lines of all attempts of a job, merged by the time they were printed, from one master's segments. Inside the thread
-// only. The order is that of pieces (time, task, attempt, position), and within a piece that of its lines: the same on
-// every master, so that pages of several can be merged (merged-lines.ts).
+// Reads the lines of all attempts of a job from one master's segments. Runs in the log thread.
+//
+// Lines are ordered by piece (time, task, attempt, position) and then by position within the piece. The order
+// is the same on every master, so their pages can be merged (merged-lines.ts).
 
 import type { LinePlace, LinesPage, LinesQuery, LogLine, LogPart } from "./log-calls.ts";
 import { comparePlaces } from "./log-calls.ts";
@@ -9,11 +10,11 @@ import type { FoundPiece, LogSegment, PiecesQuery, StoredPiece } from "./log-seg
 import type { LogSegments } from "./log-segments.ts";
 import { linesOf } from "./piece-lines.ts";
 
-/** One call looks at so much, and answers so much, before others have their turn. */
+/** Limits on the bytes that one call scans and returns, so that other calls get a turn. */
 const lookBytesMax = 8 * 1024 * 1024;
 const answerBytesMax = 4 * 1024 * 1024;
 const batchPieces = 32;
-/** Of each of these it is asked whether another master has it. */
+/** Each damaged piece costs a request to the other masters. */
 const damagedMax = 16;
 const begin: LinePlace = [0, 0, 0, 0, -1];
 
@@ -72,14 +73,14 @@ function* inOrder(
     const piece = first?.piece;
     if (!first || !piece) return;
     const { place } = first;
-    // The same piece may have come into two segments.
+    // The same piece may be stored in two segments.
     if (!last || comparePlaces(last, place) !== 0) yield piece;
     if (piece.sound) last = place;
     first.go();
   }
 }
 
-/** What comes next of one segment. */
+/** A cursor over the pieces of one segment. */
 class Head {
   readonly #segment: LogSegment;
   readonly #query: PiecesQuery;

@@ -1,4 +1,4 @@
-// Logs as a cluster keeps them: on this master, or on another (docs/logs.md). What the API asks.
+// Reads stored logs for the API, from this master and from the others (docs/logs.md).
 
 import type { Log } from "../../lib/log.ts";
 import { getFromPeer, peerLogPaths } from "../peers/peer-http.ts";
@@ -9,18 +9,18 @@ import type { GatheredLines, GatherQuery, GivenAsk, MasterLines } from "./merged
 import { aloneIn, merge, wordsOf } from "./merged-lines.ts";
 
 export interface KeptLogsOptions {
-  /** Of this master. */
+  /** This master's id. */
   readonly id: string;
   readonly store: LogStore;
   readonly token: string;
-  /** Where other masters listen. */
+  /** The addresses of the other masters. */
   readonly others: () => readonly string[];
   readonly log: Log;
 }
 
-/** A master that answers at all answers within this. */
+/** A healthy master starts responding within this time. */
 const beginMs = 1_500;
-/** Ids of lines in one question: it is a URL. */
+/** The most line ids per request. They have to fit in a URL. */
 const askedMax = 400;
 
 export class KeptLogs {
@@ -37,8 +37,9 @@ export class KeptLogs {
   }
 
   /**
-   * What follows a position: from here, else from another master that has it; else what comes next behind a hole.
-   * Masters that do not answer are added to `silent`, and not asked again.
+   * Reads from a position, trying this master first and then the others. If none has that position, returns
+   * the first bytes after the gap. Masters that do not respond are added to `silent` and skipped from then
+   * on.
    */
   async next(ask: LogRead, silent: Set<string>): Promise<LogBytes | null> {
     let best = await this.store.read(ask);
@@ -56,16 +57,16 @@ export class KeptLogs {
     return best;
   }
 
-  /** What this master has. */
+  /** Returns a page of this master's lines. */
   async ownLines({ from, to, ...query }: GatherQuery): Promise<MasterLines> {
     const { id, store } = this.#o;
     const after = from[id] ?? 0;
-    // One that was away for the first page has a part in the next query.
+    // A master that missed the first page contributes nothing until the next query.
     const upTo = to === null ? null : (to[id] ?? after);
     return { ...(await store.lines({ ...query, came: { after, upTo } })), master: id };
   }
 
-  /** What all masters have. */
+  /** Returns a merged page of all masters' lines. */
   async lines(query: GatherQuery): Promise<GatheredLines> {
     const silent: string[] = [];
     const asked = this.#o.others().map((address) =>
@@ -87,14 +88,15 @@ export class KeptLogs {
     return { lines: fresh, upTo, to, silent, missing };
   }
 
-  /** Those of some lines that a follower has had from this master. */
+  /** Returns which of the given lines a follower has already received from this master. */
   async ownGiven({ from, ...query }: GivenAsk): Promise<readonly string[]> {
     return this.store.given({ ...query, came: from[this.#o.id] ?? 0 });
   }
 
   /**
-   * A worker pushes to two masters, and one has a piece a moment later, or much later, after it was away: what only one
-   * has now may have been read from another before.
+   * Returns which lines a follower has already received from any master. A worker pushes to two masters, and
+   * one may get a piece much later. So a line that is new on only one master may already have been read from
+   * the other.
    */
   async #given(
     { job, from }: GatherQuery,
@@ -107,7 +109,7 @@ export class KeptLogs {
     for (let at = 0; at < lines.length; at += askedMax) {
       const ask = { job, from, lines: lines.slice(at, at + askedMax) };
       const asked = others.map((address) =>
-        // Then some may come twice: that is said in docs/logs.md.
+        // If this fails, some lines may be delivered twice (see docs/logs.md).
         this.#fetchJson<string[]>(address, peerLogPaths.given, ask).catch(() => undefined),
       );
       const answers = [await this.ownGiven(ask), ...(await Promise.all(asked))];
@@ -131,7 +133,7 @@ export class KeptLogs {
     return { offset, bytes, end: end === undefined ? null : Number(end) };
   }
 
-  /** Undefined of a master that knows no such question. */
+  /** Returns undefined if the master does not have this route. */
   async #fetchJson<T>(address: string, path: string, ask: object): Promise<T | undefined> {
     const answer = await this.#get(address, path, ask);
     if (answer === undefined) return undefined;
@@ -143,15 +145,15 @@ export class KeptLogs {
     const full = `${path}?ask=${encodeURIComponent(JSON.stringify(ask))}`;
     const answer = await getFromPeer(address, full, { token, beginMs });
     if (answer.status === 200) return answer;
-    answer.body.on("error", () => {}); // what is left of it matters no more
+    answer.body.on("error", () => {}); // The rest of the body is not needed.
     answer.body.destroy();
-    // One of an older version keeps none.
+    // Older versions do not store logs.
     if (answer.status === 404) return undefined;
     throw new Error(`${address} answered ${path} with ${answer.status}`);
   }
 }
 
-/** The bytes that were asked for, or the word that there are none. */
+/** Whether the result starts at the requested position, or shows that the log ends by then. */
 function follows({ offset, bytes, end }: LogBytes, { from }: LogRead): boolean {
   return bytes.length > 0 ? offset === from : end !== null && end <= from;
 }

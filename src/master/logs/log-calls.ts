@@ -1,4 +1,4 @@
-// What passes between a master and the thread that keeps its logs: calls with one answer each.
+// The calls from a master to its log thread, with their queries and results.
 
 export interface LogAddress {
   readonly job: string;
@@ -10,9 +10,9 @@ export interface LogRead extends LogAddress {
   readonly from: number;
 }
 
-/** Bytes of a log that follow each other. */
+/** Contiguous bytes of a log. */
 export interface LogBytes {
-  /** Where they begin: later than was asked for when what is between is not here. */
+  /** The position of the first byte. It is later than requested if this master has a gap there. */
   readonly offset: number;
   readonly bytes: Uint8Array;
   /** Where the log ends, if that is known. */
@@ -20,12 +20,12 @@ export interface LogBytes {
 }
 
 export interface LogExtent {
-  /** Everything before this is here. */
+  /** This master has every byte before this position. */
   readonly whole: number;
   readonly end: number | null;
 }
 
-/** Place of a line among those of a job: time, task, attempt, position of the piece that it ends in, and behind it. */
+/** A line's sort key within a job: the time, task, attempt and start of its last piece, then its own end. */
 export type LinePlace = readonly [
   at: number,
   task: number,
@@ -41,7 +41,7 @@ export interface LogLine {
   readonly text: string;
 }
 
-/** Of the pieces of a master those that came after one and up to another, by their ids; null: up to the newest. */
+/** A range of one master's piece ids, which rise in order of arrival. A null `upTo` means the newest. */
 export interface Came {
   readonly after: number;
   readonly upTo: number | null;
@@ -49,18 +49,18 @@ export interface Came {
 
 export interface LinesQuery {
   readonly job: string;
-  /** Lines behind this one. */
+  /** Only lines after this one. */
   readonly after: LinePlace | null;
-  /** Printed at this wall time of a worker or later. */
+  /** Only lines printed at or after this time, by the worker's wall clock. */
   readonly since: number;
-  /** Plain text that a line contains; "": any. */
+  /** Only lines that contain this plain text. "" matches all lines. */
   readonly grep: string;
   readonly stream: "stdout" | "stderr" | "both";
   readonly limit: number;
   readonly came: Came;
 }
 
-/** Bytes of an attempt's log. */
+/** A byte range of an attempt's log. */
 export interface LogPart {
   readonly task: number;
   readonly attempt: number;
@@ -70,29 +70,29 @@ export interface LogPart {
 
 export interface LinesPage {
   readonly lines: readonly LogLine[];
-  /** Everything up to here was looked at; null: everything that there is. */
+  /** How far the scan got, or null if it reached the end. */
   readonly upTo: LinePlace | null;
-  /** What was left out, because a bit of it has changed. */
+  /** Ranges that were skipped because they failed the CRC check. */
   readonly damaged: readonly LogPart[];
-  /** Pieces up to this one were looked at, or will be by the pages that follow. */
+  /** The id of the newest piece that this page and the following pages cover. */
   readonly came: number;
 }
 
-/** The same on every master, however it has cut the log. */
+/** A line's id is the same on every master, regardless of how the log was split into pieces. */
 export function lineId([, task, attempt, , behind]: LinePlace): string {
   return `${task}.${attempt}.${behind}`;
 }
 
 export interface GivenQuery {
   readonly job: string;
-  /** Ids of lines. */
+  /** Line ids. */
   readonly lines: readonly string[];
-  /** Among the pieces that came up to this one. */
+  /** Only pieces up to this id count. */
   readonly came: number;
 }
 
 export interface PruneAsk {
-  /** Segments whose last piece came before this wall time. */
+  /** Removes segments whose last piece arrived before this wall time. */
   readonly before: number;
   readonly bytesMax: number;
 }
@@ -113,7 +113,7 @@ export interface LogCalls {
 }
 
 export interface OpenedLogs {
-  /** Files that were set aside. */
+  /** The files that could not be opened, each with the reason. */
   readonly damaged: readonly string[];
 }
 

@@ -1,5 +1,5 @@
-// Lines out of log records: of each stream its own, with the position from which a reader goes on behind it. A line
-// longer than `logLineBytesMax` is several.
+// Splits log records into lines, separately for stdout and stderr. Each line carries the position at which a
+// reader resumes. A line longer than `logLineBytesMax` is split.
 
 import { limits } from "../../protocol/limits.ts";
 import type { FoundRecord } from "../../protocol/log-record.ts";
@@ -10,11 +10,11 @@ export interface Line {
   readonly stream: Stream;
   /** When its last part was printed, by its worker's clock. */
   readonly at: number | undefined;
-  /** With its line end, if it has one. */
+  /** Includes the newline, if there is one. */
   readonly bytes: Uint8Array;
-  /** Position behind the record that it ends in. */
+  /** The position after the record in which the line ends. */
   readonly end: number;
-  /** Position behind its last byte: no other line of the log has it. */
+  /** The position after the line's last byte. It is unique within the log. */
   readonly behind: number;
 }
 
@@ -30,14 +30,14 @@ export const lineEnd = 0x0a;
 
 export class LineCutter {
   readonly #halves = new Map<Stream, Half>();
-  /** The first line of these began before: it is somebody else's. */
+  /** Streams whose first line started before the input and is skipped. */
   readonly #skipping: Set<Stream>;
 
   constructor(skipping: readonly Stream[] = []) {
     this.#skipping = new Set(skipping);
   }
 
-  /** Which streams are in a line without an end. */
+  /** The streams that have an unfinished line. */
   get openStreams(): readonly Stream[] {
     return [...this.#halves.keys()];
   }
@@ -56,7 +56,7 @@ export class LineCutter {
     return lines;
   }
 
-  /** What has no end yet, at the end. */
+  /** Flushes the unfinished lines at the end of the input. */
   rest(): Line[] {
     const lines = [...this.#halves].map(([stream, half]) => lineOf(stream, half));
     this.#halves.clear();
@@ -83,13 +83,13 @@ function lineOf(stream: Stream, { parts, at, end, behind }: Half): Line {
   return { stream, at, end, behind, bytes };
 }
 
-/** Whether a line has this text: plain, byte by byte. */
+/** Whether the line contains these exact bytes. */
 export function contains({ bytes }: Line, text: Uint8Array): boolean {
   if (text.length === 0) return true;
   return viewOf(bytes, bytes.length).includes(viewOf(text, text.length));
 }
 
-/** As text of JSON: without its line end; what is no UTF-8 becomes U+FFFD. */
+/** Decodes a line without its newline. Invalid UTF-8 becomes U+FFFD. */
 export function textOf({ bytes }: Line): string {
   const ends = bytes.at(-1) === lineEnd ? 1 : 0;
   return viewOf(bytes, bytes.length - ends).toString("utf8");

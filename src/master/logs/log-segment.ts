@@ -1,9 +1,10 @@
-// One segment of a master's logs: a SQLite file of pieces that is only added to, and leaves as a whole. Inside the
-// thread only.
+// One segment of a master's logs: an append-only SQLite file of pieces that is deleted as a whole. Runs in
+// the log thread.
 //
-// The `DatabaseSync` lives as long as its statements: @photostructure/sqlite does not keep it alive for them, and a
-// statement of a collected database crashes the process. And a closed one keeps its file open until its statements are
-// collected: so there is no exclusive lock on it, and one that leaves is emptied before it is unlinked.
+// The `DatabaseSync` must outlive its statements. @photostructure/sqlite does not keep it alive, and a
+// statement of a garbage-collected database crashes the process. A closed database also keeps its file open
+// until its statements are collected. So segments take no exclusive lock, and are truncated before they are
+// unlinked.
 
 import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { crc32 } from "node:zlib";
@@ -24,13 +25,13 @@ export interface StoredPiece {
 
 export type PiecesQuery = Pick<LinesQuery, "job" | "since" | "came">;
 
-/** As it lies there. */
+/** A stored piece with the result of its CRC check. */
 export interface FoundPiece extends StoredPiece {
-  /** False when a bit of it has changed. */
+  /** False if the piece is damaged. */
   readonly sound: boolean;
 }
 
-/** A place in a log, without its bytes. */
+/** The position and flags of a piece, without its bytes. */
 export interface Span {
   readonly start: number;
   readonly length: number;
@@ -57,8 +58,8 @@ const schema = `
   PRAGMA user_version = ${layout};
 `;
 
-// A piece that comes again is the same: what was cut otherwise was compared before (new-parts.ts). Only one without
-// bytes, which said that the log ends here, gives way: a process may print after its attempt has ended.
+// A duplicate piece is ignored; new-parts.ts has already handled pieces that were split differently. Only an
+// empty end marker is replaced, because a process may print after its attempt has ended.
 const insertSql = `
   INSERT INTO pieces (id, job, task, attempt, start, length, flags, at, last, crc, bytes)
   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -78,9 +79,9 @@ export class LogSegment {
   readonly #jobs = new Map<string, number>();
   readonly #sql: ReturnType<typeof prepare>;
   #bytes = 0;
-  /** Wall time of this master when the last piece came. */
+  /** When the last piece arrived, by this master's wall clock. */
   came: number;
-  /** The id of that piece. */
+  /** The id of the last piece. */
   newest: number;
 
   constructor(file: string, number: number) {
@@ -104,7 +105,7 @@ export class LogSegment {
     return this.#bytes;
   }
 
-  /** All of them, or none; with ids from `first` on. */
+  /** Adds the pieces atomically, with ids starting at `first`. */
   add(pieces: readonly LogPiece[], wall: number, first: number): void {
     this.#db.exec("BEGIN IMMEDIATE");
     try {
@@ -151,7 +152,7 @@ export class LogSegment {
     return this.#jobNumber(job) !== undefined;
   }
 
-  /** The piece that has the byte at `from`, else the one that begins next. */
+  /** Returns the intact piece that contains the byte at `from`, or otherwise the next intact piece. */
   at(address: LogAddress, from: number): StoredPiece | undefined {
     const { job, task, attempt } = address;
     const number = this.#jobNumber(job);
@@ -172,14 +173,14 @@ export class LogSegment {
     return this.#sql.spans.all(number, task, attempt) as unknown as Span[];
   }
 
-  /** The last of an attempt: it says whether the log ends there. */
+  /** Returns the span of an attempt's last piece, whose flags show whether the log ends there. */
   lastSpan({ job, task, attempt }: LogAddress): Span | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
     return this.#sql.lastSpan.get(number, task, attempt) as Span | undefined;
   }
 
-  /** Pieces of a job by the time of their first record, from this place on: fewer than `count` are the last. */
+  /** Returns a job's pieces in time order, starting at `from`. Fewer than `count` means there are no more. */
   pieces({ job, since, came }: PiecesQuery, from: LinePlace, count: number): readonly FoundPiece[] {
     const number = this.#jobNumber(job);
     if (number === undefined) return [];
@@ -192,7 +193,7 @@ export class LogSegment {
     return (rows as unknown as Row[]).map((row) => ({ ...row, sound: isSound(row) }));
   }
 
-  /** Of the pieces up to `came` the one in which a line ends behind whose last byte this position is. */
+  /** Returns the piece in which the line before position `behind` ends, among the pieces up to id `came`. */
   ending({ job, task, attempt }: LogAddress, behind: number, came: number): FoundPiece | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
@@ -245,7 +246,7 @@ function prepare(db: DatabaseSyncInstance) {
       `SELECT start, length, flags FROM pieces WHERE ${ofAttempt} ORDER BY start DESC LIMIT 1`,
     ),
     pieces: db.prepare(piecesSql("INDEXED BY times")),
-    // A follower asks for the last few of very many: they are found by their ids, and then sorted.
+    // A follower needs only the last few pieces, so it is faster to find them by id and then sort.
     fewPieces: db.prepare(piecesSql("NOT INDEXED")),
     few: db.prepare(
       `SELECT count(*) AS few FROM (SELECT 1 FROM pieces WHERE id > ? LIMIT ${fewPieces})`,
@@ -262,7 +263,7 @@ function piecesSql(how: string): string {
 function configure(db: DatabaseSyncInstance): void {
   db.exec("PRAGMA page_size = 16384");
   db.exec("PRAGMA journal_mode = WAL");
-  // A process that dies loses nothing; what a power cut may take is said in docs/logs.md.
+  // A process crash loses nothing. docs/logs.md describes what a power failure can lose.
   db.exec("PRAGMA synchronous = NORMAL");
   db.exec("PRAGMA wal_autocheckpoint = 500");
   db.exec("PRAGMA journal_size_limit = 16777216");
@@ -273,7 +274,7 @@ function configure(db: DatabaseSyncInstance): void {
   db.exec(`BEGIN; ${schema} COMMIT`);
 }
 
-/** Whether an error says that the file itself is no good, and not that it cannot be had now. */
+/** Whether the error means that the file is damaged rather than temporarily unavailable. */
 export function isDamage(error: unknown): boolean {
   const code =
     typeof error === "object" && error !== null && "errcode" in error ? Number(error.errcode) : 0;

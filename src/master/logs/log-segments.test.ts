@@ -51,7 +51,7 @@ const everything: LinesQuery = {
   came: { after: 0, upTo: null },
 };
 
-/** A bit changes of the piece that begins there. */
+/** Damages the piece that starts at this position. */
 function rot(start: number): void {
   segments.close();
   let changed = 0;
@@ -211,7 +211,7 @@ describe("lines of a job", () => {
     const flags = pieceFlags.again | pieceFlags.ends;
     segments.add(piece(again, { flags }), 1);
     expect(pages(everything)).toEqual(["a", "b", "half a line", "d"]);
-    // Of another only what is in the middle is here.
+    // For another task, only the middle of the log is stored.
     const from = a + b;
     const half = { task: 1, from, at: 3_000, flags: pieceFlags.midStdout };
     segments.add(piece(cut(from, from + c), half), 1);
@@ -232,7 +232,7 @@ describe("lines of a job", () => {
 
   test("of which a bit has changed are named, and all others are there", () => {
     segments.close();
-    segments = new LogSegments(dir, 1 << 26); // all of them in one
+    segments = new LogSegments(dir, 1 << 26); // One segment holds all pieces.
     const one = stdout("a line\n");
     const { length } = one;
     const pieces = Array.from({ length: 600 }, (_, n) =>

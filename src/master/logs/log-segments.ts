@@ -1,4 +1,4 @@
-// All segments of a master's logs. Inside the thread only.
+// Writes, reads and prunes a master's logs across all segments. Runs in the log thread.
 
 import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -11,19 +11,19 @@ import type { Span, StoredPiece } from "./log-segment.ts";
 import { newParts } from "./new-parts.ts";
 
 const filePattern = /^(\d{8})\.db$/;
-/** One answer of bytes. */
+/** A read stops after this many bytes. */
 const readBytesMax = 1024 * 1024;
 const idsPerMs = 1_000;
 
 export class LogSegments {
   readonly #dir: string;
   readonly #segmentBytes: number;
-  /** The oldest first; the last one is added to. */
+  /** Oldest first. New pieces go into the last segment. */
   #all: LogSegment[] = [];
   /** Files that could not be opened, and why. */
   readonly damaged: string[] = [];
   #lastNumber = 0;
-  /** The id of the piece that came last. */
+  /** The id of the most recent piece. */
   #newest = 0;
 
   constructor(dir: string, segmentBytes: number) {
@@ -55,17 +55,17 @@ export class LogSegments {
       this.#all.push(segment);
       this.#newest = Math.max(this.#newest, segment.newest);
     } catch (error) {
-      // What is in it is lost, or for someone to look at: the other segments are not.
+      // Keep a damaged file for inspection, and continue with the other segments.
       if (isDamage(error)) setAside(file);
       this.damaged.push(`${file}: ${error instanceof Error ? error.message : String(error)}`);
     }
   }
 
-  /** Returns how many pieces were new enough to be written. */
+  /** Returns the number of pieces written. */
   add(body: Uint8Array, wall: number): number {
     const pieces = decodePieces(body, crc32).flatMap((piece) => this.#newOf(piece));
     if (pieces.length === 0) return 0;
-    // They rise also when all segments have left, or the directory has: whoever follows them goes on.
+    // Ids are based on time so that they keep rising for followers even after all segments are deleted.
     const first = Math.max(this.#newest, Math.trunc(wall) * idsPerMs) + 1;
     this.#current().add(pieces, wall, first);
     this.#newest = first + pieces.length - 1;
@@ -82,7 +82,7 @@ export class LogSegments {
     return fresh;
   }
 
-  /** Most of a log that is pushed again may be here, in whatever segment. */
+  /** Drops the parts of a resent piece that any segment already has. */
   #newOf(piece: LogPiece): readonly LogPiece[] {
     if ((piece.flags & pieceFlags.again) === 0) return [piece];
     const end = this.#end(piece);
@@ -111,7 +111,7 @@ export class LogSegments {
     return last && (last.flags & pieceFlags.ends) !== 0 ? last.start + last.length : null;
   }
 
-  /** The piece before another, up to where that begins. */
+  /** Returns the piece before position `start`, cut off at that position. */
   before(address: LogAddress, start: number): StoredPiece | undefined {
     if (start === 0) return undefined;
     for (const segment of this.#all) {
@@ -122,7 +122,7 @@ export class LogSegments {
     return undefined;
   }
 
-  /** Null when nothing is here from that position on. */
+  /** Returns null if there are no bytes from that position on and the log's end is unknown. */
   read({ from, ...address }: LogRead): LogBytes | null {
     const with_ = this.#all.filter((segment) => segment.has(address.job));
     const end = this.#end(address);
@@ -130,7 +130,7 @@ export class LogSegments {
     let offset = from;
     let to = from;
     let bytes = 0;
-    // Pieces that follow each other mostly lie in one segment: it is asked first.
+    // Consecutive pieces are usually in the same segment, so that one is tried first.
     let likely: LogSegment | undefined;
     while (bytes < readBytesMax) {
       const found: { readonly segment: LogSegment; readonly piece: StoredPiece } | undefined = next(
@@ -159,7 +159,7 @@ export class LogSegments {
     const was = this.bytes;
     let segments = 0;
     let bytes = was;
-    // The last one is being written.
+    // Skip the last segment, which is being written.
     while (this.#all.length > 1) {
       const [oldest] = this.#all;
       if (!oldest || (oldest.came >= before && bytes <= bytesMax)) break;
@@ -168,7 +168,7 @@ export class LogSegments {
       oldest.remove();
       segments++;
     }
-    // One that is too old goes though nothing came since; the next piece begins another.
+    // The last segment is only removed for its age. The next piece then starts a new one.
     const [only] = this.#all;
     if (this.#all.length === 1 && only && only.came > 0 && only.came < before) {
       this.#all = [];

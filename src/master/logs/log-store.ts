@@ -1,4 +1,4 @@
-// What attempts printed, as this master keeps it (docs/logs.md): segments on the disk, in a thread of their own.
+// Stores the output of attempts on this master's disk (docs/logs.md). A worker thread does the I/O.
 
 import { statfs } from "node:fs/promises";
 import type { Worker } from "node:worker_threads";
@@ -21,17 +21,17 @@ import type {
 } from "./log-calls.ts";
 
 export interface LogStore extends AsyncDisposable {
-  /** Bytes that wait for the disk. */
+  /** The number of bytes waiting to be written. */
   readonly waitingBytes: number;
-  /** The body of a push; resolves when it is on the disk. @throws SkeinError `invalid`, `overloaded` */
+  /** Stores the body of a push and resolves once it is written. @throws SkeinError `invalid`, `overloaded` */
   add(body: Uint8Array): Promise<{ readonly pieces: number }>;
-  /** What follows a position; null when nothing does. */
+  /** Reads from a position. Returns null if nothing is known from there on. */
   read(ask: LogRead): Promise<LogBytes | null>;
   extent(address: LogAddress): Promise<LogExtent>;
   lines(query: LinesQuery): Promise<LinesPage>;
-  /** Those of some lines that were here then already. */
+  /** Returns which of the given lines had already arrived at a follower's last read. */
   given(query: GivenQuery): Promise<readonly string[]>;
-  /** What is too old, or too much, goes. */
+  /** Removes segments that exceed the age or size limit. */
   prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
   usage(): Promise<{ readonly segments: number; readonly bytes: number }>;
 }
@@ -61,7 +61,7 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** Free bytes on the disk below which no log is taken: outcomes and the journal need them more. */
+/** Logs are refused below this much free disk space, which is reserved for outcomes and the journal. */
 const diskReserve = 256 * 1024 * 1024;
 const lookMs = 2_000;
 const comeBackSeconds = 10;

@@ -1,4 +1,4 @@
-// Pages of a job's lines from several masters, as one (kept-logs.ts asks for them).
+// Merges the pages of a job's lines that kept-logs.ts fetches from several masters.
 
 import type {
   GivenQuery,
@@ -10,17 +10,17 @@ import type {
 } from "./log-calls.ts";
 import { comparePlaces, lineId } from "./log-calls.ts";
 
-/** Of each master, by its id, which piece came last (`Came`). */
+/** The id of the most recent piece on each master, by master id. */
 export type Arrivals = Readonly<Record<string, number>>;
 
 export interface GatherQuery extends Omit<LinesQuery, "came"> {
-  /** What came up to these was read before. */
+  /** Pieces up to these ids have already been read. */
   readonly from: Arrivals;
-  /** What came up to these is read now, by all pages of a query; null: what is there, for the first. */
+  /** All pages of a query read up to these ids. Null on the first page, which reads up to the newest. */
   readonly to: Arrivals | null;
 }
 
-/** A page, and whose. */
+/** A page with the id of the master that it came from. */
 export interface MasterLines extends LinesPage {
   readonly master: string;
 }
@@ -32,15 +32,15 @@ export interface GivenAsk extends Omit<GivenQuery, "came"> {
 export type Lines = Pick<LinesPage, "lines" | "upTo">;
 
 export interface GatheredLines extends Lines {
-  /** For the next page. A master that did not answer is not among them: what it has is new when it comes back. */
+  /** The `to` for the next page. It omits silent masters, so their lines count as new when they return. */
   readonly to: Arrivals;
   /** Masters that did not answer. */
   readonly silent: readonly string[];
-  /** What is damaged here and on no other master whole: sentences. */
+  /** One sentence for each damaged range that no master has intact. */
   readonly missing: readonly string[];
 }
 
-/** Pages of several masters as one: what two of them have is there once. */
+/** Merges the pages in order and removes duplicates. */
 export function merge(pages: readonly Lines[], limit: number): Lines {
   const ends = pages.flatMap(({ upTo }) => (upTo ? [upTo] : []));
   const [bound] = ends.toSorted(comparePlaces);
@@ -59,7 +59,7 @@ export function merge(pages: readonly Lines[], limit: number): Lines {
   return { lines, upTo: bound ?? null };
 }
 
-/** Lines that one master has, and no other: ids. */
+/** Returns the ids of the lines that appear in only one master's page. */
 export function aloneIn(lines: readonly LogLine[], pages: readonly Lines[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const { place } of pages.flatMap((page) => page.lines)) {

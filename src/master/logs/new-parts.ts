@@ -1,12 +1,12 @@
-// What of a piece is not here yet. A worker that has started again pushes all of a log anew, cut otherwise: what lay
-// here twice would be read twice.
+// Finds the parts of a piece that are not stored yet. A restarted worker pushes a whole log again, split
+// differently, and bytes that were stored twice would be read twice.
 
 import { crc32 } from "node:zlib";
 import type { LogPiece, LogPlace } from "../../protocol/log-push.ts";
 import { cutRecords, pieceFlags, placeFlags } from "../../protocol/log-push.ts";
 import type { Span } from "./log-segment.ts";
 
-/** `spans`: what is here of that log, in order; `endIsKnown`: where it ends, too. */
+/** `spans` are the stored ranges of the log, in order. `endIsKnown` is true if its end is stored too. */
 export function newParts(
   piece: LogPiece,
   spans: readonly Span[],
@@ -20,7 +20,7 @@ export function newParts(
     midStdout: (piece.flags & pieceFlags.midStdout) !== 0,
     midStderr: (piece.flags & pieceFlags.midStderr) !== 0,
   };
-  /** Whole records up to there: pieces begin and end at one. */
+  /** Consumes whole records up to `end`. Pieces always start and end at a record boundary. */
   const goTo = (end: number): LogPiece => {
     const rest = piece.bytes.subarray(position - piece.from);
     const { length, at, after } = cutRecords(rest, end - position, place);

@@ -1,5 +1,5 @@
-// The lines that end in a piece of a log. A line belongs to the piece that it ends in, for that one comes last: whoever
-// follows what comes would never have the whole of a line that belonged to the piece that it begins in.
+// Finds the lines that end in a piece of a log. A line belongs to its last piece, because a follower can only
+// get the whole line once that piece has arrived.
 
 import { limits } from "../../protocol/limits.ts";
 import { pieceFlags } from "../../protocol/log-push.ts";
@@ -10,7 +10,7 @@ import type { Line, Stream } from "./log-lines.ts";
 import type { StoredPiece } from "./log-segment.ts";
 import type { LogSegments } from "./log-segments.ts";
 
-/** So far back the beginning of a line is looked for: what is longer has no more lines than fit into this. */
+/** How far back to search for the start of a line. */
 const backBytesMax = 2 * limits.logLineBytesMax;
 
 const marks = { stdout: 1, stderr: 2 } as const;
@@ -20,11 +20,11 @@ export function linesOf(segments: LogSegments, job: string, piece: StoredPiece):
   const { before, unknown } = beginning(segments, { job, task, attempt }, piece);
   const cutter = new LineCutter(unknown);
   const reader = new LogRecordReader(before[0]?.start ?? start);
-  // Lines that end before this piece are those of others.
+  // Discard the lines that end in earlier pieces.
   for (const one of before) for (const record of reader.push(one.bytes)) cutter.push(record);
   const lines = reader.push(bytes).flatMap((record) => cutter.push(record));
   if ((flags & pieceFlags.ends) !== 0) {
-    // These end where the log does: behind all of its bytes, as if it had one more for each stream.
+    // Unfinished lines get a unique position just past the end of the log, one for each stream.
     const end = start + bytes.length;
     const rest = cutter.rest();
     lines.push(...rest.map((line) => ({ ...line, behind: end + marks[line.stream] })));
@@ -33,8 +33,8 @@ export function linesOf(segments: LogSegments, job: string, piece: StoredPiece):
 }
 
 /**
- * The pieces before this one, back to where its first lines begin, and streams of which that is not known: it is too far
- * away, or not here. Then another master has the whole line, or nobody.
+ * Returns the earlier pieces in which this piece's first lines start. `unknown` lists the streams whose line
+ * start is missing or too far back. Another master may have those lines in full.
  */
 function beginning(segments: LogSegments, address: LogAddress, piece: StoredPiece) {
   const before: StoredPiece[] = [];

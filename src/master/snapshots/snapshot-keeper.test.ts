@@ -38,7 +38,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** What the master appends makes a snapshot. */
+/** Appends a batch and waits for the snapshot that it triggers. */
 async function snapshot(): Promise<void> {
   await world.submit([1]);
   const before = logged.length;
@@ -46,7 +46,7 @@ async function snapshot(): Promise<void> {
   const bytes = new Uint8Array(1);
   const makeOne = () => {
     if (logged.slice(before).includes("snapshot taken")) return logged.slice(before);
-    // Nothing comes of it while the one before is not done.
+    // This does nothing while the previous snapshot is still in progress.
     keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
     return logged.slice(before);
   };
@@ -128,7 +128,7 @@ test("a quiet cluster makes a snapshot when its history wants one, and lets old 
 
 test("a standby makes snapshots, and appends nothing", async () => {
   await world.submit([1]);
-  // Of a loop it asks no more than this.
+  // The keeper only uses these members of the loop.
   const standby = { leads: false, request: () => expect.unreachable(), peek: () => 0 };
   keeper.serve(standby as unknown as Loop);
   const { index } = await world.journal.head();
@@ -148,7 +148,7 @@ test("a leader that has no snapshot past the trim, nor anybody who has, makes on
   rmSync(join(dir, "snapshots"), { recursive: true });
   const log = createLog({ level: "info", write: () => {} });
   const copy = () => Promise.reject(new Error("nobody has one"));
-  // The disk is new; of the batches that a snapshot is usually made after there are nowhere near enough.
+  // The disk is empty, and there are far too few batches for a regular snapshot.
   keeper = new SnapshotKeeper({ dir, journal, archive, history, log, copy });
   keeper.serve(world.master.loop);
   await world.submit([1, 2, 3]);
@@ -158,7 +158,7 @@ test("a leader that has no snapshot past the trim, nor anybody who has, makes on
   await expect.poll(() => keeper.newest, { timeout: 10_000 }).toBeGreaterThanOrEqual(index);
   const state = await keeper.load(keeper.newest);
   expect(state?.jobs.size).toBe(world.master.loop.peek(({ jobs }) => jobs.size));
-  // Its own state can be reached again from there, which the journal checks by its digests.
+  // The journal's digests confirm that the state can be rebuilt from that snapshot.
   await world.submit([4]);
   const head = (await journal.head()).index;
   keeper.appended({ index: head, bytes, wall: 0, effects: [], recalls: [], elected: false });

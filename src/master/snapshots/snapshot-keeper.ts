@@ -1,17 +1,17 @@
-// Snapshots and trims (A4, A5): when to make one, and when what it covers may leave the journal. Every master makes
-// its own; only the leader names one in the journal, and asks for a trim.
+// Decides when to take a snapshot and when to trim the journal (A4, A5). Every master takes its own
+// snapshots. Only the leader records them in the journal and requests trims.
 //
-//   N1. A snapshot is named in the journal only after it was written, loaded again and compared.
-//   N2. The journal is trimmed up to the older of the two newest snapshots, so that one bad file is survived,
-//       and only what the archive has on disk.
-//   N3. It waits for the history only while there is room: no promise rests on the history, and a journal that
-//       is never trimmed refuses submits in the end.
-//   N4. Where other masters are known, a live one has verified a snapshot at or past the trim, and the archives of
-//       all that live have passed it: the journal is trimmed for all masters at once. As with N3, one that is away
-//       or sick holds this up only while there is room; then it copies from another when it returns.
-//   N5. A master whose snapshots all lie before the journal's beginning would be lost with its process. It gets one at
-//       once: a copy of another master's, and where nobody has any, its own memory, which stalls the loop once (A4).
-//   N6. One is made too when the history wants it: a quiet cluster makes few batches, and they grow old all the same.
+// - A snapshot is recorded only after it has been written, reloaded and compared.
+// - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
+//   the archive's watermark.
+// - A trim waits for the history only while the journal has room. No guarantee depends on the history, and an
+//   untrimmed journal eventually refuses submits.
+// - A trim affects all masters. If others are known, a live one must have verified a snapshot at or past the
+//   trim point, and all live archives must have passed it. This also applies only while there is room. A
+//   master that is left behind copies from another when it returns.
+// - A master whose snapshots all precede the journal's start could not restart, so it gets a new one at once.
+//   It copies another master's or, failing that, encodes its own memory, which stalls the loop once.
+// - The history can also request a snapshot, because a quiet cluster's few batches still expire.
 
 import { join } from "node:path";
 import type { Worker as Thread } from "node:worker_threads";
@@ -44,21 +44,20 @@ export interface SnapshotKeeperOptions {
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
   readonly everyBatches?: number | undefined;
-  /** Copies a snapshot of another master into this one's folder: the journal begins after its own. */
+  /** Copies another master's snapshot here. Used if the journal starts after all local snapshots. */
   readonly copy?: ((addresses: readonly string[]) => Promise<void>) | undefined;
 }
 
-/** What a keeper asks about other masters. */
 export interface OtherMasters {
-  /** The leader's standbys (N4). */
+  /** The leader's live standbys. */
   readonly live: () => readonly Pick<Standing, "snapshot" | "watermark">[];
-  /** Where others listen. */
+  /** The addresses of the other masters. */
   readonly addresses: () => readonly string[];
 }
 
 const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
-/** A trim that waits for standbys is looked at again after so many batches. */
+/** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
 
 export class SnapshotKeeper implements AsyncDisposable {
@@ -69,14 +68,14 @@ export class SnapshotKeeper implements AsyncDisposable {
   #bytes = 0;
   #batches = 0;
   #making: Promise<void> | undefined;
-  /** Own snapshots allow a trim up to here; standbys may not yet. 0: none waits. */
+  /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
   #trimUpTo = 0;
   #trimming = false;
-  /** Newest snapshot that was loaded again and compared; 0: none. What a standby says of itself. */
+  /** The index of the newest verified snapshot, or 0. Standbys report it to the leader. */
   newest = 0;
   #closed = false;
   readonly #ending = new AbortController();
-  /** Index at which the last one was begun. */
+  /** The index at which the last snapshot was started. */
   #triedAt = -reviewBatches;
 
   constructor(options: SnapshotKeeperOptions) {
@@ -85,8 +84,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   }
 
   /**
-   * The state of the newest usable snapshot up to an index; unusable ones are named in the log. When any will do and
-   * the journal begins after all that are here, another master is asked for its own.
+   * Loads the newest usable snapshot up to `indexMax`, and logs unusable ones. Without a limit, it first
+   * copies a snapshot from another master if the journal starts after all local ones.
    */
   async load(indexMax: number): Promise<State | undefined> {
     const { journal, log } = this.#options;
@@ -118,9 +117,9 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
   }
 
-  /** Its files were deleted under it: without a new one the trimmed journal could not be read again. */
+  /** Takes a new snapshot after the files were deleted. A trimmed journal cannot be replayed without one. */
   async lost(): Promise<void> {
-    await this.#making; // it may have written into a folder that is gone
+    await this.#making; // It may have written into the deleted folder.
     this.newest = 0;
     if (this.#loop) this.#begin(this.#loop.durableIndex);
     await this.#making;
@@ -138,7 +137,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       });
   }
 
-  /** What a standby has may allow a trim now (N4). */
+  /** Retries a pending trim, which a standby's progress may now allow. */
   standbysMoved(): void {
     if (this.#trimUpTo === 0 || this.#trimming || this.#closed || !this.#loop?.leads) return;
     this.#trimming = true;
@@ -149,7 +148,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       });
   }
 
-  /** N5, N6: looked at anew after some batches, since a try may take long and lead nowhere. */
+  /** Whether a restart or the history needs a snapshot. Rate-limited, because a try can be slow and fail. */
   #lacksAny(index: number): boolean {
     if (index - this.#triedAt < reviewBatches) return false;
     const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
@@ -170,7 +169,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     const maker = new SnapshotThread(startThread(url, { name: "snapshot" }));
     let madeIndex = 0;
     try {
-      // Only what verifies: a damaged file must neither be built on nor be trimmed up to (N2).
+      // Start from a verified snapshot, never from a damaged file.
       const from = await this.#start().catch((error: unknown) => {
         log.warn("no snapshot was copied", { error });
         return undefined;
@@ -190,14 +189,14 @@ export class SnapshotKeeper implements AsyncDisposable {
     } finally {
       await maker.end();
     }
-    // On a standby too: it may lead before it makes the next one.
+    // Standbys do this too, because they may become the leader before their next snapshot.
     const older = await this.#usable(madeIndex - 1);
     this.#trimUpTo = older?.index ?? 0;
     this.standbysMoved();
     await this.#options.history.prune();
   }
 
-  /** The digest in this batch, and that of the state before it, folded from the disk alone (L10). */
+  /** Returns the digest recorded in this batch, and the digest of the prior state rebuilt from disk (L10). */
   async refold(index: number): Promise<Refolded> {
     const { journal } = this.#options;
     const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), {
@@ -219,20 +218,20 @@ export class SnapshotKeeper implements AsyncDisposable {
     }
   }
 
-  /** N5. */
+  /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(maker: SnapshotThread, loop: Loop): Promise<number> {
     if (loop.doubts > 0) throw new Error("this master's state is in doubt, and it has no other");
     this.#options.log.warn("no snapshot reaches the journal: one is made of this master's memory");
     const { signal } = this.#ending;
     const bytes = await new Promise<Uint8Array>((resolve, reject) => {
-      // A loop that has stopped shows nothing any more.
+      // A stopped loop never runs the read.
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       loop.read(encodeSnapshot, resolve);
     });
     return maker.give(bytes);
   }
 
-  /** What to fold on: own, or another master's when the journal begins after it. */
+  /** Returns the snapshot to build on. Copies another master's if the journal starts after the local one. */
   async #start(): Promise<SnapshotFile | undefined> {
     const { journal, copy } = this.#options;
     const own = await this.#usable(Infinity);
@@ -241,7 +240,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     return this.#usable(Infinity);
   }
 
-  /** N4: how far a trim may go now; 0: it may not. */
+  /** Returns how far the other masters allow a trim to go, or 0 for not at all. */
   async #allowed(loop: Loop): Promise<number> {
     const others = loop.peek((state) => state.masters.size > 1);
     if (!others || shareOf(await this.#options.journal.usage()) >= limits.trimAnywayAt) {
@@ -266,7 +265,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     return (await latestUsable(this.#dir, { journalId, indexMax })).found?.file;
   }
 
-  /** N3. */
+  /** Whether the history has these batches, or the journal is too full to wait for it. */
   async #mayTrim(upTo: number): Promise<boolean> {
     const { journal, history, log } = this.#options;
     const { durable, trouble } = history;

@@ -1,4 +1,4 @@
-// The state as a snapshot's bytes, and back: MessagePack of what core/snapshot.ts gives.
+// Converts between the state and a snapshot's bytes, which are the output of core/snapshot.ts as MessagePack.
 
 import { decode, encode } from "@msgpack/msgpack";
 import { createDigestMemory, digest } from "../../core/digest.ts";

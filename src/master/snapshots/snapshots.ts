@@ -1,4 +1,4 @@
-// Snapshot files (A4): the state at one index, as bytes that mean nothing here.
+// Writes, reads and prunes snapshot files. Each holds the state at one index as opaque bytes.
 //
 //     magic   8 bytes "SKEINSN1"
 //     u32     length of the header (big-endian)
@@ -6,12 +6,11 @@
 //     bytes   the state
 //     hash    32 bytes: SHA-256 of everything before it
 //
-// The hash stands at the end, so that a snapshot can be written while it is made, and a file that
-// was cut anywhere does not verify.
+// The hash comes last, so a snapshot can be streamed to disk and a truncated file never verifies.
 //
-//   S1  A file has its final name only once it is complete and fsynced; so has its folder.
-//   S2  What `readSnapshot` gives was verified; the newest that verifies is the one to use.
-//   S3  Damaged files are reported, and not counted among those kept: two good ones stay, always.
+// - A file gets its final name only once it is complete and fsynced. Its folder is then fsynced too.
+// - `readSnapshot` only returns verified data. The newest snapshot that verifies is the one to use.
+// - Damaged files are reported and do not count toward the two snapshots that are kept.
 
 import { createHash, type Hash } from "node:crypto";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
@@ -26,12 +25,12 @@ export interface SnapshotHeader {
   readonly term: number;
   readonly time: number;
   readonly wall: number;
-  /** Of the state (L10), as the fold knows it. */
+  /** The digest of the state. */
   readonly digest: string;
 }
 
 export interface SnapshotDraft extends SnapshotHeader {
-  /** In one piece, or as it is made. */
+  /** The encoded state, whole or as a stream of chunks. */
   readonly bytes: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 
@@ -42,7 +41,7 @@ export interface SnapshotFile {
 }
 
 export interface WrittenSnapshot extends SnapshotFile {
-  /** SHA-256 of the file without its last 32 bytes, in hex: what the journal notes. */
+  /** The SHA-256 of the file without its last 32 bytes, in hex. */
   readonly hash: string;
 }
 
@@ -53,7 +52,7 @@ export interface Snapshot extends SnapshotHeader {
 
 export interface Usable {
   readonly found: { readonly file: SnapshotFile; readonly snapshot: Snapshot } | undefined;
-  /** Newer ones that cannot be used, and why. */
+  /** The reasons why newer snapshots cannot be used. */
   readonly problems: readonly StoreTrouble[];
 }
 
@@ -64,7 +63,7 @@ const sliceBytes = 1024 * 1024;
 const namePattern = /^snapshot-(\d{16})\.skein$/;
 const keepDefault = 2;
 
-/** Durable when it resolves. Keeps the newest two; `keep` says otherwise. */
+/** Resolves once the snapshot is durable. Keeps the newest `keep` snapshots, two by default. */
 export async function writeSnapshot(
   dir: string,
   draft: SnapshotDraft,
@@ -131,7 +130,7 @@ function prefixOf(header: SnapshotHeader): Uint8Array {
   return Buffer.concat([prefix, json]);
 }
 
-/** The whole, verified (S2); throws StoreTrouble: corrupt, version, gone, or failed. */
+/** Reads and verifies a snapshot. Throws StoreTrouble: corrupt, version, gone, or failed. */
 export async function readSnapshot(file: string): Promise<Snapshot> {
   const handle = await open(file, "r").catch((cause: unknown) => {
     throw openTrouble(cause, file);
@@ -155,12 +154,12 @@ export async function readSnapshot(file: string): Promise<Snapshot> {
   }
 }
 
-/** In slices, hashed as they come, so that a loop that reads a snapshot is not stopped by it. */
+/** Reads and hashes in slices, so that a large snapshot does not block the event loop. */
 async function fill(handle: FileHandle, all: Buffer, hasher: Hash): Promise<void> {
   const hashed = all.length - hashBytes;
   for (let at = 0; at < all.length;) {
     const { bytesRead } = await handle.read(all, at, Math.min(sliceBytes, all.length - at), at);
-    if (bytesRead === 0) return; // cut while we read: the hash will not fit
+    if (bytesRead === 0) return; // The file was truncated, so the hash check will fail.
     hasher.update(all.subarray(Math.min(at, hashed), Math.min(at + bytesRead, hashed)));
     at += bytesRead;
   }
@@ -177,7 +176,7 @@ function parse(file: string, all: Buffer): SnapshotHeader & { bytes: Uint8Array 
   return { ...header, bytes: all.subarray(start + length, all.length - hashBytes) };
 }
 
-/** By their names only, newest first; a folder that is not there has none. */
+/** Lists snapshots newest first, without verifying them. A missing folder counts as empty. */
 export async function listSnapshots(dir: string): Promise<SnapshotFile[]> {
   const files: SnapshotFile[] = [];
   for (const name of await namesIn(dir)) {
@@ -193,7 +192,7 @@ export async function listSnapshots(dir: string): Promise<SnapshotFile[]> {
   return files.sort((a, b) => b.index - a.index);
 }
 
-/** The newest that verifies, is of this journal, and does not pass `indexMax`. */
+/** Finds this journal's newest snapshot up to `indexMax` that verifies. */
 export async function latestUsable(
   dir: string,
   { journalId, indexMax = Infinity }: { journalId?: string; indexMax?: number } = {},
@@ -224,13 +223,13 @@ function checkHeader(file: SnapshotFile, snapshot: Snapshot, journalId?: string)
   });
 }
 
-/** Removes what is older than the newest `keep` that verify (S3), and what a crash left over. */
+/** Removes snapshots older than the newest `keep` intact ones, and drafts left by a crash. */
 async function pruneSnapshots(
   dir: string,
   { keep = keepDefault }: { keep?: number } = {},
 ): Promise<void> {
   for (const name of await namesIn(dir)) {
-    // Only of other processes: one of ours may be being written.
+    // Skip this process's drafts, which may still be in progress.
     const [, owner] = /\.(\d+)\.unfinished$/.exec(name) ?? [];
     if (owner !== undefined && owner !== String(process.pid)) await rm(join(dir, name));
   }

@@ -1,11 +1,11 @@
-// How far the journal may be trimmed (A5): what goes must be in a snapshot of two masters, and in the archive of
-// whoever lives.
+// Computes how far the journal may be trimmed (A5). Trimmed batches must be covered by snapshots on two
+// masters and by the archive of every live master.
 
 import type { Standing } from "../peers/peer-ports.ts";
 
 /**
- * `upTo`: the last batch under the leader's own older snapshot. `others`: more masters are known, alive or not.
- * 0: nothing may go.
+ * `upTo` is the index of the leader's older snapshot. `others` is true if other masters are known, alive or
+ * not. Returns 0 if nothing may be trimmed.
  */
 export function trimLimit(
   upTo: number,
