@@ -1,4 +1,5 @@
-// One change to all jobs that fit a filter: the count is looked at first, told, and holds for the change.
+// Applies one change to all jobs that match a filter. A dry run counts the jobs first, and the master refuses
+// the change if the count has changed since.
 
 import type { BulkView } from "../client/index.ts";
 import type { Cli } from "./cli.ts";
@@ -14,7 +15,7 @@ export interface BulkOptions {
 }
 
 interface Change {
-  /** "cancel", "cancelled" */
+  /** The verb and its past participle, such as "cancel" and "cancelled". */
   readonly verb: string;
   readonly done: string;
   readonly ask: (body: {
@@ -24,7 +25,7 @@ interface Change {
   }) => Promise<BulkView>;
 }
 
-/** Ids or a filter: one of them. */
+/** Checks that the user gave either ids or a filter, but not both. */
 export function checkWhich(words: readonly string[], { filter, expect }: BulkOptions): void {
   const example = "Give ids, or --filter 'state:failed label.team=x'.";
   if (words.length === 0 && filter === undefined) throw usageError("Which jobs?", example);

@@ -1,11 +1,10 @@
-// One change to several things: each is tried, each is told, and the exit code says whether all
-// went well.
+// Applies one change to several ids. Each failure is reported, and the exit code shows whether all succeeded.
 
 import type { Cli } from "./cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./errors.ts";
 import { exitCodes } from "./exit-codes.ts";
 
-/** Ids as given; "-" stands for those on stdin, separated by white space. */
+/** Returns the ids, with "-" replaced by the whitespace-separated ids on stdin. */
 export async function idsFrom(words: readonly string[], cli: Cli): Promise<readonly string[]> {
   if (!words.includes("-")) return words;
   if (cli.io.stdin.isTTY) {
@@ -20,7 +19,7 @@ export async function idsFrom(words: readonly string[], cli: Cli): Promise<reado
   return words.flatMap((word) => (word === "-" ? piped : [word]));
 }
 
-/** Runs `change` for each; one that fails does not keep the others from being tried. */
+/** Runs `change` for each id, and continues after a failure. */
 export async function forEach<Result>(
   ids: readonly string[],
   cli: Cli,

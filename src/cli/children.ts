@@ -1,8 +1,8 @@
-// Child processes of `skein up`: this same program as `master` or `worker`.
+// Child processes of `skein up`: this same program, run as `master` or `worker`.
 //
-//   U1. A child never outlives this process: it holds the other end of the child's stdin, and the
-//       child ends when that closes, however this process died.
-//   U2. A child is ready when it says so on its stdout, in one line of JSON.
+// - A child never outlives this process. It exits when its stdin closes, which happens however this process
+//   dies.
+// - A child reports that it is ready with one line of JSON on stdout.
 
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -12,26 +12,29 @@ import { defer } from "../sdk/deferred.ts";
 import type { Io } from "./io.ts";
 
 export interface Ready {
-  /** The last line of a worker that was drained: it is not to come back. */
+  /** Set in the last line of a drained worker, which must not be restarted. */
   readonly left?: boolean;
   readonly url?: string;
   readonly amounts?: Readonly<Record<string, number>>;
 }
 
 export interface Child {
-  /** For people: "master m1", "worker laptop". */
+  /** The name in messages: "master m1", "worker laptop". */
   readonly name: string;
   readonly pid: number;
   readonly ready: Promise<Ready>;
   readonly lives: boolean;
-  /** It has said that it goes for good. */
+  /** True once the child has reported that it is leaving for good. */
   readonly hasLeft: boolean;
-  /** Resolves, never rejects, with how it ended. */
+  /** Never rejects. */
   readonly exited: Promise<Exit>;
   kill(signal: NodeJS.Signals): void;
-  /** It will be told to end soon: whoever wants to work in its place may wait for that. */
+  /**
+   * Warns the child that it will be stopped soon, so that a replacement waits for its lock instead of
+   * failing.
+   */
   announceEnd(): void;
-  /** Lets go of its stdin: it then ends by itself, and at once. */
+  /** Closes the child's stdin, which makes it exit immediately. */
   release(): void;
 }
 
@@ -45,11 +48,11 @@ export interface ChildOptions {
   readonly name: string;
   readonly args: readonly string[];
   readonly env: Io["env"];
-  /** Each line of its stderr. */
+  /** Receives each line of the child's stderr. */
   readonly onLine: (line: string) => void;
 }
 
-/** A child that did not become ready; what it said went to `onLine`. */
+/** A child exited before it was ready. Its error output went to `onLine`. */
 export class ChildFailed extends Error {
   override readonly name = "ChildFailed";
   readonly exit: Exit;
@@ -61,16 +64,16 @@ export class ChildFailed extends Error {
 }
 
 export function startChild({ name, args, env, onLine }: ChildOptions): Child {
-  // What says which cluster is on the child's command line.
+  // The child's command line selects the cluster, so the environment must not.
   const { SKEIN_URL: _url, SKEIN_TOKEN: _token, SKEIN_DATA: _data, ...rest } = env;
   const child = spawn(
     process.execPath,
     [...process.execArgv, mainFile(), ...args, "--json", "--exit-with-stdin"],
-    // Of this process's group: what stops or kills the group gets all of them.
+    // The child stays in our process group, so that a signal to the group reaches it too.
     { stdio: ["pipe", "pipe", "pipe"], env: rest },
   );
   const { stdin, stdout, stderr } = child;
-  // It may be gone by the time its stdin is closed.
+  // The child may have exited by the time its stdin is closed.
   stdin.on("error", () => {});
   const lines = createInterface({ input: stderr });
   lines.on("line", onLine);
@@ -87,7 +90,7 @@ export function startChild({ name, args, env, onLine }: ChildOptions): Child {
     hasLeft ||= said?.left === true;
   });
   void exited.then((exit) => ready.reject(new ChildFailed(name, exit)));
-  // Whoever does not wait for it is not to be ended by it.
+  // Avoids an unhandled rejection if the caller does not await `ready`.
   ready.promise.catch(() => {});
   return {
     name,
@@ -120,11 +123,11 @@ function parseLine(line: string): (Ready & { readonly ready?: boolean }) | undef
   try {
     return JSON.parse(line) as Ready & { readonly ready?: boolean };
   } catch {
-    return undefined; // some other line
+    return undefined; // not JSON
   }
 }
 
-/** This program, compiled or not. */
+/** The CLI's entry file, as source or compiled. */
 function mainFile(): string {
   const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
   return fileURLToPath(new URL(`./main${extension}`, import.meta.url));

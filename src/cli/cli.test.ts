@@ -378,7 +378,7 @@ describe("where the cluster is", () => {
     await writeFile(join(dir.path, "token"), "of-the-directory\n");
     const bySkeinData = { env: { SKEIN_DATA: dir.path } };
     expect(await run("queue list", bySkeinData)).toMatchObject({ code: 0 });
-    // A directory that is named goes before the environment, with its own token.
+    // --data and its token take precedence over the environment.
     const env = { SKEIN_URL: "http://127.0.0.1:9", SKEIN_TOKEN: "other" };
     expect(await run(`queue list --data ${dir.path}`, { env })).toMatchObject({ code: 0 });
     expect(new Set(cluster.requests.map(({ token }) => token))).toEqual(
@@ -390,7 +390,7 @@ describe("where the cluster is", () => {
     await using cluster = await fakeCluster({ "GET /v1/queues": () => page([]) });
     await using dir = await temporary();
     const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "of-the-environment" };
-    // A worker elsewhere keeps its own in it.
+    // A remote worker uses --data only for its own files.
     expect(await run(`queue list --data ${dir.path}`, { env })).toMatchObject({ code: 0 });
     await leaveAddress(dir.path, "m1", cluster.url);
     expect(await run(`queue list --data ${dir.path}`, { env })).toMatchObject({ code: 0 });

@@ -1,8 +1,7 @@
-// One invocation: where it prints, how it connects, what it ends with. Every command is given one.
+// The context that every command receives: its output streams, its cluster connection and its exit code.
 //
-//   O1. stdout is data, stderr is messages. A progress line stands on stderr, and only
-//       on a terminal.
-//   O2. What is printed while a progress line stands goes above it.
+// - Data goes to stdout, and messages go to stderr.
+// - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
 
 import type { Client } from "../client/index.ts";
 import type { ClusterOptions, Connection } from "./connection.ts";
@@ -16,7 +15,7 @@ import type { Step } from "./wrap.ts";
 
 export interface CliFlags extends StyleFlags {
   readonly debug: boolean;
-  /** Words behind the first `--`; undefined where there is none. */
+  /** The arguments after the first `--`, or undefined if there is no `--`. */
   readonly behindDashes?: readonly string[] | undefined;
 }
 
@@ -26,9 +25,9 @@ const apiVersion = "skein/v1";
 export class Cli {
   readonly io: Io;
   readonly flags: CliFlags;
-  /** Of stdout. */
+  /** The style for stdout. */
   readonly out: Style;
-  /** Of stderr. */
+  /** The style for stderr. */
   readonly err: Style;
   exitCode: number = exitCodes.ok;
   #line = "";
@@ -42,18 +41,18 @@ export class Cli {
     this.err = styleFor(io.stderr, io.env, flags);
   }
 
-  /** Data, to stdout. */
+  /** Writes data to stdout. */
   print(data: string | Uint8Array): boolean {
     return this.#above(() => this.io.stdout.write(safe(this.io.stdout, data)));
   }
 
-  /** A message, to stderr; the line end is added. */
+  /** Writes a message and a newline to stderr. */
   say(text: string): void {
     const lines = text.split("\n").flatMap((line) => wrapped(line, this.err.width));
     this.raw(`${lines.join("\n")}\n`);
   }
 
-  /** A message and what to do next: on one line if the terminal is wide enough. */
+  /** Writes a message and suggested commands, on one line if the terminal is wide enough. */
   sayNext(text: string, ...steps: readonly Step[]): void {
     const { width } = this.err;
     const [first = "", ...more] = stepLines(steps, width - 2);
@@ -63,43 +62,42 @@ export class Cli {
     for (const line of [first, ...more]) this.raw(`  ${line}\n`);
   }
 
-  /** To stderr, without a line end of its own. */
+  /** Writes to stderr without adding a newline. */
   raw(data: string | Uint8Array): boolean {
     return this.#above(() => this.io.stderr.write(safe(this.io.stderr, data)));
   }
 
-  /** What a task printed: as it is, unless a terminal would obey it. */
+  /** Writes a task's output. On a terminal, control sequences other than colors are removed. */
   output(stream: "stdout" | "stderr", bytes: Uint8Array): boolean {
     const safe = this.io[stream].isTTY ? this.#filters[stream].push(bytes) : bytes;
     return stream === "stdout" ? this.print(safe) : this.raw(safe);
   }
 
-  /** One document: what --json prints. */
+  /** Prints the document for --json. */
   json(document: object): void {
     this.print(`${JSON.stringify({ apiVersion, ...document }, null, 2)}\n`);
   }
 
-  /** One document on one line: of commands that print several, or go on after it. */
+  /** Prints a document on one line, for commands that print several or keep running. */
   jsonLine(document: object): void {
     this.print(`${JSON.stringify({ apiVersion, ...document })}\n`);
   }
 
-  /** Whether a progress line can stand on stderr. */
   get canShowProgress(): boolean {
     return this.io.stderr.isTTY && this.io.env["TERM"] !== "dumb";
   }
 
-  /** Puts the progress line, or with "" takes it away. */
+  /** Sets the progress line. An empty string clears it. */
   progress(text: string): void {
     if (!this.canShowProgress || text === this.#line) return;
     const back = this.#line === "" ? "" : "\r\u001b[K";
-    // A line that wrapped could not be taken back; one that is cut has no colours.
+    // A wrapped line could not be erased, so a long line is truncated and loses its colors.
     const room = (this.io.stderr.columns ?? 80) - 1;
     this.#line = widthOf(text) <= room ? text : plainText(text).slice(0, room);
     this.io.stderr.write(back + terminalText(this.#line));
   }
 
-  /** A connection to the cluster that the options, the environment or the data directory name. */
+  /** Connects to the cluster selected by the options, the environment or the data directory. */
   async connect(options: ClusterOptions): Promise<Connection> {
     const { openConnection } = await import("./connection.ts");
     const connection = await openConnection(options, this.io.env, (text) => this.say(text));
@@ -125,7 +123,7 @@ export class Cli {
   }
 }
 
-/** Bytes are a task's output, and were looked at (`output`). */
+/** Filters strings for a terminal. Bytes are task output, which `output` has already filtered. */
 function safe({ isTTY }: Sink, data: string | Uint8Array): string | Uint8Array {
   return isTTY && typeof data === "string" ? terminalText(data) : data;
 }

@@ -1,4 +1,4 @@
-// What `run` and `map` say of a command besides its words.
+// The options that `run` and `map` accept for a command: --cwd, --env and --name.
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
@@ -22,7 +22,7 @@ export function commandFlags(command: Command): Command {
     .option("--name <name>", "name of the task; the program's unless set");
 }
 
-/** A folder is named from where people are: on one machine, or a shared disk, it is the same there. */
+/** Resolves --cwd locally. The path is valid on workers that share this machine or its disk. */
 export function commandTask(
   argv: readonly [string, ...string[]],
   { name, env, cwd }: CommandFlags,
@@ -33,7 +33,7 @@ export function commandTask(
   return task.command ? { ...task, command: { ...task.command, pieces } } : task;
 }
 
-/** What only a newer master takes is refused by an older one in words that mean nothing to people. */
+/** Replaces an older master's schema error about a newer field with a clear message. Rethrows other errors. */
 export function olderMaster(error: unknown): never {
   const [, key = ""] = /Unrecognized key: "(fill|cwd|pieces)"/.exec(String(error)) ?? [];
   const what = { fill: "placeholders such as {.}", cwd: "--cwd", pieces: "a command's stdin" }[key];

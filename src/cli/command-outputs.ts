@@ -1,4 +1,4 @@
-// What the commands of a map printed, each as a whole and in the order of the inputs, as `parallel -k` shows it.
+// Shows the output of a map's commands, each in one piece and in input order, like `parallel -k`.
 
 import type { Client } from "../client/index.ts";
 import type { CommandResult } from "../protocol/model.ts";
@@ -6,10 +6,9 @@ import type { Outcome } from "../sdk/outcomes.ts";
 import type { Cli } from "./cli.ts";
 import { followAttempt, writeRecord } from "./follow-task.ts";
 
-/** A text for stdout, or a promise of having written what there is. */
+/** Text for stdout, or a function that writes the output itself. */
 export type Shown = string | (() => Promise<void>);
 
-/** `signal` ends what is being fetched. */
 export function shownOutput(
   client: Client,
   job: string,
@@ -18,7 +17,7 @@ export function shownOutput(
 ): Shown {
   const { task, attempt, logBytes } = outcome;
   if (attempt === 0 || logBytes === 0) return "";
-  // A result holds the end of stdout: often that is all that was printed.
+  // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
   const { stdout } = outcome.state === "succeeded" ? (outcome.value as CommandResult) : {};
   const isWhole =
     stdout !== undefined && Buffer.byteLength(stdout) === logBytes && !stdout.includes("\ufffd");

@@ -1,4 +1,4 @@
-// What only the compiled CLI can show: `skein up`, whose children are processes of it, and what a start loads.
+// Tests that need the compiled CLI: `skein up`, which spawns it, and the modules that it loads at startup.
 
 import { execFile, spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
@@ -65,8 +65,8 @@ test.skipIf(!existsSync("/dev/full"))("output into a full disk is an error that 
 });
 
 /**
- * Why `skein --help` and a look at the cluster come at once: how long they take is measured by `npm run bench -- commands`,
- * what they load is held here. Each of these costs more than all that is loaded.
+ * Keeps `skein --help` and simple queries fast. Each slow module costs more than everything else they load.
+ * `npm run bench -- commands` measures the time.
  */
 describe("a start loads little:", () => {
   const slow = /esbuild|fastify|sqlite|undici|zod|msgpack|opentelemetry|\/ws\/|prom-client/;
@@ -91,7 +91,7 @@ describe("a start loads little:", () => {
     expect(files.length, files.join("\n")).toBeLessThanOrEqual(filesMax);
   });
 
-  /** Addresses of modules, and names of Node's own. */
+  /** Returns the URLs of the loaded modules and the names of the loaded built-ins. */
   async function loadedBy(args: readonly string[]): Promise<string[]> {
     const hook =
       "export async function load(url, context, next) {" +

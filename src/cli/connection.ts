@@ -1,5 +1,5 @@
-// Which cluster, and with which token: flags, then the environment, then the data directory, where
-// running masters leave their addresses and their token.
+// Finds the cluster and its token. It tries flags, then the environment, then the data directory, where
+// running masters leave their addresses and token.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,19 +29,19 @@ export interface Connection {
 export interface Cluster {
   readonly masters: readonly string[];
   readonly token: string;
-  /** What to do when nobody answers there. */
+  /** The advice to show if no master responds. */
   readonly hint: string;
 }
 
-/** Without any answer yet, a refused connection is tried again this long. */
+/** How long to retry a failed connection if no master has responded yet. */
 const firstContactMs = 1_000;
-/** Trouble that lasts longer is told. */
+/** Connection failures are reported once they last this long. */
 const quietMs = 1_000;
 const retryMs = 30_000;
 const portDefault = 7420;
 const startOne = "Start one with `skein up`, or name another with --url or SKEIN_URL.";
 
-/** `say` is told of trouble that lasts. */
+/** `say` receives messages about persistent connection failures. */
 export async function openConnection(
   options: ClusterOptions,
   env: Io["env"],
@@ -67,7 +67,8 @@ async function findMasters(
   env: Io["env"],
 ): Promise<Omit<Cluster, "token">> {
   const dir = data ?? defaultDataDir(env);
-  // The directory that was named goes first, if a master runs there: a worker elsewhere keeps its own in it.
+  // --data overrides SKEIN_URL only if a master has run there. A remote worker uses --data just for its own
+  // files.
   const left = leftAddresses(dir);
   const named = url ?? (data === undefined || left.length === 0 ? env["SKEIN_URL"] : undefined);
   if (named) return { masters: parseMasters(named), hint: startOne };
@@ -99,7 +100,7 @@ async function tokenFor(options: ClusterOptions, env: Io["env"]): Promise<string
     });
     return text.trim();
   }
-  // A data directory that was named has the token of its own cluster, if its master runs there.
+  // Likewise, prefer the token in --data only if a master has run there.
   const own =
     data !== undefined && leftAddresses(data).length > 0 ? await readOwn(data) : undefined;
   return own ?? findToken({ dataDir: data }, env);
@@ -110,7 +111,7 @@ async function readOwn(data: string): Promise<string | undefined> {
   return text?.trim();
 }
 
-/** Says what is wrong while a call tries again, and gives up early where nobody ever answered. */
+/** Wraps a transport to report failures during retries, and to give up early if no master ever responded. */
 function watched(transport: Transport, cluster: Cluster, say: (text: string) => void): Transport {
   let answered = false;
   let troubleSince: number | undefined;

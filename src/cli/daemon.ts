@@ -1,4 +1,4 @@
-// What `master` and `worker` have in common: their log, and how they are told to end.
+// Logging and shutdown handling for the long-running commands: `master`, `worker` and `up`.
 
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -30,9 +30,7 @@ export function levelOption(command: Command, level: LogLevel): Command {
   return command.option("--log-level <level>", levels.join(", "), oneOf(...levels), level);
 }
 
-/**
- * For `up` and tests: whoever started this process holds its stdin, and it ends when that closes.
- */
+/** Adds the hidden option with which `up` and tests own a process: it exits when they close its stdin. */
 export function ownedOption(command: Command): Command {
   return command.addOption(
     new Option(
@@ -42,7 +40,7 @@ export function ownedOption(command: Command): Command {
   );
 }
 
-/** Whether messages on stderr are for people; else every line there is JSON. */
+/** Whether stderr carries readable text. Otherwise every line is JSON. */
 export function isForPeople({ logFormat }: LogOptions, cli: Cli): boolean {
   return logFormat === "text" || (logFormat === undefined && cli.io.stderr.isTTY);
 }
@@ -50,7 +48,7 @@ export function isForPeople({ logFormat }: LogOptions, cli: Cli): boolean {
 export function makeLog(options: LogOptions, cli: Cli): Log {
   const text = isForPeople(options, cli);
   return createLog({
-    // Checked by its option.
+    // The option's parser has validated the level.
     level: options.logLevel as LogLevel,
     format: text ? "text" : "json",
     write: (line) => void cli.raw(line),
@@ -58,15 +56,13 @@ export function makeLog(options: LogOptions, cli: Cli): Log {
 }
 
 export interface Told extends Disposable {
-  /** A signal, or the owner is gone. */
+  /** Resolves on the first signal, or when the owner closes stdin. */
   readonly asked: Promise<"signal" | "owner">;
-  /** A second signal. */
+  /** Resolves on the second signal. */
   readonly insisted: Promise<void>;
 }
 
-/**
- * Listens for the wish to end. With an owner, Ctrl-C in the same terminal is the owner's affair.
- */
+/** Listens for shutdown requests. An owned process ignores Ctrl-C, which its owner handles. */
 export function untilToldToEnd(cli: Cli, owned: boolean): Told {
   const asked = defer<"signal" | "owner">();
   const insisted = defer<void>();
@@ -78,7 +74,7 @@ export function untilToldToEnd(cli: Cli, owned: boolean): Told {
   };
   const stops = [cli.io.onInterrupt(owned ? () => {} : told), cli.io.onTerminate(told)];
   if (!owned) stops.push(watchNpx(cli.io.env, told));
-  // What an owner writes says that the end is near; that it closes, that it is here.
+  // The owner writes to stdin to announce the shutdown, and closes stdin to start it.
   if (owned) void drained(cli.io.stdin, tellOthers).then(() => asked.resolve("owner"));
   void asked.promise.then(tellOthers);
   return {
@@ -88,14 +84,14 @@ export function untilToldToEnd(cli: Cli, owned: boolean): Told {
   };
 }
 
-/** Tells a process that starts in the same directory now that it need only wait a little. */
+/** Marks our locks as about to be released, so that a process starting in the same directory waits for them. */
 async function tellOthers(): Promise<void> {
-  // A process that holds a lock has loaded that module already. `--help` does not need it.
+  // Imported lazily for `--help`. A process that holds a lock has already loaded the module.
   const { sayEnding } = await import("../lib/file-lock.ts");
   sayEnding();
 }
 
-/** Resolves when a stream has ended, well or not. */
+/** Resolves when the stream ends or fails. */
 export async function drained(
   stream: AsyncIterable<unknown>,
   onData: () => unknown = () => {},
@@ -103,6 +99,6 @@ export async function drained(
   try {
     for await (const _ of stream) void onData();
   } catch {
-    // A broken pipe is an end too.
+    // A broken pipe counts as the end.
   }
 }

@@ -1,17 +1,17 @@
-// Text as people and spreadsheets save it: UTF-8 or UTF-16, with a mark at its beginning or without, or the
-// Windows-1252 of older programs. What is none of them is refused: text that was guessed wrongly is worse than none.
+// Decodes text as editors and spreadsheets save it: UTF-8 or UTF-16, with or without a byte order mark, or
+// Windows-1252. Invalid text is rejected, because garbled input is worse than an error.
 
 import { createReadStream } from "node:fs";
 import { TextDecoder } from "node:util";
 import { usageError } from "./errors.ts";
 
 export interface TextSource {
-  /** As messages call it. */
+  /** The name to use in messages. */
   readonly name: string;
-  /** Undefined: the text comes from a stream, which can be read once. */
+  /** Undefined if the text comes from `stream`, which can be read only once. */
   readonly file?: string | undefined;
   readonly stream?: AsyncIterable<Uint8Array | string> | undefined;
-  /** As the user said. */
+  /** The value of --encoding. */
   readonly encoding?: string | undefined;
 }
 
@@ -34,7 +34,7 @@ async function encodingOf(source: TextSource, first: Uint8Array): Promise<string
   return (await isUtf8(source.file)) ? "utf-8" : "windows-1252";
 }
 
-/** UTF-16 by its mark; without one every second byte of most texts is 0. */
+/** Detects UTF-16 by its byte order mark, or by zeros in every second byte. */
 function wideEncoding(first: Uint8Array): string | undefined {
   if (first[0] === 0xff && first[1] === 0xfe) return "utf-16le";
   if (first[0] === 0xfe && first[1] === 0xff) return "utf-16be";
@@ -48,7 +48,7 @@ function wideEncoding(first: Uint8Array): string | undefined {
   return even > looked.length / 4 && odd === 0 ? "utf-16be" : undefined;
 }
 
-/** A byte that is none may stand anywhere: all of the file is looked at. */
+/** Reads the whole file, because an invalid byte can be anywhere. */
 async function isUtf8(file: string): Promise<boolean> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   try {

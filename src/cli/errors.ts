@@ -1,4 +1,4 @@
-// Errors as people see them: what happened, why, what to do. And the exit code that says the same.
+// Turns an error into a message (what happened, why, and how to fix it) and an exit code.
 
 import { isNoSpace, systemCode } from "../lib/no-space.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -8,7 +8,7 @@ import { PipeClosed } from "./io.ts";
 import type { Style } from "./style.ts";
 import { wrapped } from "./wrap.ts";
 
-/** Ends a command with a code when all that is to be said was said. */
+/** Ends a command with an exit code and no further message. */
 export class Quit extends Error {
   override readonly name = "Quit";
   readonly exit: number;
@@ -19,7 +19,7 @@ export class Quit extends Error {
   }
 }
 
-/** Their titles would add nothing to their messages. */
+/** Errors whose title would add nothing to their message. */
 const selfExplaining: ReadonlySet<ErrorCode> = new Set([
   "usage",
   "bad_request",
@@ -29,7 +29,7 @@ const selfExplaining: ReadonlySet<ErrorCode> = new Set([
   "unreachable",
 ]);
 
-/** A path that was named cannot be used. */
+/** System errors that mean the user gave an unusable path. */
 const places: ReadonlySet<string> = new Set([
   "EACCES",
   "EEXIST",
@@ -53,7 +53,7 @@ export function exitCodeOf(thrown: unknown): number {
   return places.has(systemCode(error)) ? exitCodes.usage : exitCodes.internal;
 }
 
-/** The lines for stderr; "" when nothing is to be said. */
+/** Returns the text for stderr, or "" for a silent exit. */
 export function describeError(error: unknown, style: Style, debug: boolean): string {
   if (error instanceof Quit || error instanceof PipeClosed) return "";
   const lines = linesOf(error, style);
@@ -61,10 +61,10 @@ export function describeError(error: unknown, style: Style, debug: boolean): str
   return lines.map((line) => `${line}\n`).join("");
 }
 
-/** What went wrong first: on its way out a broken program fails to close one thing after the other. */
+/** Unwraps the original error from the cleanup errors that followed it. */
 function firstOf(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
-  // Of `await using`: an error while another one was on its way.
+  // `await using` throws a SuppressedError if disposal fails while another error is propagating.
   if ("suppressed" in error) return firstOf(error.suppressed);
   const inner: unknown = error instanceof AggregateError ? error.errors[0] : undefined;
   return inner === undefined ? error : firstOf(inner);
@@ -90,7 +90,7 @@ const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>
   EROFS: ["the disk can only be read", "Choose another place."],
 };
 
-/** The system refused: a path that may not be written, a disk that is full. */
+/** Describes an operating system error, such as a denied path or a full disk. */
 function systemLines(error: Error, style: Style): string[] {
   const { path }: NodeJS.ErrnoException = error;
   const words = systemWords[systemCode(error)];
@@ -106,7 +106,7 @@ function skeinLines(error: SkeinError, style: Style): string[] {
   const told = selfExplaining.has(error.code) || same(error.message, error.kind.title);
   const what = told ? error.message : error.kind.title;
   const why = told ? undefined : error.message;
-  // For finding the line in the master's log: of use where the master is to blame.
+  // The request id finds the line in the master's log, which helps only with internal errors.
   const id = instance === undefined || error.kind.exit < 70 ? "" : ` (request ${instance})`;
   const lines = headLines(what + id, style);
   if (why !== undefined) lines.push(...block("why", why, style));
@@ -115,7 +115,6 @@ function skeinLines(error: SkeinError, style: Style): string[] {
     if (!error.message.includes(detail)) lines.push(...block("", text, style));
   }
   if (error.hint !== "") lines.push(...block("fix", error.hint, style));
-  // What says all of itself needs no further reading.
   if (!told) lines.push(...block("more", `skein explain ${error.code}`, style));
   return lines;
 }

@@ -1,4 +1,4 @@
-// What the exit code of `skein` says. Errors find theirs in the table of protocol/errors.ts.
+// The exit codes of `skein`. The table in protocol/errors.ts assigns one to each error.
 
 export const exitCodes = {
   ok: 0,

@@ -1,4 +1,4 @@
-// For tests: a process that is none, and a master that is none.
+// A fake process and a fake master for tests.
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -12,7 +12,7 @@ export const noon = "2026-11-20T12:00:00.000Z";
 
 export interface FakeOptions {
   readonly env?: Readonly<Record<string, string>>;
-  /** Both streams are terminals of so many columns. */
+  /** Makes both streams terminals of this width. */
   readonly columns?: number;
   readonly stdin?: string;
 }
@@ -24,7 +24,7 @@ export interface Piece {
 
 export interface FakeIo extends Io {
   readonly text: { stdout: string; stderr: string };
-  /** What was written, in its order. */
+  /** All writes, in order. */
   readonly pieces: readonly Piece[];
   interrupt(): void;
   press(key: string): void;
@@ -82,7 +82,7 @@ export interface FakeRequest {
   readonly token: string;
 }
 
-/** JSON of the answer, text or bytes of it, or the code of a problem. */
+/** A response as JSON, text or bytes, or an error code. */
 type FakeAnswer = object | string | Uint8Array;
 export type FakeRoutes = Readonly<Record<string, (request: FakeRequest) => FakeAnswer>>;
 
@@ -149,7 +149,7 @@ export async function run(args: string, options: FakeOptions = {}): Promise<Ran>
   return { code, ...io.text };
 }
 
-/** Words of a command line: parted by spaces, 'quoted' ones may hold some. */
+/** Splits a command line at spaces, except inside 'quotes'. */
 export function wordsOf(line: string): string[] {
   return [...line.matchAll(/'([^']*)'|(\S+)/g)].map((word) => word[1] ?? word[2] ?? "");
 }

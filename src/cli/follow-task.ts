@@ -1,4 +1,4 @@
-// The output of one task as it comes, over all its attempts, until it has ended.
+// Streams a task's output across all its attempts, until the task ends.
 
 import type { Client, TaskDetailView } from "../client/index.ts";
 import { delay } from "../lib/abort.ts";
@@ -16,7 +16,7 @@ const lookMsFirst = 10;
 const lookMsMax = 250;
 const missingTries = 4;
 const missingMs = 50;
-/** A task that has not started by then is asked why. */
+/** If the task has not started after this long, the progress line shows why. */
 const whyAfterMs = 1_000;
 const whyEveryMs = 2_000;
 
@@ -50,7 +50,7 @@ export async function followTask(
   }
 }
 
-/** All that one attempt prints, until it has ended. */
+/** Streams one attempt's output until the attempt ends. */
 export async function followAttempt(
   client: Client,
   { job, task }: TaskAddress,
@@ -61,7 +61,7 @@ export async function followAttempt(
   for (let tries = 1; ;) {
     try {
       for await (const record of client.logs(job, task, { attempt, follow: true, signal })) {
-        // Of what never started nothing is missing, which its master cannot know while it runs.
+        // The master may report missing output before it knows that the attempt never started.
         const nothing =
           record.missing && (await printedNothing(client, { job, task }, attempt, signal));
         if (!nothing) await writeRecord(record, cli);
@@ -71,24 +71,24 @@ export async function followAttempt(
       if (signal.aborted || !isMissing(error)) throw error;
       const one = await attemptOf(client, { job, task }, attempt, signal);
       if (one && hasNoLog(one)) return;
-      // Output that is lost with its worker does not keep the task from ending well elsewhere.
+      // Lost output is not an error: the task can still succeed on another worker.
       if (tries === missingTries) {
         return cli.say(cli.err.dim(`The output of attempt ${attempt} is lost: ${error.message}`));
       }
-      // The output of an attempt that was over at once may be on its way to the disk.
+      // The output of a very short attempt may not have reached the disk yet.
       await delay(missingMs * tries, signal);
-      // While it runs its output is still to come: a busy worker may not have begun to write it down.
+      // Tries do not count while the attempt runs, because a busy worker may not have created the log yet.
       if (!one || one.ended !== null) tries++;
     }
   }
 }
 
-/** Whether an error says that there is no such log. */
+/** Whether the error means that the log does not exist. */
 export function isMissing(error: unknown): error is SkeinError {
   return error instanceof SkeinError && error.code === "not_found";
 }
 
-/** An attempt that has ended and left no log had nothing to say. */
+/** Whether the attempt was given back or ended without a log. */
 export async function printedNothing(
   client: Client,
   { job, task }: TaskAddress,

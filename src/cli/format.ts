@@ -1,4 +1,4 @@
-// Numbers, times and names as people read them.
+// Formats numbers, times and names for display.
 
 /** "4 ms", "0.4 s", "12 s", "2m 10s", "3h", "2d 4h". */
 export function duration(ms: number): string {
@@ -18,7 +18,7 @@ function both(large: number, unit: string, small: number, smaller: string): stri
   return small === 0 ? `${large}${unit}` : `${large}${unit} ${small}${smaller}`;
 }
 
-/** How long ago a moment was, in one unit: "12 s ago", "2m ago"; "" when it has not been. */
+/** Formats an age in one unit: "12 s ago", "2m ago". Returns "" for null. */
 export function ago(iso: string | null, now: number): string {
   if (iso === null) return "";
   const ms = now - Date.parse(iso);
@@ -27,7 +27,7 @@ export function ago(iso: string | null, now: number): string {
   return `${large} ago`;
 }
 
-/** From a moment to another, or to now. */
+/** Formats the time between two timestamps. A null `to` means now. */
 export function between(from: string | null, to: string | null, now: number): string {
   if (from === null) return "";
   return duration(Math.max(0, (to === null ? now : Date.parse(to)) - Date.parse(from)));
@@ -55,17 +55,17 @@ export function bytes(n: number): string {
   return `${unit === 0 || value >= 9.95 ? Math.round(value) : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** Thousandths as they are counted: 1500 is "1.5". */
+/** Formats a number of thousandths: 1500 is "1.5". */
 export function thousandths(n: number): string {
   return String(n / 1_000);
 }
 
-/** An amount of a worker: memory counts MiB. */
+/** Formats a resource amount given in thousandths. The unit of memory is MiB. */
 export function amount(name: string, n: number): string {
   return name === "memory" ? bytes((n / 1_000) * 2 ** 20) : thousandths(n);
 }
 
-/** The first digits of a job's id: enough to tell it from others, and accepted everywhere. */
+/** Shortens a job id to a prefix that identifies it and that all commands accept. */
 export function shortId(id: string): string {
   return id.slice(0, 8);
 }
@@ -76,7 +76,7 @@ export function labelText(labels: Readonly<Record<string, string>>): string {
     .join(" ");
 }
 
-/** A path as its owner writes it: ~ for the home directory. */
+/** Abbreviates the home directory as ~. */
 export function homePath(path: string, home: string | undefined): string {
   return home && path.startsWith(`${home}/`) ? `~${path.slice(home.length)}` : path;
 }

@@ -1,10 +1,10 @@
-// What only the leader knows well, asked of it; of any master while nobody leads.
+// Reads from the leader, and falls back to any master if there is no leader.
 
 import type { CallOptions } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Cli } from "./cli.ts";
 
-/** Longer than an election of masters that are well. */
+/** Longer than an election among healthy masters. */
 const leaderMs = 3_000;
 
 export async function fromLeader<T>(

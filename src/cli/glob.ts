@@ -1,4 +1,4 @@
-// Path patterns as shells know them: * ? [abc] {a,b} and **. Node 20 has none of its own.
+// Shell-style path patterns: * ? [abc] {a,b} and **. Node 20 has no built-in glob.
 
 import { lstat, readdir, stat } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";
@@ -7,7 +7,7 @@ export function isPattern(text: string): boolean {
   return /[*?[{]/.test(text);
 }
 
-/** Absolute paths of the files that fit, sorted. Names that begin with a dot must be asked for. */
+/** Returns the sorted absolute paths of matching files. Wildcards do not match a leading dot. */
 export async function glob(pattern: string, cwd: string): Promise<readonly string[]> {
   const found = new Set<string>();
   for (const plain of expandBraces(pattern)) {
@@ -30,7 +30,7 @@ async function walk(
   if (segment === "**") {
     await walk(folder, last ? ["*"] : rest, found);
     for (const name of await namesIn(folder)) {
-      // Links are not followed here: they may lead round in circles.
+      // ** does not follow symbolic links, because they can form cycles.
       const path = join(folder, name);
       if (!name.startsWith(".") && (await isFolder(path, lstat))) await walk(path, segments, found);
     }
@@ -53,12 +53,12 @@ async function matching(folder: string, segment: string): Promise<readonly strin
   );
 }
 
-/** A folder that cannot be read holds nothing that fits. */
+/** An unreadable folder counts as empty. */
 async function namesIn(folder: string): Promise<readonly string[]> {
   return readdir(folder).catch(() => []);
 }
 
-/** Undefined when there is nothing of that name. */
+/** Returns undefined if the path does not exist. */
 async function isFolder(path: string, look: typeof stat): Promise<boolean | undefined> {
   return look(path).then(
     (stats) => stats.isDirectory(),
@@ -78,7 +78,7 @@ function toExpression(segment: string): RegExp {
   return new RegExp(`^${source}$`, "s");
 }
 
-/** "a{b,c}d" is "abd" and "acd"; inner braces first. */
+/** Expands "a{b,c}d" to "abd" and "acd", innermost braces first. */
 function expandBraces(pattern: string): readonly string[] {
   const inner = /\{([^{}]*,[^{}]*)\}/.exec(pattern);
   if (!inner) return [pattern];

@@ -1,17 +1,16 @@
-// SIGHUP: the terminal was closed. It ends who works for a person at that terminal, and nobody else.
+// Decides whether SIGHUP, which means that the terminal closed, should stop this process.
 //
-// A process that was started by `nohup` inherits "ignore SIGHUP", but Node sets every signal back to its default before
-// any program runs, so that neither /proc nor `ps` can tell of it. What can be seen is how it was started:
+// A process started by `nohup` inherits "ignore SIGHUP", but Node resets all signals before any program runs,
+// so neither /proc nor `ps` shows it. Two other clues remain:
 //
-//   H1. Shells name the command they start in the variable `_`, and `nohup` passes it on.
-//   H2. A daemon without a terminal on any stream, as `nohup`, `setsid` and service managers start it, has no terminal
-//       that could be closed. (On macOS `nohup` leaves stdin as it is: there H1 tells.)
+// - Shells put the command they start in the variable `_`, and `nohup` passes it on.
+// - `nohup`, `setsid` and service managers start a daemon with no terminal on any stream. On macOS, `nohup`
+//   leaves stdin attached, so only the first clue works there.
 
 import { isatty } from "node:tty";
 
 export interface Start {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Whether this file descriptor is a terminal. */
   readonly isTerminal: (descriptor: number) => boolean;
 }
 
@@ -21,7 +20,7 @@ export function isUnderNohup({ env }: Pick<Start, "env"> = ownStart): boolean {
   return /(^|\/)nohup$/.test(env["_"] ?? "");
 }
 
-/** Whether a closed terminal is to end a process that works until it is told to end. */
+/** Whether closing the terminal should stop a long-running command. */
 export function hangUpEndsDaemon(start: Start = ownStart): boolean {
   return !isUnderNohup(start) && [0, 1, 2].some((descriptor) => start.isTerminal(descriptor));
 }

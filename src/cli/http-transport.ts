@@ -1,5 +1,6 @@
-// HTTP for a process that makes a call or two and ends: Node's own client. To load `fetch` or undici takes longer than
-// all the rest of `skein status`; what they are better at, many calls at once, is the SDK's business.
+// An HTTP transport on node:http, for a process that makes a few calls and exits. Loading `fetch` or undici
+// takes longer than all the rest of `skein status`, and only the SDK needs their speed with many concurrent
+// calls.
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { Transport, TransportRequest, TransportResponse } from "../client/index.ts";
@@ -7,7 +8,7 @@ import type { Transport, TransportRequest, TransportResponse } from "../client/i
 export const httpTransport: Transport = async (request) => {
   const { method, url, headers, body, signal } = request;
   signal?.throwIfAborted();
-  // Not imported: from Node 22 on the import of node:http reads all that it exports, and so loads undici after all.
+  // Since Node 22, importing node:http evaluates all its exports, which loads undici. This call does not.
   const http = process.getBuiltinModule(url.startsWith("https:") ? "node:https" : "node:http");
   const call = http.request(url, { method, headers: { ...headers }, ...(signal && { signal }) });
   const answer = answerTo(call, request);
@@ -15,7 +16,10 @@ export const httpTransport: Transport = async (request) => {
   return answer;
 };
 
-/** H2 and H3 of client/transport.ts: what is cut or silent is an error, before the answer and inside it. */
+/**
+ * As client/transport.ts requires, a broken or silent connection is an error, both before and during the
+ * response.
+ */
 function answerTo(
   call: ClientRequest,
   { silenceMs }: TransportRequest,

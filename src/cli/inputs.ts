@@ -1,4 +1,5 @@
-// What --input means: a range, lines of a file or of stdin, or paths that fit a pattern; and --rows: what is in a file.
+// Reads the inputs of `skein map`. --input takes a range, a file, stdin or a path pattern. --rows takes a
+// table.
 
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
@@ -12,21 +13,21 @@ import { rowsOf } from "./rows.ts";
 
 export interface Inputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
-  /** How many, where that is known beforehand. */
+  /** The number of items, if known in advance. */
   readonly size: number | undefined;
 }
 
 export interface InputOptions {
   readonly stdin: Io["stdin"];
   readonly cwd: string;
-  /** Lines are texts, not JSON. */
+  /** Read lines as plain text instead of JSON. */
   readonly text: boolean;
-  /** Lines of stdin are, whatever `text` says. */
+  /** Read stdin as plain text, regardless of `text`. */
   readonly textOnStdin?: boolean;
-  /** Texts end with a zero byte, as `find -print0` writes them. */
+  /** Items end with a NUL byte, as `find -print0` writes them. */
   readonly null?: boolean | undefined;
   readonly encoding?: string | undefined;
-  /** Called with what may not be meant: a file whose path became an input. */
+  /** Called when a file's path becomes the input, since the user may have meant its contents. */
   readonly onPlainFile?: ((word: string) => void) | undefined;
 }
 
@@ -40,7 +41,7 @@ export interface RowOptions {
 
 const rangeMax = 10_000_000;
 
-/** All inputs that the values of --input name, in their order. */
+/** Concatenates the inputs of all --input values, in order. */
 export async function readInputs(words: readonly string[], options: InputOptions): Promise<Inputs> {
   const parts: Inputs[] = [];
   for (const word of words) parts.push(await readOne(word, options));

@@ -1,8 +1,8 @@
-// Ctrl-C: the first is a wish, the second is meant.
+// Handles the first and the second Ctrl-C separately.
 
 import type { Io } from "./io.ts";
 
-/** Calls `first`, then `second`, on Ctrl-C. Disposing gives Ctrl-C its usual meaning back. */
+/** Calls `first`, then `second`, on Ctrl-C. Disposing restores the default behavior. */
 export function onInterrupts(io: Io, first: () => void, second: () => void): Disposable {
   let count = 0;
   const stop = io.onInterrupt(() => {

@@ -1,4 +1,5 @@
-// The process as the CLI sees it: a port, so that tests run commands without a process.
+// The CLI's interface to its process (streams, environment, signals), so that tests can run commands in
+// memory.
 
 import { once } from "node:events";
 import { exitCodes } from "./exit-codes.ts";
@@ -8,9 +9,9 @@ import type { StdinSource } from "./stdin-source.ts";
 
 export interface Sink {
   readonly isTTY: boolean;
-  /** Of the terminal; undefined when it is none. */
+  /** The terminal's width, or undefined if the stream is not a terminal. */
   readonly columns: number | undefined;
-  /** Lines of the terminal. */
+  /** The terminal's height. */
   readonly rows?: number | undefined;
   /** False when the reader is behind: wait for `drained` before writing much more. */
   write(data: string | Uint8Array): boolean;
@@ -21,54 +22,51 @@ export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly stdin: AsyncIterable<Uint8Array | string> & {
     readonly isTTY: boolean;
-    /** Where it comes from; left out, it is a pipe that ends. */
+    /** Inspects where stdin comes from. Without this, stdin is assumed to be a pipe that will end. */
     readonly source?: () => Promise<StdinSource>;
   };
   readonly stdout: Sink;
   readonly stderr: Sink;
   /** Milliseconds since 1970. */
   now(): number;
-  /** What `skein doctor` is told of this machine; it measures by itself unless this is set. */
+  /** Replaces the real measurements of `skein doctor` in tests. */
   readonly machine?: Machine;
-  /** Aborted when stdout takes no more: with PipeClosed when nobody reads it, and the CLI then ends without a word. */
+  /** Aborted when writing to stdout fails. If the reason is PipeClosed, the CLI exits silently. */
   readonly signal: AbortSignal;
-  /**
-   * Calls `listener` on Ctrl-C, which then no longer ends the process. Returns a function that
-   * stops it.
-   */
+  /** Calls `listener` on Ctrl-C instead of exiting. Returns a function that removes the listener. */
   onInterrupt(listener: () => void): () => void;
-  /** The same for a polite request to end: SIGTERM, and a closed terminal (hang-up.ts). */
+  /** Like `onInterrupt`, for SIGTERM and a closed terminal (see hang-up.ts). */
   onTerminate(listener: () => void): () => void;
-  /** Calls `listener` for each key at a terminal, until the function that it returns is called. */
+  /** Calls `listener` for each key pressed in a terminal. Returns a function that removes the listener. */
   onKey?(listener: (key: string) => void): () => void;
 }
 
-/** What `signal` is aborted with. */
+/** The abort reason of `Io.signal` when the reader of stdout is gone. */
 export class PipeClosed extends Error {
   override readonly name = "PipeClosed";
 }
 
-/** A command that does not notice the closed pipe is not waited for longer than this. */
+/** How long a command may keep running after stdout has failed. */
 const pipeGraceMs = 3_000;
 export const pipeExit = 141;
 
 export function processIo(): Io {
   const pipe = new AbortController();
-  /** Who reads no more is told no more; who has a full disk is. */
+  /** Silences stderr after a closed pipe, but not after other errors, such as a full disk. */
   const left = new AbortController();
   const closed = (error: NodeJS.ErrnoException) => {
     if (pipe.signal.aborted) return;
     const isClosed = error.code === "EPIPE" || error.code === "ECONNRESET";
     if (isClosed) left.abort();
-    // Else it is a file that takes no more.
+    // Any other error comes from a file that cannot be written.
     pipe.abort(isClosed ? new PipeClosed("nobody reads stdout") : named(error, "stdout"));
     const code = isClosed ? pipeExit : exitCodes.limit;
     setTimeout(() => process.exit(code), pipeGraceMs).unref();
   };
-  // A process that listens to SIGHUP does not end by it.
+  // An empty listener keeps SIGHUP from ending the process.
   if (isUnderNohup()) process.on("SIGHUP", () => {});
   process.stdout.on("error", closed);
-  // Nobody is left to be told.
+  // There is nowhere to report an error on stderr.
   process.stderr.on("error", () => {});
   return {
     env: process.env,
@@ -93,7 +91,7 @@ export function processIo(): Io {
     },
     onKey: (listener) => {
       if (!process.stdin.isTTY) return () => {};
-      // Loaded here, since few commands need it and all start with this file.
+      // Imported lazily: every command loads this file, but few read keys.
       const began = import("./keys.ts").then(({ onKeys }) => onKeys(process.stdin, listener));
       return () => void began.then((stop) => stop());
     },
@@ -130,7 +128,7 @@ function onSignals(names: readonly NodeJS.Signals[], listener: () => void): () =
   };
 }
 
-/** Everything written reaches its reader before the process ends. */
+/** Flushes stdout and stderr, then exits. */
 export async function endProcess(code: number): Promise<never> {
   const flushed = [process.stdout, process.stderr].map(
     (stream) => new Promise<void>((resolve) => stream.write("", () => resolve())),

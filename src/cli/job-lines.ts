@@ -1,4 +1,4 @@
-// Lines of all tasks of a job, merged by the time they were printed, as `skein logs JOB` shows them.
+// Prints the log lines of all tasks of a job, merged by time, for `skein logs JOB`.
 
 import type { Client, LogLineView } from "../client/index.ts";
 import { delay } from "../lib/abort.ts";
@@ -12,13 +12,13 @@ export interface JobLinesOptions {
   readonly grep: string | undefined;
   readonly since: number | undefined;
   readonly tail: number | undefined;
-  /** Lines at most. */
+  /** The maximum number of lines. */
   readonly limit: number;
 }
 
 const pageLines = 1_000;
 const lookMs = 1_000;
-/** So many lines are known again: one may come twice when a master stops answering (docs/logs.md). */
+/** How many line ids to remember. A line can arrive twice if a master stops responding (docs/logs.md). */
 const knownMax = 200_000;
 
 export async function showJobLines(
@@ -30,7 +30,7 @@ export async function showJobLines(
   const lines = new JobLines(client, job, options, cli);
   const { signal } = cli.io;
   await lines.look();
-  // What was printed before the end may be on its way still.
+  // Keep polling briefly after the job ends, because its last lines may still be in transit.
   let leftMs = Number.POSITIVE_INFINITY;
   while (options.follow && leftMs > 0 && !lines.full) {
     const { ended } = await client.job(job, { signal });
@@ -51,7 +51,7 @@ class JobLines {
   #count = 0;
   #more = false;
   #partial: string | undefined;
-  /** So late lines may come. */
+  /** How late lines can arrive, according to the master. */
   lateMs = 0;
 
   constructor(client: Client, job: string, options: JobLinesOptions, cli: Cli) {
@@ -61,12 +61,12 @@ class JobLines {
     this.#cli = cli;
   }
 
-  /** There are more lines than are to be shown. */
+  /** Whether there are more lines than the limit allows. */
   get full(): boolean {
     return this.#more;
   }
 
-  /** What has come since the last time. */
+  /** Fetches and prints the lines that arrived since the last call. */
   async look(): Promise<void> {
     const { grep, stream, since, tail } = this.#o;
     const first = this.#cursor === undefined;
@@ -96,7 +96,7 @@ class JobLines {
     const isSearch =
       stream !== "both" || [grep, since, tail, attempt].some((one) => one !== undefined);
     const name = shortId(this.#job);
-    // A power cut may have taken what there was. Only the log of one task knows how much it printed.
+    // A power failure may have lost the lines. Only a single task's log records how much the task printed.
     const nothing = `no line is kept. \`skein logs ${name}/0\` says whether its first task printed any`;
     if (this.#count === 0) say(`${name}: ${isSearch ? "no line fits" : nothing}.`);
     if (this.#more) say(`${plural(this.#count, "line")} are shown; --limit shows more.`);

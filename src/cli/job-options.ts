@@ -1,4 +1,4 @@
-// How a job is to be treated: the options that `run` and `map` share.
+// The scheduling, retry and timeout options that `run` and `map` share.
 
 import { Option } from "commander";
 import type { Command } from "commander";
@@ -76,7 +76,7 @@ function needsOf({ needs = {}, require, prefer }: JobOptions): TaskNeeds | undef
   for (const [name, text] of Object.entries(others)) custom[name] = number(name, text);
   return set({
     cpu: cpu === undefined ? undefined : number("cpu", cpu),
-    // Without a unit it counts MiB.
+    // A number without a unit means MiB.
     memory: memory === undefined || !/^\d+$/.test(memory) ? memory : Number(memory),
     gpu: gpu === undefined ? undefined : number("gpu", gpu),
     custom: Object.keys(custom).length > 0 ? custom : undefined,
@@ -92,9 +92,9 @@ function number(name: string, text: string): number {
 
 type Set<T> = { readonly [Key in keyof T]?: Exclude<T[Key], undefined> };
 
-/** What is given; undefined when nothing is. */
+/** Drops undefined values. Returns undefined if none remain. */
 function set<T extends object>(values: T): Set<T> | undefined {
   const given = Object.entries(values).filter(([, value]) => value !== undefined);
-  // Object.fromEntries forgets which keys it was given.
+  // Object.fromEntries loses the key types.
   return given.length === 0 ? undefined : (Object.fromEntries(given) as Set<T>);
 }

@@ -1,11 +1,11 @@
-// Each line is one value: JSON, or the line itself as a text. Empty lines are left out.
+// Reads one value per line, as JSON or plain text. Blank lines are skipped.
 
 import { SkeinError } from "../protocol/errors.ts";
 
 export interface LineOptions {
-  /** Lines are texts, not JSON. */
+  /** Read lines as plain text instead of JSON. */
   readonly text?: boolean;
-  /** What ends a text: a line end, or with -0 a zero byte, as `find -print0` writes it. */
+  /** The item terminator: a newline, or NUL with -0. */
   readonly end?: "\n" | "\0";
 }
 
@@ -14,7 +14,7 @@ export async function* jsonLines(
   name: string,
   { text = false, end = "\n" }: LineOptions = {},
 ): AsyncGenerator<unknown> {
-  // JSON has no line end within a value. One that may be half of a pair waits for the other.
+  // A lone CR also ends a JSON line. A CR at the end of a chunk may be half of a CRLF, so it waits.
   const parting = text || end === "\0" ? end : /\r\n|\n|\r(?!$)/;
   let rest = "";
   let number = 0;
@@ -32,7 +32,7 @@ export async function* jsonLines(
   if (value !== undefined) yield value;
 
   function valueOf(raw: string): unknown {
-    // A file's name may hold anything but a zero byte.
+    // A file name can contain anything except NUL, so nothing is trimmed.
     if (end === "\0") return raw === "" ? undefined : raw;
     const line = raw.endsWith("\r") ? raw.slice(0, -1) : raw;
     if (line.trim() === "") return undefined;
@@ -51,7 +51,7 @@ function parsedLine(line: string, where: string): unknown {
   }
 }
 
-/** What is wrong, in words that name a comma too many: the parser only tells what it met behind it. */
+/** Describes a JSON syntax error. It detects a trailing comma, where the parser blames the next token. */
 export function jsonProblem(text: string, cause: unknown): string {
   const said = (cause instanceof Error ? cause.message : String(cause)).replaceAll(/\s+/g, " ");
   const comma = /,\s*(?:[\]}]|$)/.exec(text);

@@ -1,4 +1,4 @@
-// Single keys at a terminal, without Enter. The terminal is otherwise as people know it: Ctrl-C and Ctrl-Z still work.
+// Reads single key presses from a terminal. Ctrl-C and Ctrl-Z keep working.
 
 import type { ReadStream } from "node:tty";
 
@@ -7,14 +7,14 @@ const signals: Readonly<Record<string, NodeJS.Signals>> = {
   "\u001a": "SIGTSTP",
 };
 
-/** Calls `listener` for each key. Returns a function that gives the terminal back. */
+/** Calls `listener` for each key. Returns a function that restores the terminal. */
 export function onKeys(stdin: ReadStream, listener: (key: string) => void): () => void {
   const take = (text: string) => {
     for (const key of text) {
       const signal = signals[key];
       if (signal === undefined) listener(key);
       else {
-        // The shell gets the terminal now, and expects it as it was.
+        // The shell is about to take over the terminal, and expects normal mode.
         stdin.setRawMode(false);
         process.kill(process.pid, signal);
       }

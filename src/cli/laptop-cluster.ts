@@ -1,4 +1,4 @@
-// The processes of `skein up`: masters and workers, started, watched, ended.
+// Starts and stops the master and worker processes of `skein up`.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,31 +14,31 @@ import type { Post } from "./revival.ts";
 
 export interface LaptopOptions {
   readonly dataDir: string;
-  /** Masters: m1 on `port`, the others on free ones, all on the journal of the data directory. */
+  /** The number of masters. m1 listens on `port` and the others on free ports. All share one journal. */
   readonly masters: number;
   readonly port: number;
   /** Ids of the workers. */
   readonly workers: readonly string[];
   readonly logLevel: string;
   readonly env: Io["env"];
-  /** Lines that a child printed on stderr. */
+  /** Receives each line that a child prints on stderr. */
   readonly onLine: (child: string, line: string) => void;
 }
 
 export interface MasterPost extends Post {
-  /** "" until it answers; the same for all processes that do its work. */
+  /** Empty until the master is ready. It stays the same across restarts. */
   readonly url: string;
 }
 
-/** Running tasks get this long when all is to end. */
+/** How long running tasks may take to finish at shutdown. */
 export const drainMs = 10_000;
-/** And their workers this much longer, until their reports are recorded. */
+/** Extra time for workers to get their reports recorded. */
 const reportMs = 8_000;
 const masterStopMs = 5_000;
 const forcedMs = 1_000;
 const registeredMs = 15_000;
 const electedMs = 10_000;
-/** Whoever is asked who leads, on this machine, answers in this time or not at all. */
+/** The timeout for asking a local master whether it leads. */
 const askMs = 1_000;
 const tellMs = 500;
 const lookMs = 20;
@@ -54,11 +54,11 @@ export class LaptopCluster {
 
   constructor(options: LaptopOptions) {
     this.#options = options;
-    // The first one makes the journal and leads; the others then find both.
+    // The first master starts alone, so that it creates the journal and becomes the leader.
     this.#startMaster("m1", options.port);
   }
 
-  /** Of all masters that answer. */
+  /** The URLs of the masters that have started. */
   get urls(): readonly string[] {
     return this.masters.map(({ url }) => url).filter((url) => url !== "");
   }
@@ -75,7 +75,7 @@ export class LaptopCluster {
     return this.posts.map(({ child }) => child);
   }
 
-  /** Until all masters answer. @throws ChildFailed */
+  /** Waits until all masters are ready. @throws ChildFailed */
   async mastersReady(): Promise<void> {
     const { dataDir, masters } = this.#options;
     await this.#answers();
@@ -98,13 +98,13 @@ export class LaptopCluster {
     }
   }
 
-  /** Until the cluster has them: only then a task would start. @throws ChildFailed */
+  /** Waits until all workers are connected and can take tasks. @throws ChildFailed */
   async workersReady(): Promise<readonly Ready[]> {
     const ready = await Promise.all(this.workers.map(({ child }) => child.ready));
     const wanted = new Set(this.workers.map(({ id }) => id));
     const end = performance.now() + registeredMs;
     while (performance.now() < end) {
-      // A master that has just died is being started again.
+      // The call fails if a master has just died and is restarting.
       const page = await this.#client?.workers({ limit: 1_000 }).catch(() => undefined);
       const there = page?.items.filter((one) => one.connected && wanted.has(one.id)) ?? [];
       if (there.length === wanted.size) break;
@@ -113,26 +113,26 @@ export class LaptopCluster {
     return ready;
   }
 
-  /** Tasks that run now; 0 when nobody can say. */
+  /** Returns the number of running tasks, or 0 if no master responds. */
   async running(): Promise<number> {
     try {
       const page = await this.#client?.workers({ limit: 1_000 }, { retryMs: 0 });
       return (page?.items ?? []).reduce((sum, worker) => sum + worker.running, 0);
     } catch {
-      // The master is gone: whatever runs will be asked for by the next one.
+      // The master is gone. The next one will learn from the workers what is running.
       return 0;
     }
   }
 
-  /** A cluster that is started in this directory meanwhile is told to wait. */
+  /** Makes a cluster that starts in this directory during our shutdown wait instead of fail. */
   announceEnd(): void {
     for (const child of this.children) child.announceEnd();
   }
 
-  /** Workers first, which let their tasks end; then the masters, the leader last: so nobody is elected. */
+  /** Drains the workers, then stops the masters. The leader stops last, to avoid an election. */
   async end(): Promise<void> {
     await endAll(this.workers, drainMs + reportMs);
-    // Whoever waits for the last task hears of its end before nobody is left to tell.
+    // Give waiting clients time to receive the last outcomes.
     await delay(tellMs);
     const leader = await this.leader();
     await endAll(
@@ -142,13 +142,13 @@ export class LaptopCluster {
     if (leader) await endAll([leader], masterStopMs);
   }
 
-  /** All of them now; tasks that run are killed. */
+  /** Stops all processes immediately, killing running tasks. */
   async endNow(): Promise<void> {
     for (const child of this.children) child.release();
     await ended(this.children, masterStopMs);
   }
 
-  /** Whoever presses twice does not want to wait. The journal is safe at any moment. */
+  /** Handles the second Ctrl-C by killing the processes. The journal is safe at any moment. */
   async force(): Promise<void> {
     for (const { child } of this.workers) child.kill("SIGKILL");
     for (const { child } of this.masters) child.kill("SIGTERM");
@@ -167,7 +167,7 @@ export class LaptopCluster {
     await Promise.all(this.masters.map((master) => master.answers()));
   }
 
-  /** The master that says it leads. */
+  /** Returns the master that reports itself as the leader. */
   async leader(): Promise<MasterPost | undefined> {
     const living = this.masters.filter(({ child, url }) => child.lives && url !== "");
     const leads = await Promise.all(
@@ -212,7 +212,7 @@ class Master implements MasterPost {
     this.url ||= (await this.child.ready).url ?? "";
   }
 
-  /** Where clients and workers look for it. */
+  /** Restarts on the same port, where clients and workers expect the master. */
   startAgain(): Child {
     this.child = this.#start(Number(new URL(this.url).port || 80));
     return this.child;
@@ -246,7 +246,7 @@ async function endAll(
   await ended(children, patienceMs);
 }
 
-/** Waits for their ends; those that do not come in time are made. */
+/** Waits for the children to exit, and kills those that are late. */
 async function ended(children: readonly Child[], ms: number): Promise<void> {
   const patience = new AbortController();
   const late = delay(ms, patience.signal).then(
@@ -258,7 +258,7 @@ async function ended(children: readonly Child[], ms: number): Promise<void> {
   await late;
 }
 
-/** One worker offers what it finds; several split it. */
+/** Returns the flags that split the machine among several workers. A single worker needs none. */
 function shareOf(workers: number): readonly string[] {
   if (workers <= 1) return [];
   const all = usable();

@@ -1,4 +1,4 @@
-// What the command line makes of lists, and of one change to many things.
+// Tests list commands and bulk changes.
 
 import { expect, test } from "vitest";
 import { fakeCluster, fakeJob, fakeWorker, page, problem, run } from "./fakes.fixture.ts";

@@ -1,4 +1,4 @@
-// Lists over several pages, and saying so where a part is shown (P8).
+// Paging and filter options for list commands. A truncated list always says that it is truncated (P8).
 
 import type { Command } from "commander";
 import type { Page } from "../client/index.ts";
@@ -7,7 +7,7 @@ import type { Cli } from "./cli.ts";
 import { count } from "./format.ts";
 import { pairs } from "./options.ts";
 
-/** The largest page a master gives. */
+/** The largest page that a master returns. */
 const pageMax = 1_000;
 
 interface PageQuery {
@@ -15,7 +15,7 @@ interface PageQuery {
   readonly cursor?: string;
 }
 
-/** Up to `limit` items, over as many pages as that takes. */
+/** Fetches pages until it has `limit` items or the list ends. */
 export async function take<Item>(
   limit: number,
   page: (query: PageQuery) => Promise<Page<Item>>,
@@ -33,7 +33,10 @@ export async function take<Item>(
   }
 }
 
-/** Tells that there is more than is shown: of documents too, which a program may take for everything. */
+/**
+ * Reports on stderr that a list is incomplete. This applies to --json too, which a script could take as
+ * complete.
+ */
 export function sayPart(cli: Cli, page: Page<unknown>, what: string, limit: number): void {
   if (page.partial !== undefined) cli.say(cli.err.dim(page.partial));
   if (page.items.length >= page.total) return;
@@ -66,7 +69,7 @@ export function labelOption(command: Command, text: string): Command {
   return command.option("--label <name=value>", text, pairs);
 }
 
-/** What the options of a list ask for, as one filter; nothing when they ask for everything. */
+/** Combines a list command's options into one filter, if any are set. */
 export function filterQuery(options: FilterOptions): { readonly filter?: string } {
   const { state, queue, worker, pool, label = {}, filter } = options;
   const fields = { queue, worker, pool };

@@ -1,4 +1,4 @@
-// A map on its way: inputs out, what comes back, Ctrl-C, and what is said in the end.
+// Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
 
 import { delay } from "../lib/abort.ts";
 import { defer } from "../sdk/deferred.ts";
@@ -27,24 +27,24 @@ export interface MapRunOptions extends JobOptions {
   readonly json?: boolean | undefined;
 }
 
-/** After the first Ctrl-C, so long is a second one waited for. */
+/** How long to wait for a second Ctrl-C. */
 const secondMs = 3_000;
 
 export class MapRun {
   readonly #cli: Cli;
   readonly #skein: Skein;
   readonly #options: MapRunOptions;
-  /** Aborted by the first Ctrl-C while inputs are on their way: the job is then cancelled. */
+  /** Aborted by Ctrl-C while inputs are still being sent, which cancels the job. */
   readonly #feeding = new AbortController();
-  /** Aborted by the first Ctrl-C afterwards: the job goes on. */
+  /** Aborted by Ctrl-C after all inputs are sent. The job keeps running. */
   readonly #watching = new AbortController();
   readonly #second = new AbortController();
   readonly #shows: "results" | "output";
-  /** Exit codes of commands that failed; undefined of those without one. */
+  /** The exit codes of failed commands, with undefined for a failure without one. */
   readonly #failures = new Set<number | undefined>();
   #fed = false;
 
-  /** `shows`: a line of JSON for each result, or what commands print. */
+  /** `shows` selects what to print: a line of JSON per result, or the commands' output. */
   constructor(cli: Cli, skein: Skein, options: MapRunOptions, shows: "results" | "output") {
     this.#cli = cli;
     this.#skein = skein;
@@ -66,7 +66,7 @@ export class MapRun {
         ? new MapWatch(cli, inputs.size, (outcome) => this.#output(outcome, signal))
         : new MapWatch(cli, inputs.size);
     const watched = defer<void>();
-    // It may end while inputs are still being sent, when nobody waits for it yet.
+    // The promise can reject while inputs are still being sent, before it is awaited.
     watched.promise.catch(() => {});
     let started = false;
     const onJob = (handle: JobHandle<unknown>) => {
@@ -122,7 +122,7 @@ export class MapRun {
     this.#feeding.abort(new Quit(exitCodes.interrupted));
   }
 
-  /** After the first Ctrl-C: the job goes on, unless a second one comes soon. */
+  /** Handles the first Ctrl-C: the job keeps running unless a second one follows soon. */
   async #left(watch: MapWatch): Promise<void> {
     const cli = this.#cli;
     const job = this.#job;
@@ -177,7 +177,7 @@ export class MapRun {
     cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
   }
 
-  /** Where no command could be started at all, the code says so, as for a single one. */
+  /** Returns 126 or 127, like `skein run`, if every failure had that code. */
   #exitCode(): number {
     const [only, ...others] = this.#failures;
     const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;

@@ -1,7 +1,4 @@
-// Watching a map: results in the order of the inputs as soon as each is there, progress, the first
-// failure.
-//
-// A task that did not succeed gives a line with `null`, so that line n belongs to input n.
+// Prints a map's results in input order as they arrive, along with progress and the first failure.
 
 import type { JobHandle } from "../sdk/job-handle.ts";
 import type { Outcome } from "../sdk/outcomes.ts";
@@ -11,7 +8,7 @@ import { count, duration, shortId } from "./format.ts";
 import { bar } from "./render.ts";
 import { errorText } from "./task-error.ts";
 
-/** What is written of an outcome; a function writes by itself, when its turn has come. */
+/** Returns the text for an outcome, or a function that writes it when its turn comes. */
 export type Show = (outcome: Outcome<unknown>) => string | (() => Promise<void>);
 
 export interface Tally {
@@ -24,13 +21,13 @@ const flushCharsMin = 16_384;
 const drawMs = 100;
 const askMs = 500;
 const barColumns = 20;
-/** The rate is that of the last few seconds. */
+/** The rate is averaged over this window. */
 const rateWindowMs = 4_000;
 
 export class MapWatch {
   readonly tally: Tally = { succeeded: 0, failed: 0, cancelled: 0 };
   readonly #cli: Cli;
-  /** Tasks in all, as far as that is known. */
+  /** The total number of tasks, as far as it is known. */
   #total: number | undefined;
   #running = 0;
   #next = 0;
@@ -38,7 +35,7 @@ export class MapWatch {
   readonly #early = new Map<number, ReturnType<Show>>();
   #ready: ReturnType<Show>[] = [];
   #readyChars = 0;
-  /** What is ready is written by one at a time. */
+  /** Serializes writes. */
   #writing: Promise<void> = Promise.resolve();
   #failureTold = false;
   readonly #samples: { readonly at: number; readonly done: number }[] = [];
@@ -58,7 +55,7 @@ export class MapWatch {
     return this.#total ?? this.done;
   }
 
-  /** Until the job has ended, or the signal is aborted. */
+  /** Prints outcomes until the job ends or the signal aborts. */
   async follow(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
     const drawing = new AbortController();
     const drawn = this.#cli.canShowProgress
@@ -99,7 +96,7 @@ export class MapWatch {
     return ready;
   }
 
-  /** The first failure, at once: the rest may take hours. */
+  /** Reports the first failure immediately, because the rest of the job may take hours. */
   #tellFailure(outcome: Outcome<unknown>, job: string): void {
     if (this.#failureTold || outcome.state === "succeeded") return;
     this.#failureTold = true;
@@ -154,7 +151,7 @@ export class MapWatch {
         await delay(drawMs, signal);
       }
     } catch (error) {
-      // Only the picture is lost: what went wrong is told by those who follow the outcomes.
+      // Only the progress line is lost. `follow` reports any lasting error.
       if (!signal.aborted) this.#cli.progress(`no counts: ${String(error)}`);
     }
   }
@@ -187,7 +184,7 @@ export class MapWatch {
   }
 }
 
-/** A task that did not succeed gives the line null, so that line n belongs to input n. */
+/** Prints null for a task that did not succeed, so that line n belongs to input n. */
 function resultLine(outcome: Outcome<unknown>): string {
   const value = outcome.state === "succeeded" ? outcome.value : null;
   return `${JSON.stringify(value ?? null)}\n`;

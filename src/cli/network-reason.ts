@@ -1,4 +1,4 @@
-// Why a connection failed, in words: the platform hides it in causes.
+// Describes why a connection failed. Node hides the error code in a chain of causes.
 
 export function networkReason(error: unknown): string {
   const words: Record<string, string> = {

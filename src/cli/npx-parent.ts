@@ -1,15 +1,15 @@
-// `npx skein up &`, and later `kill $!`: that ends npm, which does not hand the signal on to what it started. Whoever did it
-// meant the cluster, so it ends when npm is gone.
+// Stops a daemon when the npx that started it exits. After `npx skein up &`, `kill $!` stops npm, which does
+// not forward the signal, although the user meant to stop the cluster.
 //
-// Not so when the terminal was closed: that ends npm too, also under `nohup`, and a cluster without a terminal lives on
-// (hang-up.ts). Nor for scripts of package.json: `skein up &` in one of them is meant to outlive it.
+// There are two exceptions. Closing the terminal also stops npm, even under `nohup`, and hang-up.ts decides
+// that case. And `skein up &` in a package.json script is meant to outlive the script.
 
 import { isUnderNohup } from "./hang-up.ts";
 import type { Io } from "./io.ts";
 
 const lookMs = 500;
 
-/** Calls `onGone` once. Returns a function that stops looking. */
+/** Calls `onGone` at most once. Returns a function that stops watching. */
 export function watchNpx(env: Io["env"], onGone: () => void): () => void {
   const isOwn = /^['"]?skein['"]?$/.test(env["npm_lifecycle_script"] ?? "");
   if (env["npm_lifecycle_event"] !== "npx" || !isOwn || isUnderNohup({ env })) return () => {};
@@ -19,7 +19,7 @@ export function watchNpx(env: Io["env"], onGone: () => void): () => void {
   process.on("SIGHUP", onHangUp);
   let gone = 0;
   const timer = setInterval(() => {
-    // Looked at twice: the signal of a closed terminal may come after npm has ended by it.
+    // Check twice, because SIGHUP may reach this process after it has stopped npm.
     if (process.ppid === parent || ++gone < 2) return;
     stop();
     if (!wasClosed) onGone();

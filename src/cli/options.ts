@@ -8,7 +8,7 @@ import { usageError } from "./errors.ts";
 const placeGroup = "Which cluster:";
 const showGroup = "Everywhere:";
 
-/** --url, --token-file, --data: which cluster. */
+/** Adds the options that select a cluster. */
 export function placeOptions(command: Command): Command {
   return command
     .addOption(new Option("--url <url>", "address of a master (SKEIN_URL)").helpGroup(placeGroup))
@@ -34,7 +34,7 @@ export function showOptions(command: Command): Command {
     );
 }
 
-/** What every command that talks to a cluster takes. */
+/** Adds the options of every command that talks to a cluster. */
 export function clusterOptions(command: Command): Command {
   return showOptions(placeOptions(command));
 }
@@ -47,7 +47,7 @@ export function dryRunOption(command: Command): Command {
   return command.option("-n, --dry-run", "say what would be done, and do nothing");
 }
 
-/** Help that shows how it is used before it lists what there is. */
+/** Sets a command's description, with examples that appear before the list of options. */
 export function described(command: Command, text: string, examples: readonly string[]): Command {
   const [summary = ""] = text.split("\n");
   const lines = examples.map((example) => `  ${example}\n`).join("");
@@ -65,7 +65,7 @@ export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): (text: 
   };
 }
 
-/** A parser that knows its words: completion offers them. */
+/** A parser that lists its valid values for completion. */
 export interface WordParser {
   (text: string): string;
   readonly words: readonly string[];
@@ -79,7 +79,7 @@ export function oneOf(...words: readonly string[]): WordParser {
   return Object.assign(parse, { words });
 }
 
-/** Some of these words, with commas between. */
+/** Parses a comma-separated list of these words. */
 export function someOf(...words: readonly string[]): (text: string) => readonly string[] {
   return (text) => {
     const some = text.split(",");
@@ -88,7 +88,7 @@ export function someOf(...words: readonly string[]): (text: string) => readonly 
   };
 }
 
-/** Collects `name=value` of an option given several times, or once with commas. */
+/** Collects `name=value` pairs from a repeated or comma-separated option. */
 export function pairs(
   text: string,
   before: Readonly<Record<string, string>> = {},
@@ -101,7 +101,7 @@ export function pairs(
   return { ...before, ...Object.fromEntries(more) };
 }
 
-/** One `name=value` each time, whose value may hold anything. */
+/** Collects one `name=value` per occurrence, so the value may contain commas. */
 export function variable(
   text: string,
   before: Readonly<Record<string, string>> = {},
@@ -116,7 +116,7 @@ export function collected(text: string, before: readonly string[] = []): readonl
   return [...before, text];
 }
 
-/** A job's id or prefix as typed; a task's name is cut to its job where only a job makes sense. */
+/** Parses a job id or prefix, and rejects a task name. */
 export function jobArgument(text: string): string {
   const name = parseTaskName(text.toLowerCase());
   if (!name) throw badId(text);
@@ -124,7 +124,7 @@ export function jobArgument(text: string): string {
   throw usageError(`"${text}" names a task; a job is wanted here.`, `Leave out "/${name.task}".`);
 }
 
-/** JOB or JOB/TASK. */
+/** Parses JOB or JOB/TASK. */
 export function taskArgument(text: string): { readonly job: string; readonly task?: number } {
   const name = parseTaskName(text.toLowerCase());
   if (!name) throw badId(text);

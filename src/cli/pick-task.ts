@@ -1,4 +1,4 @@
-// JOB or JOB/TASK on a command line: which task is meant.
+// Resolves a JOB or JOB/TASK argument to one task.
 
 import type { Client, JobView, TaskView } from "../client/index.ts";
 import { usageError } from "./errors.ts";
@@ -9,7 +9,7 @@ interface CallOptions {
   readonly signal: AbortSignal;
 }
 
-/** The task that is named; of a job of one task the job's name will do. */
+/** Returns the named task. A job id is enough if the job has only one task. */
 export async function oneTask(
   client: Client,
   text: string,
@@ -26,7 +26,10 @@ export async function oneTask(
   );
 }
 
-/** The task of a job that deserves a look first: one that does not run, else one that failed. */
+/**
+ * Picks the most informative task: a failed one, then a waiting one, then any. `like` counts the tasks in its
+ * state.
+ */
 export async function tellingTask(
   client: Client,
   job: JobView,

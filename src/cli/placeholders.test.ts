@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { commandArguments } from "../protocol/command-line.ts";
 import { fillCommand } from "./placeholders.ts";
 
-/** What workers run: for each input the arguments, as they come from the job and its inputs. */
+/** Returns the arguments that a worker would run for each input. */
 async function ran(argv: readonly [string, ...string[]], items: readonly unknown[]) {
   const filled = await fillCommand(argv, items);
   const all: string[][] = [];

@@ -1,28 +1,28 @@
-// What stands for an input in the command of `skein map`, as GNU parallel has it:
+// Placeholders in the command of `skein map`, modeled on GNU parallel:
 //
 //   {}     the input            {.}    without its extension      {#}   its number, from 1
-//   {/}    its file's name      {/.}   the same, without it       {//}  its folder
-//   {name} {2}                  a column of --rows, by name or number; {name/} {2.} and so on work, too
+//   {/}    its file name        {/.}   the same, no extension     {//}  its folder
+//   {name} {2}                  a column of --rows, by name or number; {name/} {2.} and so on work too
 //
-// A worker only knows fields of an input (`fill` in protocol/model.ts). What a command asks for is worked out here, so
-// that a task that is tried again, in this job or in a new one, runs the same command: numbers of tasks change then.
+// A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
+// so that a retried task runs the same command even if a new job gives it another number.
 
 import type { Inputs } from "./inputs.ts";
 import { usageError } from "./errors.ts";
 
 export interface FilledCommand {
   readonly argv: readonly [string, ...string[]];
-  /** Left out where `{}` is all that the command asks for: every worker knows that. */
+  /** Undefined if the command uses only `{}`, which workers of every version support. */
   readonly fill: "fields" | undefined;
   readonly items: AsyncIterable<unknown>;
-  /** Words in braces that name no column, though there are columns. */
+  /** Names in braces that match no column. Empty unless the inputs are rows. */
   readonly unknown: readonly string[];
 }
 
 type Row = Readonly<Record<string, unknown>>;
 
 const marks = /\{([^{}]*)\}/g;
-/** Ends of marks, the longest first. */
+/** Placeholder suffixes, longest first. */
 const parts: readonly (readonly [end: string, of: (path: string) => string])[] = [
   ["/.", (path) => withoutExtension(baseName(path))],
   ["//", folderOf],
@@ -31,7 +31,7 @@ const parts: readonly (readonly [end: string, of: (path: string) => string])[] =
   ["", (path) => path],
 ];
 
-/** Looks at the first input: of rows, it says which columns there are. */
+/** Prepares the command and its inputs. The first input determines which columns exist. */
 export async function fillCommand(
   argv: readonly [string, ...string[]],
   inputs: Inputs["items"],
@@ -70,7 +70,7 @@ async function* filled(
   }
 }
 
-/** What `{mark}` is of an input; undefined when it has nothing of that name. */
+/** Returns the value of `{mark}` for an input, or undefined if the input has no such column. */
 function valueOf(item: unknown, mark: string): { readonly text: string } | undefined {
   for (const [end, of] of parts) {
     if (!mark.endsWith(end)) continue;
@@ -82,7 +82,7 @@ function valueOf(item: unknown, mark: string): { readonly text: string } | undef
 }
 
 function columnOf(item: unknown, name: string): { readonly value: unknown } | undefined {
-  // Of an input that is no row, it is the only column.
+  // An input that is not a row counts as column 1.
   if (name === "" || (!isRow(item) && !Array.isArray(item) && name === "1")) return { value: item };
   if (typeof item !== "object" || item === null) return undefined;
   if (!Array.isArray(item) && Object.hasOwn(item, name)) return { value: (item as Row)[name] };
@@ -100,7 +100,7 @@ function textOf(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-// ── paths, wherever they lie ─────────────────────────────────────────────────────────────
+// ── paths ────────────────────────────────────────────────────────────────────────────────
 
 function baseName(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);

@@ -1,5 +1,5 @@
-// The command tree. Only names and summaries are here: the module of a command is loaded when it is
-// used, so that help comes at once.
+// The command tree. It holds only names and summaries. Each command's module is imported on use, to keep
+// startup fast. To add a command, write its `define` function in commands/ and list it in `tree`.
 
 import { Command, CommanderError } from "commander";
 import type { Argument } from "commander";
@@ -153,12 +153,12 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
     await program.parseAsync(argv, { from: "user" }).catch((error: unknown) => {
       throw error instanceof CommanderError ? ofCommander(error, calledOf(program, argv)) : error;
     });
-    // A file that takes no more says so a turn later.
+    // A failed write to a file is reported on the next turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
     io.signal.throwIfAborted();
     return cli.exitCode;
   } catch (error) {
-    // What fails because nobody reads is no failure of its own.
+    // If stdout failed, report that instead of the errors it caused.
     const said = io.signal.aborted ? io.signal.reason : error;
     cli.progress("");
     cli.raw(describeError(said, cli.err, cli.flags.debug));
@@ -180,13 +180,13 @@ function earlyFlags(argv: readonly string[]): CliFlags {
   };
 }
 
-/** All commands with all that they take: for who goes through every one of them. */
+/** Builds the program with every command loaded, for tests that visit them all. */
 export function wholeProgram(cli: Cli): Promise<Command> {
   const names = Object.values(tree).flatMap((entries) => entries.map(({ name }) => name));
   return buildProgram(new Set(names), cli);
 }
 
-/** Only the commands in `wanted` are loaded; of the others it knows names and summaries. */
+/** Loads only the commands in `wanted`. The others get just a name and a summary. */
 async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Command> {
   const program = new Command("skein");
   described(program, "A master-worker cluster for TypeScript teams, from a laptop to a fleet.", [
@@ -201,7 +201,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     .configureOutput({
       writeOut: (text) => void cli.print(text),
       writeErr: (text) => void cli.raw(text),
-      // Told by runCli, as every other error.
+      // runCli prints these like any other error.
       outputError: () => {},
       getOutHelpWidth: () => cli.io.stdout.columns ?? 80,
       getErrHelpWidth: () => cli.io.stderr.columns ?? 80,
@@ -210,7 +210,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     })
     .configureHelp({
       styleTitle: (title) => cli.out.bold(title),
-      // "[options]" behind each would say nothing.
+      // Omit "[options]", which every command would show.
       subcommandTerm: (command) =>
         [command.name(), ...command.registeredArguments.map(argumentTerm)].join(" "),
     })
@@ -238,7 +238,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
   return program;
 }
 
-/** The command that is called, and for `help` the one that is asked about. */
+/** Returns the invoked command and, for `help`, its topic. */
 function commandNames(argv: readonly string[]): ReadonlySet<string> {
   const [first, second] = argv.filter((arg) => !arg.startsWith("-"));
   return new Set(
@@ -251,7 +251,7 @@ function argumentTerm(argument: Argument): string {
   return argument.required ? `<${name}>` : `[${name}]`;
 }
 
-/** The command that argv names, as far as it names one: "skein job list". */
+/** Returns the longest valid command path in argv, such as "skein job list". */
 function calledOf(program: Command, argv: readonly string[]): string {
   let command = program;
   let called = program.name();
@@ -264,7 +264,7 @@ function calledOf(program: Command, argv: readonly string[]): string {
   return called;
 }
 
-/** What other programs call it, or where it stands here. */
+/** Suggestions for commands that users know from other tools, or that are subcommands here. */
 const elsewhere: Readonly<Record<string, string>> = {
   cancel: "job cancel",
   down: "Ctrl-C, where `skein up` runs",
@@ -290,15 +290,12 @@ const elsewhere: Readonly<Record<string, string>> = {
 const invalid =
   /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;
 
-/**
- * Help that was asked for is no failure; a command line that was not understood is, and is told in our own words: what is
- * wrong, and what would be right.
- */
+/** Converts a Commander error into a clean exit (for --help) or a usage error with a hint. */
 function ofCommander({ code, message }: CommanderError, called: string): Error {
   if (code === "commander.helpDisplayed" || code === "commander.version") {
     return new Quit(exitCodes.ok);
   }
-  // The help itself says what is missing.
+  // Commander has printed the help, which shows what is missing.
   if (code === "commander.help") return new Quit(exitCodes.usage);
   const text = message.replace(/^error: /, "");
   const [, option, value, argument, right] = invalid.exec(text) ?? [];

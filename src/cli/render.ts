@@ -1,5 +1,4 @@
-// Text for people: tables, lists of fields, states. What a command prints with --json is not made
-// here.
+// Renders tables, field lists and states for the terminal. --json output does not pass through here.
 
 import { widthOf } from "./style.ts";
 import type { Style } from "./style.ts";
@@ -11,21 +10,21 @@ export interface Column<Row> {
   readonly align?: "right";
   /** May be cut to make the table fit the terminal. */
   readonly shrinks?: boolean;
-  /** Is left out where the terminal is too narrow for all; the table then says so. */
+  /** May be dropped if the terminal is too narrow. A note below the table says so. */
   readonly spare?: boolean;
-  /** Of the last column: sentences, which go on below where they are too long. */
+  /** Wraps long text onto more lines. Valid only for the last column. */
   readonly prose?: boolean;
 }
 
 const gap = "  ";
 const escape = String.fromCharCode(27);
-/** A colour's sequence, or a character. */
+/** Matches a color sequence or a single character. */
 const anyMark = new RegExp(`${escape}\\[[0-9;]*m|[^]`, "gu");
 const shrunkMin = 8;
 const proseMin = 24;
 const roomy = 24;
 
-/** A table whose lines fit the terminal, as far as columns that may shrink or go allow it. */
+/** Renders a table, shrinking or dropping columns where allowed to fit the terminal. */
 export function table<Row>(
   all: readonly Column<Row>[],
   rows: readonly Row[],
@@ -54,7 +53,7 @@ export function table<Row>(
     .join("");
 }
 
-/** Without the spare columns, from the last on, for which there is no room; cells that are very wide may be cut. */
+/** Drops spare columns from the right until the table fits, assuming that very wide cells will be truncated. */
 function fitting<Row>(
   all: readonly Column<Row>[],
   rows: readonly Row[],
@@ -75,7 +74,7 @@ function fitting<Row>(
   return columns;
 }
 
-/** Takes from the widest column that may shrink, one by one, until the line fits. */
+/** Narrows the widest shrinkable column, one character at a time, until the line fits. */
 function shrink<Row>(columns: readonly Column<Row>[], widths: number[], width: number): void {
   const total = () => widths.reduce((sum, one) => sum + one, 0) + gap.length * (widths.length - 1);
   while (total() > width) {
@@ -94,7 +93,7 @@ function fit(text: string, width: number, align: "right" | undefined, style: Sty
   return align === "right" ? " ".repeat(missing) + text : text + " ".repeat(missing);
 }
 
-/** Cut to so many columns; says so with an ellipsis. Colours stay, and end where they did. */
+/** Truncates text to `width` columns with an ellipsis, and keeps its color sequences. */
 export function cut(text: string, width: number, style: Style): string {
   if (widthOf(text) <= width) return text;
   const { ellipsis } = style.symbols;
@@ -107,10 +106,10 @@ export function cut(text: string, width: number, style: Style): string {
   return shown;
 }
 
-/** A value that is to be copied stays as it is, however wide. */
+/** A "verbatim" value is never wrapped, so that it can be copied. */
 export type Field = readonly [name: string, value: string | undefined, as?: "verbatim"];
 
-/** Names and values, one pair a line; fields without a value are left out. */
+/** Renders one name and value per line, omitting empty fields. */
 export function fields(pairs: readonly Field[], style: Style): string {
   const shown = pairs.filter(([, value]) => value !== undefined && value !== "");
   const width = Math.max(0, ...shown.map(([name]) => name.length));
@@ -127,7 +126,7 @@ export function fields(pairs: readonly Field[], style: Style): string {
     .join("");
 }
 
-/** A state of a job, task, worker or attempt, in its colour. The word is always there. */
+/** Colors the name of a state. The name is always shown, so color is never the only cue. */
 export function state(word: string, style: Style): string {
   const paints: Record<string, (text: string) => string> = {
     succeeded: style.green,

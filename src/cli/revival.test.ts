@@ -7,7 +7,7 @@ import type { Post } from "./revival.ts";
 const killed: Exit = { code: 1, how: "killed by SIGKILL" };
 const refused: Exit = { code: 5, how: "exit code 5" };
 
-/** A post whose processes end when the test says so. */
+/** A master or worker whose process exits when the test says so. */
 class FakePost implements Post {
   readonly kind: Post["kind"];
   readonly id: string;
@@ -57,7 +57,7 @@ function revive(posts: readonly FakePost[], soundMs = 60_000) {
     timing: { firstMs: 1, maxMs: 4, soundMs },
   });
   for (const post of posts) revival.watch(post);
-  /** The process of this post ends, and the next one is there. */
+  /** Ends the current process and waits for the restart. */
   const again = async (post: FakePost, exit = killed) => {
     const { starts } = post;
     post.end(exit);
@@ -85,7 +85,7 @@ test("it is over when none of a kind can be brought back, with the last one's ex
   const posts = ["w1", "w2"].map((id) => new FakePost("worker", id));
   const [first, second] = posts as [FakePost, FakePost];
   const { revival, again, waits } = revive([...posts, new FakePost("master", "m1")]);
-  // One worker goes on being tried for as long as the other works.
+  // One worker keeps being restarted as long as the other is running.
   for (let n = 0; n < 2 * failuresMax; n++) await again(first);
   for (let n = 1; n < failuresMax; n++) await again(second);
   second.end(refused);

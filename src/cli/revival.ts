@@ -1,31 +1,31 @@
-// Processes of `skein up` that die are started again, so that a cluster lives on without anybody who watches it.
+// Restarts the processes of `skein up` when they die, so that a cluster can run unattended.
 //
-//   V1. Only what dies is started again: a worker that was drained has left, and stays away.
-//   V2. Each try waits longer than the one before. A process that has worked for a while begins anew.
-//   V3. When no master, or no worker, can be brought back, that is told once: whoever runs `up` as a service starts all of
-//       it again then, and its log says why.
+// - A drained worker has left on purpose and is not restarted.
+// - The delay doubles with each failure, and resets once the process has run for a while.
+// - If all masters or all workers keep failing, `up` reports it once and exits. A service manager can then
+//   restart the whole cluster, and its log shows why.
 
 import { delay } from "../lib/abort.ts";
 import { defer } from "../sdk/deferred.ts";
 import type { Child, Exit } from "./children.ts";
 
-/** One master or worker, whatever process does its work at the moment. */
+/** A master or worker, across restarts of its process. */
 export interface Post {
   readonly kind: "master" | "worker";
   readonly id: string;
   readonly child: Child;
-  /** A new process with the same name, folder and address. */
+  /** Starts a new process with the same name, folder and address. */
   startAgain(): Child;
 }
 
 export interface RevivalOptions {
-  /** All of the cluster. */
+  /** Returns all masters and workers. */
   readonly posts: () => readonly Post[];
-  /** `waitMs`: until the next try; undefined where there is none. */
+  /** `waitMs` is the delay before the restart, or undefined if there will be none. */
   readonly onEnd: (child: Child, exit: Exit, waitMs: number | undefined) => void;
   readonly onLeave: (child: Child) => void;
   readonly onBack: (post: Post) => void;
-  /** The cluster ends. */
+  /** Aborted when the cluster shuts down. */
   readonly signal: AbortSignal;
   readonly timing?: RevivalTiming;
 }
@@ -33,22 +33,22 @@ export interface RevivalOptions {
 export interface RevivalTiming {
   readonly firstMs: number;
   readonly maxMs: number;
-  /** Who has worked for so long is sound. */
+  /** A process that has run this long counts as healthy. */
   readonly soundMs: number;
 }
 
-/** Failures one after the other until a process counts as not to be brought back. */
+/** After this many consecutive failures, a process counts as unrecoverable. */
 export const failuresMax = 5;
 const usual: RevivalTiming = { firstMs: 500, maxMs: 60_000, soundMs: 60_000 };
 
 interface Health {
   failures: number;
-  /** Undefined while it does not work. */
+  /** Undefined while the process is down or starting. */
   readyAt: number | undefined;
 }
 
 export class Revival {
-  /** Resolves when a kind has nobody left who could be brought back (V3). */
+  /** Resolves when all masters or all workers are unrecoverable. */
   readonly lost: Promise<{ readonly kind: Post["kind"]; readonly exit: Exit }>;
   readonly #lost = defer<{ readonly kind: Post["kind"]; readonly exit: Exit }>();
   readonly #o: RevivalOptions;
@@ -61,10 +61,10 @@ export class Revival {
     this.lost = this.#lost.promise;
   }
 
-  /** Of a process that is ready. */
+  /** Starts supervising a process that is ready. */
   watch(post: Post): void {
     this.#health.set(post, { failures: 0, readyAt: performance.now() });
-    void this.#keep(post).catch(() => {}); // all of it ends
+    void this.#keep(post).catch(() => {}); // aborted by shutdown
   }
 
   async #keep(post: Post): Promise<void> {
@@ -97,7 +97,7 @@ export class Revival {
         health.readyAt = performance.now();
         this.#o.onBack(post);
       },
-      () => {}, // it has exited, and the loop above sees that
+      () => {}, // the child exited, which `#keep` handles
     );
   }
 

@@ -1,5 +1,5 @@
-// What --rows reads: a table as text, a JSON array, or a JSON value a line. What a file holds is told by its beginning,
-// not by its name: a .json may well be lines, and a .txt a table.
+// Reads --rows: delimited text, a JSON array, or JSON lines. The format is detected from the content, because
+// a .json file may hold lines and a .txt file may hold a table.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { decoded } from "./decoded.ts";
@@ -9,9 +9,9 @@ import { jsonLines, jsonProblem, parses } from "./json-lines.ts";
 import { tableRows } from "./table-text.ts";
 import type { TableOptions } from "./table-text.ts";
 
-/** So much is looked at before anything is read as a table. */
+/** How much text is read to detect the format. */
 const headChars = 64 * 1_024;
-/** How files of Excel begin, the new and the old. */
+/** The signatures of .xlsx and .xls files. */
 const workbooks = ["PK\u0003\u0004", "\u00d0\u00cf\u0011"];
 
 export async function* rowsOf(
@@ -46,7 +46,7 @@ export async function* rowsOf(
   yield* tableRows(head, chunks, { name, ...options });
 }
 
-/** One array of rows, or a row as an array on each line. */
+/** Reads either one array of rows, or one array per line. */
 function jsonArrays(text: string, name: string): Iterable<unknown> | AsyncIterable<unknown> {
   if (!parses(text) && parses(firstLine(text))) return jsonLines(text, name);
   return parsed(text, name) as unknown[];

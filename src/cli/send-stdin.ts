@@ -1,8 +1,8 @@
-// The stdin of `skein run` on its way to the cluster: stored in pieces, before the command starts, so that each attempt
-// has it from its beginning, and however much it is, little of it is in memory.
+// Uploads the stdin of `skein run` in pieces before the command starts. Every attempt can then read it from
+// the beginning, and memory use does not grow with its size.
 //
-// It is read as ssh reads it, unless nobody seems to send anything: what never ends must not keep the command waiting in
-// silence. Whoever knows better says --stdin or -n.
+// Like ssh, `skein run` reads stdin by default. It skips a pipe that appears idle, which would block the
+// command forever. --stdin and -n override the guess.
 
 import { createHash } from "node:crypto";
 import type { Client } from "../client/index.ts";
@@ -15,21 +15,21 @@ import type { Cli } from "./cli.ts";
 import type { StdinSource } from "./stdin-source.ts";
 
 export interface StdinOptions {
-  /** True: it is meant, wait for it. False: leave it alone. */
+  /** True always waits for stdin, false never reads it, and undefined guesses. */
   readonly stdin?: boolean | undefined;
   readonly signal: AbortSignal;
 }
 
-/** So long a pipe that nobody seems to write into may be silent at first. */
+/** How long to wait for the first byte from a pipe with no known writer. */
 const idleMs = 1_000;
-/** Over ssh it is not known who writes. */
+/** The wait is longer over ssh, where the writer cannot be inspected. */
 const idleRemoteMs = 10_000;
-/** After that a person is told what is waited for. */
+/** After this long, a message explains the wait. */
 const tellMs = 3_000;
 
 const unknownPipe: StdinSource = { kind: "pipe", fed: true, loop: false, remote: false };
 
-/** Undefined where the command gets none. */
+/** Returns undefined if the command gets no stdin. */
 export async function sendStdin(
   cli: Cli,
   client: Client,
@@ -64,7 +64,7 @@ export async function sendStdin(
   return pieces.length > 0 ? pieces : undefined;
 }
 
-/** Nothing is lost without a word: whoever sends after all is told that it came too late. */
+/** Warns if data arrives after stdin was skipped, so that it is not lost silently. */
 function sayLate(cli: Cli, first: Promise<IteratorResult<unknown>>): void {
   const late =
     "Something came on stdin after the command had begun without it. --stdin waits for it.";
@@ -89,7 +89,7 @@ async function isSilent(
   }
 }
 
-/** Says what is waited for when it takes long. */
+/** Awaits `storing`, and explains the wait if it is long. */
 async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Promise<T> {
   const stop = new AbortController();
   delay(tellMs, AbortSignal.any([signal, stop.signal])).then(

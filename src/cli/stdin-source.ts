@@ -1,22 +1,25 @@
-// Where stdin comes from, as far as the system tells: by this `skein run` knows whether it is meant to read it.
+// Detects where stdin comes from, so that `skein run` can decide whether to read it.
 //
-// A pipe that nobody closes is common: a program that starts this one, a runner of tests, ssh without -n. A pipe of a
-// shell has a process that writes into it as its stdout. Only Linux tells; elsewhere the kind of the pipe must do.
+// Parent programs, test runners and ssh without -n often leave an unused pipe open. In a shell pipeline, by
+// contrast, the pipe is another process's stdout. Only Linux exposes that. Elsewhere the pipe's type decides.
 
 import { fstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { resolve } from "node:path";
 
 export type StdinSource =
   | { readonly kind: "none" }
-  /** `begun`: somebody has read a part of it, as the shell does whose loop it feeds. `left`: bytes that follow. */
+  /**
+   * `begun` means that part of the file was already read, as in a shell loop. `left` counts the remaining
+   * bytes.
+   */
   | { readonly kind: "file"; readonly begun: boolean; readonly left: number }
   | {
       readonly kind: "pipe";
-      /** A process of a pipeline may write into it, however late. */
+      /** A process in a pipeline may still write to the pipe. */
       readonly fed: boolean;
-      /** It seems to feed a loop of the shell that started this. */
+      /** The pipe appears to feed a loop in the parent shell. */
       readonly loop: boolean;
-      /** Started by sshd: whoever writes is on another machine. */
+      /** The parent is sshd, so the writer is on another machine. */
       readonly remote: boolean;
     };
 
@@ -39,7 +42,7 @@ export function stdinSource(): StdinSource {
   };
 }
 
-/** A shell that has read something, and whose script, where that can be seen, has a `read` in it. */
+/** Whether the process is a shell that has read something, and whose script, if any, uses `read`. */
 function mayLoop(shell: string): boolean {
   if (!shells.test(nameOf(shell)) || /^rchar: 0$/m.test(read(`/proc/${shell}/io`))) return false;
   const [, ...words] = read(`/proc/${shell}/cmdline`)
@@ -62,12 +65,12 @@ function hasWriter(pipe: string): boolean {
   return processes.some((id) => linkOf(id, 1) === pipe || linkOf(id, 2) === pipe);
 }
 
-/** "pipe:[4711]"; undefined where it cannot be told. */
+/** Reads a /proc link, such as "pipe:[4711]". Returns undefined if it is unavailable. */
 function linkOf(id: string, what: number | "cwd"): string | undefined {
   try {
     return readlinkSync(`/proc/${id}/${what === "cwd" ? what : `fd/${what}`}`);
   } catch {
-    // Another system, another user's process, or one that has ended.
+    // This is not Linux, or the process has exited or belongs to another user.
     return undefined;
   }
 }
@@ -80,7 +83,7 @@ function read(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {
-    // Another system.
+    // Only Linux has these files.
     return "";
   }
 }

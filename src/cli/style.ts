@@ -1,4 +1,4 @@
-// Colours and symbols: whether a stream gets them, decided for stdout and stderr apart.
+// Chooses colors and symbols, separately for stdout and stderr.
 
 import type { Io, Sink } from "./io.ts";
 
@@ -10,7 +10,7 @@ export interface StyleFlags {
 type Paint = (text: string) => string;
 
 export interface Style {
-  /** Columns that a line may take: those of the terminal; without one there is no end. */
+  /** The terminal's width, or Infinity without a terminal. */
   readonly width: number;
   readonly colours: boolean;
   readonly red: Paint;
@@ -23,7 +23,7 @@ export interface Style {
 }
 
 export interface Symbols {
-  /** These three in their colours. */
+  /** `ok`, `fail` and `warn` are already colored. */
   readonly ok: string;
   readonly fail: string;
   readonly warn: string;
@@ -32,7 +32,7 @@ export interface Symbols {
   readonly arrow: string;
   readonly barFull: string;
   readonly barEmpty: string;
-  /** From low to high. */
+  /** Sparkline characters, from low to high. */
   readonly ramp: string;
 }
 
@@ -82,7 +82,7 @@ export function styleFor(sink: Sink, env: Io["env"], flags: StyleFlags): Style {
   };
 }
 
-/** The flag wins, then FORCE_COLOR, then NO_COLOR and SKEIN_NO_COLOR, then what the stream is. */
+/** Precedence: --no-color, FORCE_COLOR, NO_COLOR or SKEIN_NO_COLOR, and then whether the stream is a terminal. */
 function hasColours(sink: Sink, env: Io["env"], flags: StyleFlags): boolean {
   if (flags.noColor) return false;
   const forced = env["FORCE_COLOR"];
@@ -91,9 +91,7 @@ function hasColours(sink: Sink, env: Io["env"], flags: StyleFlags): boolean {
   return env["TERM"] !== "dumb" && sink.isTTY;
 }
 
-/**
- * A locale that is set and not UTF-8 cannot show the symbols; one that is not set most often can.
- */
+/** A non-UTF-8 locale cannot show the symbols. With no locale set, the terminal usually can. */
 function readsUnicode(env: Io["env"]): boolean {
   if (env["TERM"] === "dumb" || env["TERM"] === "linux") return false;
   const locale = env["LC_ALL"] || env["LC_CTYPE"] || env["LANG"];
@@ -106,7 +104,7 @@ export function plainText(text: string): string {
   return text.replace(escapes, "");
 }
 
-/** Columns that a text takes in a terminal, near enough: colours take none. */
+/** Approximates a text's width in a terminal, ignoring color sequences. */
 export function widthOf(text: string): number {
   return Array.from(plainText(text)).length;
 }

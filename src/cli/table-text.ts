@@ -1,5 +1,5 @@
-// Tables as text: comma, semicolon, tab or pipe between cells, names in the first row. Quotes and line ends are the
-// business of csv-parse; which separator it is, and whether a row fits its names, is said here.
+// Reads tables delimited by commas, semicolons, tabs or pipes. csv-parse handles quotes and line endings.
+// This file detects the separator and checks each row against the header.
 
 import { pipeline, Readable } from "node:stream";
 import type { Options } from "csv-parse";
@@ -9,7 +9,7 @@ import { usageError } from "./errors.ts";
 export interface TableOptions {
   readonly name: string;
   readonly separator?: string | undefined;
-  /** False: there are no names, and rows are lists of cells. */
+  /** Without a header, each row is an array of cells. */
   readonly header: boolean;
 }
 
@@ -20,14 +20,14 @@ const separators: Readonly<Record<string, string>> = {
   "|": "pipe",
 };
 const headRows = 50;
-/** A mark that no text has: all of a line is one cell. */
+/** A separator that does not occur in text, so that each line is one cell. */
 const noSeparator = "\u001f";
 
 const lenient = {
   bom: true,
-  // "a, b" has no blank before b, unless it stands in quotes.
+  // Spaces around a cell are dropped unless they are quoted.
   trim: true,
-  // Files that several programs wrote have several kinds.
+  // A file written by several programs can mix line endings.
   record_delimiter: ["\r\n", "\n", "\r"],
   relax_quotes: true,
   relax_column_count: true,
@@ -40,19 +40,19 @@ interface Line {
   readonly info: { readonly lines: number };
 }
 
-/** Rows as objects of texts, by the names in the first row. `head` is the text's beginning, `rest` what follows. */
+/** Yields rows as objects of strings, keyed by the header. The text is `head` followed by `rest`. */
 export async function* tableRows(
   head: string,
   rest: AsyncIterable<string>,
   options: TableOptions,
 ): AsyncGenerator<unknown> {
   const { parse } = await import("csv-parse");
-  // So Excel says which separator it is.
+  // Excel declares the separator in a "sep=" line.
   const said = /^\ufeff?"?sep=(.)"?\r?\n/i.exec(head);
   const text = said ? head.slice(said[0].length) : head;
   const delimiter = options.separator ?? said?.[1] ?? (await separatorOf(text, options.name));
   const parser = parse({ ...lenient, delimiter, info: true });
-  // What goes wrong is thrown where the rows are read.
+  // Errors surface in the loop that reads the rows.
   pipeline(Readable.from(joined(text, rest)), parser, () => {});
   let names: readonly string[] | undefined;
   try {
@@ -74,7 +74,7 @@ async function* joined(head: string, rest: AsyncIterable<string>): AsyncGenerato
   yield* rest;
 }
 
-/** The separator that cuts most rows into equally many cells, of several the one that makes more of them. */
+/** Picks the separator that gives the most rows an equal cell count. On a tie, more cells win. */
 async function separatorOf(head: string, name: string): Promise<string> {
   const { parse } = await import("csv-parse/sync");
   const tried = Object.keys(separators).map((delimiter) => {
@@ -83,11 +83,12 @@ async function separatorOf(head: string, name: string): Promise<string> {
     try {
       parse(head, { ...lenient, delimiter, to: headRows, on_record });
     } catch {
-      // The head may end within quotes: the rows before count.
+      // The head may end inside quotes. The rows before that still count.
     }
     const width = mostCommon(widths);
     const fitting = widths.filter((one) => one === width).length / Math.max(1, widths.length);
-    // One that the first row lacks parts nothing, unless most others have it: then that row is a title, and is refused.
+    // A separator missing from the first row counts only if most rows have it. That row is then a title, and
+    // is rejected.
     const parts = width > 1 && ((widths[0] ?? 0) > 1 || fitting >= 0.5);
     return { delimiter, width, fitting: parts ? fitting : 0 };
   });
@@ -103,7 +104,7 @@ async function separatorOf(head: string, name: string): Promise<string> {
   return best.delimiter;
 }
 
-/** Of several that are as common the largest. */
+/** On a tie, returns the largest width. */
 function mostCommon(widths: readonly number[]): number {
   const times = new Map<number, number>();
   for (const width of widths) times.set(width, (times.get(width) ?? 0) + 1);
@@ -111,7 +112,7 @@ function mostCommon(widths: readonly number[]): number {
   return first?.[0] ?? 0;
 }
 
-/** A last column may be without a name, where its cells are empty as well: some programs end each line so. */
+/** Allows unnamed trailing columns, because some programs end each line with a separator. */
 function checkNames(record: readonly string[], name: string): readonly string[] {
   const names = record.slice(0, record.findLastIndex((cell) => cell !== "") + 1);
   const nameless = names.indexOf("");

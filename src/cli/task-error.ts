@@ -1,15 +1,15 @@
-// What a task's error says, in one line and in many.
+// Formats a task's error for display.
 
 import type { TaskError } from "../protocol/model.ts";
 
-/** The error of an outcome as it came over the wire; undefined when there is none. */
+/** Narrows an outcome's `error` field. Returns undefined if there is no error. */
 export function taskError(value: unknown): TaskError | undefined {
   if (typeof value !== "object" || value === null || !("message" in value)) return undefined;
-  // Written by a slot or a master of ours.
+  // Skein's own slot or master wrote the value.
   return value as TaskError;
 }
 
-/** What the error itself says better. */
+/** Reasons that add nothing to the error's message. */
 const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load_error"]);
 
 /** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
@@ -23,7 +23,7 @@ export function errorText(error: TaskError | undefined, reason: string | null): 
   return error.exitCode === undefined ? error.message : `exit code ${error.exitCode}`;
 }
 
-/** Whether a command came to this end by itself: nobody timed it out, cancelled or lost it. */
+/** Whether the command ended on its own, as opposed to being timed out, cancelled or lost. */
 export function isOwnExit(reason: string | null): boolean {
   return reason === "exit" || reason === "crashed";
 }

@@ -60,7 +60,7 @@ describe("what a task printed, on a terminal", () => {
         const text = parts.join("");
         expect(shown(text, cutAt)).toBe(shown(text));
         const plain = shown(text).split(esc);
-        // Behind each escape: a colour. Nothing else that is no text.
+        // Every remaining escape starts a color, and no other control characters remain.
         for (const after of plain.slice(1)) expect(after).toMatch(/^\[[0-9;:]*m/);
         const codes = Array.from(plain.join(""), (char) => char.codePointAt(0) ?? 0);
         const steers = (code: number) => code < 0x20 || (code >= 0x7f && code <= 0x9f);
@@ -90,7 +90,7 @@ describe("names, labels and errors", () => {
       expect(all).not.toContain("\u0007");
       expect(all).toContain("red 🧵 שלום");
     }
-    // Into a file it goes as it is.
+    // Output to a file is not filtered.
     expect((await cluster.run("job get 4f2a")).stdout).toContain(evil);
   });
 });

@@ -1,5 +1,5 @@
-// What a task printed, for a terminal: colours stay, whatever else would steer the terminal goes. A log must not be able
-// to move the cursor over what stands there, to set a title, or to have the terminal answer as if the user had typed.
+// Removes all terminal control sequences except colors from task output. A log must not be able to overwrite
+// the screen, set the title, or make the terminal respond as if the user had typed.
 
 const esc = 0x1b;
 const bell = 0x07;
@@ -12,14 +12,14 @@ const paramsMax = 64;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Names, labels and errors are anybody's words too. */
+/** Filters a string. Names, labels and errors are untrusted too. */
 export function terminalText(text: string): string {
   return decoder.decode(new TerminalText().push(encoder.encode(text)));
 }
 
 type State = "text" | "escape" | "between" | "sequence" | "string" | "string escape" | "lead";
 
-/** Sequences may be cut anywhere between two pushes. */
+/** A streaming filter. A sequence may be split across pushes. */
 export class TerminalText {
   #state: State = "text";
   #params: number[] = [];
@@ -31,7 +31,7 @@ export class TerminalText {
   }
 
   #take(byte: number, out: number[]): void {
-    // No sequence goes over the end of a line: one that never ends must not swallow the rest.
+    // A newline ends any sequence, so that an unterminated one cannot swallow the remaining output.
     if (byte === newline && this.#state !== "lead") this.#state = "text";
     switch (this.#state) {
       case "text":
@@ -90,7 +90,7 @@ export class TerminalText {
     }
     this.#state = "text";
     if (byte === esc) this.#state = "escape";
-    // m with digits, ; and : only: a colour.
+    // A color sequence ends with "m" and contains only digits, ";" and ":".
     const isColour = byte === 0x6d && this.#params.every((param) => param >= 0x30 && param <= 0x3b);
     if (isColour) out.push(esc, 0x5b, ...this.#params, byte);
   }

@@ -136,7 +136,7 @@ describe("a cluster of three masters", () => {
     up.child.kill("SIGTERM");
     expect(await up.exit()).toBe(0);
     expect(up.pids().filter(isAlive)).toEqual([]);
-    // Started again, the first election is of the next term: nobody was elected while they ended.
+    // The term rises by exactly one, which shows that there was no election during shutdown.
     await using again = await startUp("g", []);
     expect((await leaderIn()).term).toBe(after.term + 1);
     again.child.kill("SIGTERM");

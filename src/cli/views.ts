@@ -1,4 +1,4 @@
-// What several commands say of jobs: counts, next steps, the short line after a change.
+// Task counts and suggested next steps, shared by the commands that show jobs.
 
 import type { JobView, TaskView } from "../client/index.ts";
 import { count, shortId } from "./format.ts";
@@ -23,7 +23,7 @@ export function lostTasks({ counts }: Pick<JobView, "counts">): number {
   return counts.failed + counts.cancelled;
 }
 
-/** "3 ready, 2 assigned, 995 succeeded": what there is none of is left out. */
+/** Formats the nonzero counts: "3 ready, 2 assigned, 995 succeeded". */
 export function countsText(counts: JobView["counts"], style: Style): string {
   const words = ["waiting", "ready", "backoff", "assigned", "succeeded", "failed", "cancelled"];
   const all: Readonly<Record<string, number>> = counts;
@@ -39,7 +39,7 @@ export interface FailedJob {
   readonly counts: Pick<JobView["counts"], "failed" | "cancelled">;
 }
 
-/** What to do about a job that did not succeed. */
+/** Suggests commands for a job that did not succeed. */
 export function failedSteps(job: FailedJob): readonly Step[] {
   const id = shortId(job.id);
   const bad = job.counts.failed > 0 ? "failed" : "cancelled";

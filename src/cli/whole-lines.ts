@@ -1,5 +1,5 @@
-// skein results --whole: lines of a job and of its retries as one. A retry has the inputs of the tasks that did not
-// succeed, in rising order: so where a line says that its task is lost, the next line of the retry takes its place.
+// Merges the results of a job and its retries, for `skein results --whole`. A retry holds the inputs of the
+// unsuccessful tasks in order, so each unsuccessful line is replaced by the retry's next line.
 
 /**
  * One line for each task of the first job.
@@ -16,7 +16,7 @@ export async function* wholeLines(
   try {
     for await (const line of linesOf(job)) {
       const again = retries.length > 0 && isLost(line) ? await repeated.next() : undefined;
-      // A retry that was cancelled while it was made lacks the last tasks: these are as they were.
+      // A retry that was cancelled during its creation lacks the last tasks, which keep their original lines.
       yield again?.value ?? line;
     }
   } finally {
@@ -24,7 +24,7 @@ export async function* wholeLines(
   }
 }
 
-/** Whether the task did not succeed. One whose result alone is gone did: no retry has it. */
+/** Whether the task did not succeed. A task whose result is merely gone did succeed, so no retry includes it. */
 function isLost(line: string): boolean {
   if (!line.startsWith("@")) return false;
   const note = JSON.parse(line.slice(1)) as { readonly state?: string; readonly gone?: boolean };

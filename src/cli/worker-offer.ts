@@ -1,9 +1,9 @@
-// What a worker on this machine is called, and what it offers, in words.
+// The default id of a local worker, and a description of the resources it offers.
 
 import { hostname } from "node:os";
 import { amount } from "./format.ts";
 
-/** The host's name, as far as it can be a worker's. */
+/** Returns the host name, sanitized to be a valid id. */
 export function idOfHost(): string {
   const name = hostname().replace(/[^A-Za-z0-9_.:@#-]/g, "-");
   return /^[A-Za-z0-9_]/.test(name) ? name.slice(0, 120) : "worker";

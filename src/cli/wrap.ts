@@ -1,11 +1,11 @@
-// Sentences and next steps in a terminal: broken at spaces, and never inside a command that is to be copied.
+// Wraps messages and suggested commands at spaces, but never inside a command that the user may copy.
 
 import { widthOf } from "./style.ts";
 import type { Style } from "./style.ts";
 
 /**
- * Lines of at most `width` columns, each behind the spaces that `text` begins with. What stands in backticks is not
- * broken, nor is a word that is wider: both must be copied whole.
+ * Wraps text to `width` columns, keeping its indentation. Text in backticks and overlong words are not
+ * broken.
  */
 export function wrapped(text: string, width: number): string[] {
   if (widthOf(text) <= width) return [text];
@@ -22,10 +22,10 @@ export function wrapped(text: string, width: number): string[] {
   return [...lines, line];
 }
 
-/** A command worth typing next, and what it is for. */
+/** A suggested next command and its purpose. */
 export type Step = readonly [what: string, command: string];
 
-/** On one line if that fits, else on a line each. */
+/** Puts the steps on one line if they fit, and otherwise on one line each. */
 export function stepLines(steps: readonly Step[], width: number): string[] {
   const all = steps.map(([what, command]) => `${what}: ${command}`).join("   ");
   if (widthOf(all) <= width) return [all];
@@ -33,7 +33,7 @@ export function stepLines(steps: readonly Step[], width: number): string[] {
   return steps.map(([what, command]) => `${`${what}:`.padEnd(room)} ${command}`);
 }
 
-/** The same as text of whole lines. */
+/** Like `stepLines`, joined into newline-terminated text. */
 export function stepsText(steps: readonly Step[], style: Style): string {
   return stepLines(steps, style.width)
     .map((line) => `${line}\n`)

@@ -1,6 +1,6 @@
 import { defineTask } from "skein";
 
-/** Fails on one worker, whatever it is given, and elsewhere for one input of a hundred. */
+/** Always fails on one worker, and fails for one input in a hundred on the others. */
 export const shade = defineTask({
   name: "shade",
   run: (frame: number, ctx) => {

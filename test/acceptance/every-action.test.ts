@@ -1,4 +1,4 @@
-// Acceptance 7 of the reference user-experience.md: what the dashboard does, the command line does too, by the same API.
+// Checks that the command line can do everything the dashboard does, through the same API.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
@@ -14,7 +14,7 @@ import { chromiumFound, Dashboard } from "../browser/dashboard.fixture.ts";
 import { operationOf, operationsByCall } from "../operations.ts";
 import { until } from "../processes/process-cluster.ts";
 
-/** Operations that no command asks for, and why. */
+/** Operations that no command calls, and why. */
 const withoutCommand: Readonly<Record<string, string>> = {
   openapi: "for programs that make other programs",
   reference: "the same for people: a page of the master",
@@ -37,14 +37,14 @@ const withoutPage: Readonly<Record<string, string>> = {
   cancelTask: "a job is cancelled as a whole; of one task the page shows the command",
 };
 
-/** No worker has one: what needs it waits. */
+/** No worker has a GPU, so a task that needs one waits. */
 const gpu = { amounts: { gpu: 1_000 } };
 
-/** It starts a process of the cluster, or goes on until it is left: that it is understood is enough. */
+/** Commands that run until stopped. They are only parsed. */
 const goesOn = /^skein (worker|master|watch)( -|$)| -f/;
 
 describe.skipIf(chromiumFound === undefined)(
-  "acceptance 7: every action of the dashboard has its equal in CLI and API (skipped without Chromium)",
+  "every action of the dashboard has its equal in CLI and API (skipped without Chromium)",
   () => {
     let dashboard: Dashboard;
     let asked: Set<string>;
@@ -62,7 +62,7 @@ describe.skipIf(chromiumFound === undefined)(
       await dashboard[Symbol.asyncDispose]();
     });
 
-    /** The operations that a command line asks for. */
+    /** Returns the API operations that a command line calls. */
     async function operationsOf(line: string): Promise<readonly string[]> {
       asked.clear();
       const { code, stderr } = await run(line.replace(/^skein /, ""), { env });
@@ -132,7 +132,7 @@ describe.skipIf(chromiumFound === undefined)(
   },
 );
 
-/** Every command that asks a master, in an order in which none spoils the next. */
+/** Every command that calls a master, ordered so that none interferes with the next. */
 const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein version",
   "skein status",
@@ -166,7 +166,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein ui --no-open",
 ];
 
-/** What `skein watch` asks for until it is left. */
+/** Collects the operations that `skein watch` calls. */
 async function watched(env: Readonly<Record<string, string>>, asked: Set<string>) {
   asked.clear();
   const io = fakeIo({ env });
@@ -189,7 +189,7 @@ async function operations(dashboard: Dashboard) {
   );
 }
 
-/** Methods of the client that sources call. */
+/** Lists the client methods that the sources under `path` call. */
 function callsIn(path: string): readonly string[] {
   const folder = fileURLToPath(new URL(path, import.meta.url));
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
@@ -200,7 +200,7 @@ function callsIn(path: string): readonly string[] {
   return [...new Set(calls.map(([, name = ""]) => name))];
 }
 
-/** What a screen names behind "as CLI". */
+/** Returns the commands in a screen's "as CLI" dialog. */
 async function commandsOn(page: Page, url: string): Promise<readonly string[]> {
   await page.goto(url);
   await page.getByRole("heading", { level: 1 }).waitFor();
@@ -210,7 +210,7 @@ async function commandsOn(page: Page, url: string): Promise<readonly string[]> {
   return dialog.locator("dd code").allInnerTexts();
 }
 
-/** Whether the program takes a command line, without doing what it says. */
+/** Parses a command line without running it. */
 async function isUnderstood(line: string): Promise<boolean> {
   const stop = new Error("understood");
   const program = await wholeProgram(
@@ -226,7 +226,7 @@ async function isUnderstood(line: string): Promise<boolean> {
   );
 }
 
-/** An address that hands all on to a master, and notes which operations those are. */
+/** Starts a proxy to a master that records the operations it forwards. */
 async function listen(master: string, asked: Set<string>) {
   const server = createServer((incoming, answer) => {
     const { method = "", url = "", headers } = incoming;

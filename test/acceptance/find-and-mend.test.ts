@@ -1,5 +1,4 @@
-// Acceptance 2 and 3 of the reference user-experience.md: finding out what is wrong, and doing something about it, in the
-// dashboard and by one command.
+// Checks that a user can find a problem and fix it, both in the dashboard and with one command.
 
 import type { Locator, Page } from "playwright-core";
 import type { Skein } from "skein";
@@ -28,13 +27,13 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     expect(await dashboard.complained()).toEqual([]);
   });
 
-  /** One command line, as somebody types it. */
+  /** Runs a command line as a user would type it. */
   const cli = (line: string) => {
     const { url, token } = dashboard.cluster;
     return run(line, { env: { SKEIN_URL: url, SKEIN_TOKEN: token } });
   };
 
-  describe("acceptance 2: from the first page in at most three clicks, and by one command", () => {
+  describe("from the first page in at most three clicks, and by one command", () => {
     test("why a task waits", async () => {
       const { id } = await dashboard.job("true", { needs: { amounts: { gpu: 1_000 } } });
       const clicks = new Clicks(await dashboard.page());
@@ -73,7 +72,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     });
   });
 
-  describe("acceptance 3: one action, and how many is said before", () => {
+  describe("one action, and how many is said before", () => {
     test("only what failed of a thousand tasks is tried again", async () => {
       const dry = await cli(`job retry ${film} --dry-run`);
       expect(dry.stderr).toContain("Would retry 10 tasks");
@@ -142,7 +141,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     Promise.all(ids.map(async (id) => (await dashboard.client.job(id)).state));
 });
 
-/** A person who counts. */
+/** Clicks on a page and counts the clicks. */
 class Clicks {
   readonly page: Page;
   count = 0;

@@ -1,4 +1,4 @@
-// Acceptance 4 and 6 of the reference user-experience.md: a worker dies, leaders die, and whoever watches misses nothing.
+// Checks that readers miss no logs or events when workers and leaders die.
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     await dashboard[Symbol.asyncDispose]();
   });
 
-  test("acceptance 4: what a task printed is there when its worker was killed and its disk is gone, by API, CLI and page", async () => {
+  test("what a task printed is there when its worker was killed and its disk is gone, by API, CLI and page", async () => {
     const lines = Array.from({ length: 50 }, (_, i) => `line ${i}`);
     const script = "i=0; while [ $i -lt 50 ]; do echo line $i; i=$((i+1)); done; sleep 600";
     const { id } = await dashboard.job(script);
@@ -34,7 +34,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     const readMs = performance.now();
     expect(await printed(client, id)).toEqual(lines);
     console.log(`killed → read: ${Math.round(performance.now() - readMs)} ms`);
-    // It runs elsewhere by now: the latest attempt is another.
+    // The task has restarted elsewhere, so ask for the first attempt.
     const { stdout, stderr } = await cli(cluster, "logs", `${id}/0`, "--attempt", "1");
     expect(stdout.split("\n").slice(0, -1)).toEqual(lines);
     expect(stderr).toContain("may be missing");
@@ -44,7 +44,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     await page.getByRole("log").getByText("line 49").waitFor();
     await page.getByRole("note").filter({ hasText: "may be missing" }).waitFor();
 
-    // What the leader had, another master has too.
+    // Another master has the log too.
     const leader = await cluster.leader();
     await leader.kill();
     await cluster.leader();
@@ -57,17 +57,17 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     await cluster.workersActive(2);
   });
 
-  test("acceptance 6: leaders die and step down under all who watch: no event and no line is lost, doubled or out of order", async () => {
+  test("leaders die and step down under all who watch: no event and no line is lost, doubled or out of order", async () => {
     onTestFailed(() => console.log(cluster.stderr));
     const gate = join(cluster.dir, "gate");
     const count = `i=0; while [ ! -e ${gate} ]; do echo line $i; i=$((i+1)); sleep 0.05; done`;
     const counting = (await dashboard.job(count)).id;
     await until(async () => (await client.task(counting, 0)).state === "running");
     const page = await dashboard.page();
-    // It comes from the master that will be killed first.
+    // Load the page from the master that will be killed first.
     await page.goto(`${(await cluster.leader()).url}/masters`);
     await page.getByText("standing by").first().waitFor();
-    // As on the machine of the cluster: addresses and token are in the data directory.
+    // The CLI finds the addresses and token in the data directory.
     const type = (...words: readonly string[]) => new Said(words, { SKEIN_DATA: cluster.dir });
     const said = {
       events: type("events", "-f", "--json"),
@@ -78,7 +78,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     onTestFinished(() => {
       for (const { child } of Object.values(said)) child.kill("SIGKILL");
     });
-    // Each begins at another master, and knows all of them.
+    // Each follower starts at a different master and knows all of them.
     const followers = cluster.masters.map(({ url }) =>
       follow(createClient({ masters: [url, ...cluster.urls], token: cluster.token })),
     );
@@ -103,7 +103,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       expect(lines).toEqual(lines.map((_, i) => `line ${i}`));
     }
 
-    // Standbys come up to the leader, and streams to their masters.
+    // Wait for the standbys and the streams to catch up.
     const told = () => linesOf(said.events).map((line) => (JSON.parse(line) as { id: string }).id);
     await until(async () => {
       const lists = await timelines(cluster);
@@ -119,7 +119,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     const ids = rows.map(({ id }) => id);
     for (const follower of followers) {
       expect(follower.resets).toEqual([]);
-      // From where it began all that there is, once, in order. It stood behind a whole batch.
+      // Each follower started at a batch boundary, and received every later event once and in order.
       expect(follower.start()).toMatch(/^\d+\.0$/);
       expect(follower.rows.length).toBeGreaterThan(20);
       expect(follower.rows).toEqual(ids.filter((id) => indexOf(id) >= indexOf(follower.start())));
@@ -152,7 +152,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
 const linesOf = ({ stdout }: Said): string[] => stdout.split("\n").slice(0, -1);
 const indexOf = (id: string): number => Number(id.split(".", 1)[0]);
 
-/** Masters that live and have a copy of the first attempt's log. */
+/** Counts the live masters that have a copy of the first attempt's log. */
 async function keptBy({ masters, token }: ProcessCluster, job: string): Promise<number> {
   const ask = encodeURIComponent(JSON.stringify({ job, task: 0, attempt: 1, from: 0 }));
   const headers = { authorization: `Bearer ${token}` };
@@ -188,7 +188,7 @@ function timelines({ urls, token }: ProcessCluster) {
   );
 }
 
-/** A reader of the stream, and what it was told. */
+/** Follows the event stream and records what arrives. */
 function follow(client: Client) {
   const rows: string[] = [];
   const resets: string[] = [];
@@ -205,9 +205,9 @@ function follow(client: Client) {
       else if (event.event === "reset") resets.push(event.data.why);
     }
   };
-  run().catch(() => {}); // it is left at the end
+  run().catch(() => {}); // aborted at the end of the test
   return {
-    /** Position of the first message: what comes after it is followed. */
+    /** The position of the first message, after which events are recorded. */
     start: () => start,
     silenceMs: () => silenceMs,
     rows,

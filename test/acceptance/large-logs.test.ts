@@ -1,5 +1,5 @@
-// Logs of 100 MB, lines of 1 MB, output that is no text, of a worker that is dead. All of it can be read, and
-// nothing stalls: not the master, and not the browser.
+// Checks that a dead worker's 100 MB logs, 1 MB lines and binary output can be read without stalling the
+// master or the browser.
 
 import { createHash } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -35,7 +35,7 @@ describe.skipIf(chromiumFound === undefined)("large logs (skipped without Chromi
     await dashboard[Symbol.asyncDispose]();
   });
 
-  /** Whether the master has all of it. */
+  /** Whether the master has the whole log. */
   async function isKept(id: string): Promise<boolean> {
     const { url, token } = dashboard.cluster;
     const ask = encodeURIComponent(JSON.stringify({ job: id, task: 0, attempt: 1, from: 1e12 }));
@@ -66,7 +66,7 @@ describe.skipIf(chromiumFound === undefined)("large logs (skipped without Chromi
       tail.push(Buffer.from(bytes).toString());
     }
     expect(tail.join("")).toContain("the output was cut here");
-    // The worker that was killed is no error of the master's; a loop that stalled would have lost it before.
+    // A killed worker is not a master error. A stalled loop would have lost the worker earlier.
     expect(cluster.errors).toEqual([]);
   });
 

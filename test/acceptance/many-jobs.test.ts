@@ -1,5 +1,5 @@
-// Acceptance 5 of the reference user-experience.md, for what does not depend on time: pages are small, totals exact, and nothing
-// is left out or shown twice while jobs come, go and run. Times at full size: `npm run bench -- dashboard`.
+// Checks that pages stay small, totals are exact, and no job is skipped or repeated while jobs change. For
+// timings at full size, run `npm run bench -- dashboard`.
 
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -12,7 +12,7 @@ const tasksMade = 100_000;
 const gpu = { amounts: { gpu: 1_000 } };
 
 describe.skipIf(chromiumFound === undefined)(
-  "acceptance 5: a cluster with many jobs and tasks (skipped without Chromium)",
+  "a cluster with many jobs and tasks (skipped without Chromium)",
   () => {
     let dashboard: Dashboard;
     let skein: Skein;
@@ -69,7 +69,7 @@ describe.skipIf(chromiumFound === undefined)(
         const page = JSON.parse(text) as { items: { id: string }[]; nextCursor: string | null };
         seen.push(...page.items.map(({ id }) => id));
         cursor = page.nextCursor;
-        // What is behind changes, what is ahead changes, and there is more.
+        // Change jobs on both sides of the cursor, and add more.
         for (const id of [seen.at(-1) ?? "", waiting[gone.size] ?? ""]) {
           await dashboard.client.cancelJob(id).catch(() => {});
           gone.add(id);

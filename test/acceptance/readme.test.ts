@@ -21,7 +21,7 @@ test.skipIf(chromiumFound === undefined)(
     const home = await mkdtemp(join(tmpdir(), "skein-home-"));
     onTestFinished(() => rm(home, { recursive: true, force: true, maxRetries: 5 }));
     const began = performance.now();
-    // Another cluster of this machine may have the usual port.
+    // Another local cluster may be using the default port.
     const cluster = type(`${up} --port 0`, home);
     onTestFinished(async () => {
       cluster.interrupt();
@@ -47,7 +47,7 @@ test.skipIf(chromiumFound === undefined)(
   },
 );
 
-/** Command lines of a section, without what is said about them. */
+/** Returns the command lines of a README section, without their comments. */
 async function commandsOf(section: string): Promise<readonly string[]> {
   const text = await readFile(join(root, "README.md"), "utf8");
   const [, part = ""] = text.split(`\n## ${section}\n`);
@@ -56,7 +56,7 @@ async function commandsOf(section: string): Promise<readonly string[]> {
   return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
 }
 
-/** In a terminal of somebody who has never used it. */
+/** Runs a command line in the clean environment of a first-time user. */
 function type(line: string, home: string) {
   const { PATH, TEST_RUN } = process.env;
   const child = spawn("sh", ["-c", line], {

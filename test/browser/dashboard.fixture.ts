@@ -15,7 +15,7 @@ if (chromiumFound === undefined) console.warn(`SKIPPED, no Chromium here: ${howT
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-/** For what hangs: on a busy machine half a minute, the default, is soon over. */
+/** The default timeout of 30 s is too short on a busy machine. */
 const boundMs = 120_000;
 
 export interface Look {
@@ -28,7 +28,7 @@ export class Dashboard implements AsyncDisposable {
   readonly client: Client;
   readonly #browser: Browser;
   #contexts: BrowserContext[] = [];
-  /** The words of an answer come after its number. */
+  /** These are promises because a response's body arrives after its status. */
   readonly #complaints: Promise<string>[] = [];
 
   static async open(options: Partial<ProcessClusterOptions> = {}): Promise<Dashboard> {
@@ -42,12 +42,12 @@ export class Dashboard implements AsyncDisposable {
     this.client = createClient({ masters: cluster.urls, token: cluster.token });
   }
 
-  /** A page in a browser of its own that nobody has logged in. */
+  /** Opens a page in a new browser context that is not logged in. */
   async stranger({ dark = false, width = 1440 }: Look = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width, height: 900 },
       colorScheme: dark ? "dark" : "light",
-      // axe is put into the page by the test; the page itself may not load it.
+      // The test injects axe, so the page's own policy can stay on.
       bypassCSP: false,
     });
     context.setDefaultTimeout(boundMs);
@@ -60,7 +60,7 @@ export class Dashboard implements AsyncDisposable {
       if (message.type() === "error" && !isAnswer) this.#complain(text);
     });
     page.on("response", (response) => {
-      // A master may be older than the page: what it does not know the page makes itself.
+      // The page tolerates 404, because an older master may lack a route.
       if (response.status() < 400 || response.status() === 404) return;
       const head = `${response.status()} ${new URL(response.url()).pathname}`;
       this.#complaints.push(
@@ -77,7 +77,7 @@ export class Dashboard implements AsyncDisposable {
     this.#complaints.push(Promise.resolve(text));
   }
 
-  /** What pages complained of since this was asked, but for what a master does not know (yet). */
+  /** Returns the page errors since the last call, except for 404 responses. */
   complained(): Promise<string[]> {
     return Promise.all(this.#complaints.splice(0));
   }
@@ -92,14 +92,14 @@ export class Dashboard implements AsyncDisposable {
     return page;
   }
 
-  /** Open ones go on asking, and slow the others down. */
+  /** Open pages keep polling, which slows down other tests. */
   async closePages(): Promise<void> {
     const contexts = this.#contexts;
     this.#contexts = [];
     await Promise.all(contexts.map((context) => context.close()));
   }
 
-  /** A job of commands; waits until it has ended unless told not to. */
+  /** Submits a job of commands and, by default, waits for it to end. */
   async job(
     script: string,
     { tasks = 1, ...more }: Partial<JobSpecInput> & { tasks?: number } = {},
@@ -126,7 +126,7 @@ export function launchBrowser(): Promise<Browser> {
   });
 }
 
-/** What the page gets from masters, from now on. */
+/** Starts counting the bytes that the page receives from masters. */
 export async function countBytes(page: Page): Promise<() => number> {
   let bytes = 0;
   const session = await page.context().newCDPSession(page);
@@ -135,7 +135,7 @@ export async function countBytes(page: Page): Promise<() => number> {
   return () => bytes;
 }
 
-/** What axe finds wrong with the page as it is now, a line each. */
+/** Returns the page's accessibility violations according to axe, one per line. */
 export async function violations(page: Page): Promise<string[]> {
   await page.evaluate(axe);
   return page.evaluate(async () => {

@@ -1,4 +1,4 @@
-// What a person can do with the dashboard of a real cluster, in a real browser.
+// Tests the dashboard of a real cluster in a real browser.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   });
 
   const at = (path: string) => dashboard.cluster.url + path;
-  /** Runs though `waits` has all CPUs. */
+  /** Needs no CPU, so it runs while `waits` holds them all. */
   const beside = { needs: { amounts: { memory: 256_000 } } };
   const nowhere = { needs: { amounts: { gpu: 1_000 } } };
   /** A task waits for this file. */
@@ -60,11 +60,11 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.goto(at("/jobs"));
     await page.getByText("skein ui", { exact: true }).waitFor();
     expect(await page.getByText("sh", { exact: true }).count()).toBe(0);
-    // Whoever logs in through another tab has opened this one too.
+    // Logging in from another tab logs this one in too.
     const other = await page.context().newPage();
     await other.goto((await dashboard.client.loginCode()).url);
     await page.getByRole("table", { name: "Jobs" }).waitFor();
-    // That the API refused is what the browser reports.
+    // Discard the API rejections that the browser reported.
     await dashboard.complained();
   });
 
@@ -80,7 +80,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const second = await dashboard.stranger();
     await second.goto(url);
     await second.getByText("is used up").waitFor();
-    // Of another code only what stands behind the # differs.
+    // A new login URL differs only in its fragment.
     await second.goto((await dashboard.client.loginCode()).url);
     await second.getByRole("navigation").waitFor();
     await dashboard.complained();
@@ -104,7 +104,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   ];
 
   test.each([{ dark: false }, { dark: true }, { width: 390 }])(
-    "acceptance 10: has no screen that axe finds fault with, or that scrolls sideways: %o",
+    "has no screen that axe finds fault with, or that scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);
       const found: string[] = [];
@@ -129,7 +129,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(await page.locator(".lines b").count()).toBe(0);
   });
 
-  test("acceptance 10: every screen is reached and read by the keyboard alone", async () => {
+  test("every screen is reached and read by the keyboard alone", async () => {
     const page = await dashboard.page();
     const press = async (...keys: string[]) => {
       for (const key of keys) await page.keyboard.press(key);
@@ -157,7 +157,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       await press("ArrowRight");
     }
     expect(new Set(tabs).size).toBe(6);
-    // Search, help and the commands of a screen are dialogs that give the focus back.
+    // The search, help and command dialogs restore the focus when they close.
     await press("?");
     await page.getByRole("dialog", { name: "Keyboard" }).waitFor();
     await press("Escape", "/");
@@ -169,7 +169,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByText(`skein why ${failed.slice(0, 8)}/0`).waitFor();
   });
 
-  test("acceptance 10: nothing needs the single keys: the links before the content lead everywhere", async () => {
+  test("nothing needs the single keys: the links before the content lead everywhere", async () => {
     const page = await dashboard.page();
     await page.evaluate(() => localStorage.setItem("skein-keys", "off"));
     await page.reload();
@@ -210,7 +210,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByRole("button", { name: "Take away stat:failed" }).click();
     await page.getByRole("table", { name: "Jobs" }).waitFor();
     expect(await words.count()).toBe(0);
-    // It was asked, and not again and again.
+    // The rejected request was not retried in a loop.
     const refusals = await dashboard.complained();
     expect(refusals.filter((one) => !one.startsWith("400 /v1/jobs "))).toEqual([]);
     expect(refusals.length).toBeLessThan(4);
@@ -228,7 +228,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
       await dashboard.client.cancelJob(id);
       await row.filter({ hasText: "cancelled" }).waitFor();
     }
-    // Without the stream each of six changes would have waited for its own turn of asking, 15 s after the one before.
+    // Without the stream, each of the six changes would have waited 15 s for the next poll.
     expect(Date.now() - begin).toBeLessThan(30_000);
   });
 
@@ -340,14 +340,14 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(await table.evaluate(middleRow)).toBe(before);
     await page.getByText("1 job chosen").waitFor();
 
-    // Another filter is another list: nothing in it is new.
+    // A different filter is a different list, so no row counts as new.
     await page.goto(at("/jobs?filter=label.crowd=first"));
     await table.getByRole("row").nth(20).waitFor();
     await table.evaluate((element) => element.scrollTo({ top: 600 }));
     await page.getByRole("button", { name: "Clear" }).click();
     await table.getByText(newest).waitFor();
 
-    // As if there were thousands: a master sends few at once.
+    // Small pages simulate thousands of events.
     await page.route(/\/v1\/events\?.*limit=/, (route) =>
       route.continue({
         url: route
@@ -469,7 +469,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   });
 });
 
-/** As somebody without a mouse gets there. */
+/** Moves the focus to an element with the Tab key. */
 async function tabTo(page: Page, wanted: Locator): Promise<void> {
   await wanted.waitFor();
   for (let n = 0; n < 60; n++) {
@@ -488,7 +488,7 @@ const scrollsSideways = (page: Page): Promise<boolean> =>
     );
   });
 
-/** What is read in the middle of a list, and where it stands. */
+/** Returns the text and position of the row in the middle of a list. */
 function middleRow(table: Element): string {
   const box = table.getBoundingClientRect();
   const row = document.elementFromPoint(box.left + 300, box.top + 200)?.closest("[role=row]");

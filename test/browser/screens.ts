@@ -1,6 +1,6 @@
 /**
- * `npm run screens [-- NAME …]`: pictures of every screen to docs/screens, light, dark and 390 pixels wide, of a small studio at
- * work (studio.ts). They are to be looked at: whoever changes a screen takes them anew.
+ * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to docs/screens: light,
+ * dark and 390 pixels wide. After changing a screen, take them again and review them.
  */
 import { mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -19,7 +19,7 @@ const looks = {
   narrow: { width: 390 },
 } satisfies Record<string, Look>;
 
-/** Name, address, and what is on it once it is whole. */
+/** `shown` is a text that appears once the screen has loaded. */
 type Screen = readonly [name: string, path: string, shown: string];
 
 const firstSteps: Screen = ["first-steps", "/", "Run something"];
@@ -66,7 +66,7 @@ async function main(wanted: readonly string[]): Promise<void> {
 }
 
 async function picture(page: Page, name: string): Promise<void> {
-  // Canvases draw, and numbers come in, after the words are there.
+  // Canvases and numbers appear later than the text.
   await sleep(700);
   await page.screenshot({ path: `${folder}${name}.png` });
   console.log(`docs/screens/${name}.png`);

@@ -1,5 +1,5 @@
-// Tasks of a studio at night, for pictures of the dashboard: they take their time, talk, and fail as real ones do. What
-// happens is a function of the input, so that pictures of today can be compared with yesterday's.
+// Sample tasks for dashboard screenshots. They take time, print and fail like real ones. Their behavior
+// depends only on the input, so screenshots are comparable across runs.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
@@ -9,7 +9,7 @@ interface Frame {
   readonly shot: string;
 }
 
-/** 0 to 1, the same for the same number. */
+/** Hashes a number to a value between 0 and 1. */
 function unevenness(n: number): number {
   return ((n * 2_654_435_761) % 4_294_967_296) / 4_294_967_296;
 }

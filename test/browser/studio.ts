@@ -1,4 +1,4 @@
-// A small studio at work: a cluster in which everything that the dashboard shows is there to be seen.
+// A sample cluster, modeled on a small film studio, that exercises everything the dashboard shows.
 
 import type { Skein } from "skein";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
@@ -10,18 +10,18 @@ export interface Studio {
   readonly rendered: string;
   /** One task that failed twice, and its job. */
   readonly failed: string;
-  /** Runs on while pictures are taken. */
+  /** Keeps running during the screenshots. */
   readonly running: string;
   /** Waits for a GPU that no worker has. */
   readonly waiting: string;
-  /** Killed, and its work went elsewhere. */
+  /** A killed worker whose tasks moved elsewhere. */
   readonly dead: string;
 }
 
 const frames = (count: number, shot: string) =>
   Array.from({ length: count }, (_, frame) => ({ frame, shot }));
 
-/** Zones of a worker each. */
+/** The rack of each worker. */
 const racks = { ash: "a", birch: "a", cedar: "b", elm: "b", fir: "c" } as const;
 
 export async function openStudio(cluster: ProcessCluster, skein: Skein): Promise<Studio> {

@@ -1,7 +1,7 @@
-/** When nothing was harmed: only then what is slow is late. */
+/** Finds out whether an interval was free of faults. A delay counts as a violation only in such an interval. */
 import type { Harm } from "./history.ts";
 
-/** `harms` in the order of their times. */
+/** `harms` must be sorted by time. */
 export function calmBetween(harms: readonly Harm[], from: number, to: number): boolean {
   const open = new Set<string>();
   for (const harm of harms) {
@@ -9,7 +9,7 @@ export function calmBetween(harms: readonly Harm[], from: number, to: number): b
     if (at > to) break;
     const repairs = kind === "healed" || kind === "continued";
     if (!repairs && goneAt >= from) return false;
-    // What was still harmed when this began.
+    // Track the faults that were still active when the interval began.
     if (at >= from) continue;
     if (kind === "cut") open.add(`cut ${name}`);
     if (kind === "stopped") open.add(`stopped ${pid}`);

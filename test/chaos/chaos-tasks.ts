@@ -1,11 +1,11 @@
-/** What a round runs: each start and each end of user code is a line, each result follows from job, number and input. */
+/** The tasks of a round. They log each start and end, and derive their result from job, task number and input. */
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 import type { TaskContext } from "skein";
 import { filler, sumOf } from "./payloads.ts";
 
-// Not from history.ts: that one reads files, and bundles carry what they import.
+// Not imported from history.ts, which would end up in the bundle with its file access.
 export interface Work {
   readonly n: number;
   readonly ms: number;
@@ -16,7 +16,7 @@ export interface Work {
 
 export interface PayloadWork extends Work {
   readonly body: string;
-  /** So many characters are in its result's body. */
+  /** The length of the result's body. */
   readonly gives: number;
 }
 
@@ -25,7 +25,10 @@ export interface Given {
   readonly body: string;
 }
 
-/** The slot's parent is the worker: one life of it has one pid. Asked now, for it may die before its slot does. */
+/**
+ * The worker's pid, which identifies its incarnation. It is read early because the worker may die before the
+ * slot.
+ */
 const parent = process.ppid;
 
 export const chaosWork = defineTask({
@@ -40,7 +43,7 @@ export const chaosWork = defineTask({
   },
 });
 
-/** Takes and gives contents that are stored by their hash; says what it was given, and what it gave. */
+/** Takes and returns stored payloads, and logs the checksums of both. */
 export const chaosPayload = defineTask({
   name: "chaos-payload",
   run: async (work: PayloadWork, ctx): Promise<Given> => {
@@ -54,7 +57,7 @@ export const chaosPayload = defineTask({
   },
 });
 
-/** Every other one listens when it is cancelled; the rest must be killed, or come to their end. */
+/** Half of the tasks honor cancellation. The rest must be killed or run to the end. */
 async function busy({ n, ms }: Work, { signal }: TaskContext): Promise<void> {
   if (ms > 0) await sleep(ms, undefined, n % 2 === 0 ? { signal } : {});
 }
@@ -63,7 +66,7 @@ function valueFor({ n, ms }: Work, { job, task }: TaskContext): string {
   return `${job}/${task}:${n}:${(Math.imul(n ^ task, 0x9e3779b1) ^ ms) >>> 0}`;
 }
 
-/** One write far below PIPE_BUF to a file opened for appending: lines of many processes do not mix. */
+/** Appends with one small write (far below PIPE_BUF), so that lines from different processes do not mix. */
 function note(log: string, what: "start" | "end", ctx: TaskContext, sum = "-"): void {
   const at = Number(process.hrtime.bigint() / 1_000n) / 1_000;
   const { job, task, attempt, fence, worker } = ctx;

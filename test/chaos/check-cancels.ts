@@ -1,12 +1,12 @@
 /**
- * P2 and P5 of cancels: one that was acknowledged has ended what it was about, once and for all; nothing is cancelled
- * that nobody wanted cancelled; and what is over starts no more, wherever its order had got to.
+ * Checks cancellations (P1, P2). An acknowledged cancel ends its tasks for good. Nothing is cancelled without
+ * a request. A cancelled attempt does not start later, even if its order was already sent.
  */
 import { calmBetween } from "./calm.ts";
 import type { BatchRecord, Cancel, History, RunLine } from "./history.ts";
 import type { Attempt, Replay, ReplayedJob, ReplayedTask } from "./replay.ts";
 
-/** Once a worker can be told of a cancel it is a matter of milliseconds; after this a slot would have been killed. */
+/** A reachable worker learns of a cancel within milliseconds. After this long it would have killed the slot. */
 const heardMs = 5_000;
 
 export function checkCancels(history: History, replayed: Replay): string[] {
@@ -19,10 +19,10 @@ export function checkCancels(history: History, replayed: Replay): string[] {
   ];
 }
 
-/** "job", or "job/task". */
+/** Returns the targets of all cancel requests, as "job" or "job/task". */
 function askedBy({ operations }: History, cancels: readonly Cancel[]): ReadonlySet<string> {
   const asked = cancels.map(({ job, task }) => (task === null ? job : `${job}/${task}`));
-  // The SDK cancels what it could not submit to the end.
+  // The SDK cancels a job that it could not submit completely.
   const given = operations.filter((one) => one.kind === "submit" && one.answer.kind !== "ok");
   const inputs = given.flatMap((one) => (one.kind === "submit" ? one.inputs : []));
   return new Set([...asked, ...inputs.map(({ n }) => `input ${n}`)]);
@@ -53,7 +53,7 @@ function checkAnswer({ client, task, answer, ...cancel }: Cancel, job?: Replayed
   });
 }
 
-// ── what starts in spite of it ───────────────────────────────────────────────────────────
+// ── starts after a cancel ────────────────────────────────────────────────────────────────
 
 function checkLateStarts(history: History, replayed: Replay, cancels: readonly Cancel[]): string[] {
   const acknowledged = acknowledgedAt(cancels);
@@ -73,13 +73,13 @@ function checkLateStarts(history: History, replayed: Replay, cancels: readonly C
     const at = Math.min(...ends.map((one) => one ?? Infinity));
     const heard = heardAt(start, at, registered.get(attempt.pid) ?? []);
     if (heard === undefined || start.at - heard.at <= heardMs) return [];
-    // While masters or links are down nobody can be told.
+    // A cancel cannot reach the worker while masters or links are down.
     if (!calmBetween(harms, heard.from, start.at)) return [];
     return [`P2: ${text} ${Math.round(start.at - at)} ms after its cancel was acknowledged`];
   });
 }
 
-/** Its task was cancelled while this attempt was the one that was assigned. */
+/** Whether the task was cancelled while this attempt was assigned. */
 function wasCancelled({ outcome }: ReplayedTask, { endIndex }: Attempt): boolean {
   return outcome?.reason === "cancelled" && outcome.attempt === 0 && outcome.index === endIndex;
 }
@@ -95,7 +95,7 @@ function acknowledgedAt(cancels: readonly Cancel[]): ReadonlyMap<string, number>
 }
 
 interface Registered {
-  /** It was appended between these two. */
+  /** The batch was appended between `from` and `at`. */
   readonly from: number;
   readonly at: number;
 }
@@ -116,12 +116,12 @@ function registrationsByPid(
   return byPid;
 }
 
-/** Batches follow each other without a gap, from the first one; else the replay has said so. */
+/** Assumes contiguous indexes from 1. The replay reports any gap. */
 function seenAt(batches: readonly BatchRecord[], index: number): number {
   return batches[index - 1]?.seenAt ?? Infinity;
 }
 
-/** When the process that started this could last be told of a cancel acknowledged at that time. */
+/** Returns the latest time at which the attempt's worker could have learned of the cancel. */
 function heardAt(
   start: RunLine,
   acknowledged: number,

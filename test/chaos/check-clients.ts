@@ -1,4 +1,4 @@
-/** P1: what clients were promised is in the journal, once, and came to what it had to come to. */
+/** Checks that all acknowledged work is in the journal exactly once and has the expected outcome (P1). */
 import { always, valueOf } from "./history.ts";
 import type { History, Input, Seen, SeenOutcome, Submitted } from "./history.ts";
 import type { Replay, ReplayedJob, ReplayedTask } from "./replay.ts";
@@ -19,7 +19,7 @@ export function checkClients(history: History, replayed: Replay): string[] {
 
 type Places = ReadonlyMap<number, ReplayedJob>;
 
-/** In which job each input stands; inputs and keys are of one job each. */
+/** Maps each input to its job, and checks that no input or key belongs to two jobs. */
 function placesOf(replayed: Replay): { readonly jobs: Places; readonly violations: string[] } {
   const jobs = new Map<number, ReplayedJob>();
   const keys = new Map<string, ReplayedJob>();
@@ -59,7 +59,7 @@ function checkSubmit(submit: Submitted, replayed: Replay, places: Places): strin
   return violations;
 }
 
-/** Nobody is told "failed" of what is done; a later try of the same may have done it. */
+/** Checks that a rejected submit is not in the journal, unless a later retry put it there. */
 function checkRefused(submits: readonly Submitted[], places: Places): string[] {
   const failed = new Map<number, Submitted>();
   for (const submit of submits) {
@@ -89,7 +89,7 @@ function checkInputs(name: string, inputs: readonly Input[], job: ReplayedJob): 
   return wrong < 0 ? [] : [`P1: ${name} has another input ${wrong} than job ${job.id} has`];
 }
 
-/** Work that nobody asked for. */
+/** Finds inputs that no client submitted. */
 function strangers(submits: readonly Submitted[], places: Places): string[] {
   const known = new Set(submits.flatMap(({ inputs }) => inputs.map(({ n }) => n)));
   return [...places]
@@ -111,14 +111,14 @@ function checkJob(job: ReplayedJob, { settled }: History): string[] {
     if (state !== expected) {
       return [`P1: task ${name} ${state} (${reason}) in batch ${index}; it had to end ${expected}`];
     }
-    // Of what it gave checkPayloads knows more.
+    // checkPayloads checks stored results.
     if (expected === "succeeded" && input.gives !== undefined) return [];
     if (value === valueOf(job.id, number, input)) return [];
     return [`P1: the outcome of ${name} in batch ${index} has the wrong value ${value}`];
   });
 }
 
-/** Poison after three workers that died of it (W9); who cancelled is asked by checkCancels. */
+/** Poison is valid after three worker deaths. checkCancels validates cancellations. */
 function mayEndSo(reason: string, { attempts }: ReplayedTask): boolean {
   if (reason === "poison") return attempts.filter(({ end }) => end === "lost").length >= 3;
   return reason === "cancelled";

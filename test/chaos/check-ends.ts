@@ -1,12 +1,12 @@
 /**
- * Ends that were asked for, by a signal or by `step-down` (L6): they take a bounded time, leave nothing behind, and
- * nothing that a worker had started is lost with it.
+ * Checks graceful shutdowns and `step-down`. They must finish in bounded time, leave no processes behind, and
+ * lose no started attempt.
  */
 import type { Harm, History, RunLine } from "./history.ts";
 import { pairRuns } from "./check-workers.ts";
 import type { Replay } from "./replay.ts";
 
-/** As for a killed worker: from its end until no process of it may do anything more (W7). */
+/** How long a worker's child processes may outlive it. */
 const deathMs = 2_000;
 
 export function checkEnds(history: History, replayed: Replay): string[] {
@@ -25,7 +25,7 @@ function checkExit(harm: Harm, { registrations }: Replay): string[] {
   const ms = Math.round(goneAt - at);
   if (exit === 0) return [];
   if (exit === "SIGKILL") return [`P6: ${text}, and had to be killed after ${ms} ms`];
-  // A process that has only begun to start does not listen yet; nor has it anything to put in order.
+  // A process that is still starting has no signal handler yet, and nothing to clean up.
   const begun = who === "worker" && !registrations.some((one) => one.pid === pid);
   return begun && exit === "SIGTERM" ? [] : [`P4: ${text}, and ended by ${exit}`];
 }
@@ -41,7 +41,7 @@ function checkWorkersLines(lines: readonly RunLine[], ended: readonly Harm[]): s
   });
 }
 
-/** A worker that may take its time lets end what it has started, and gives back the rest. */
+/** A worker that shuts down gracefully finishes its started attempts and gives back the rest. */
 function checkLosses({ harms, runs }: History, ended: readonly Harm[], { jobs }: Replay): string[] {
   const struck = new Set(harms.filter(({ kind }) => kind !== "ended").map(({ pid }) => pid));
   const cut = new Set(harms.filter(({ kind }) => kind === "cut").map(({ name }) => name));

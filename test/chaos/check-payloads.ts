@@ -1,4 +1,4 @@
-/** P1 of contents that are stored by their hash (A1): none lost, none changed, none given to another task. */
+/** Checks that no stored payload is lost, changed or given to the wrong task (P1). */
 import { storedValue } from "./history.ts";
 import type { BatchRecord, Fact, History, Input } from "./history.ts";
 import { nameOf, pairRuns } from "./check-workers.ts";
@@ -6,7 +6,7 @@ import type { Runs } from "./check-workers.ts";
 import { sumOf } from "./payloads.ts";
 import type { Replay, ReplayedJob } from "./replay.ts";
 
-/** The journal names a stored input by its hash; whoever submitted it said what it is. */
+/** Fills in stored inputs from the submits, because the journal has only their hashes. */
 export function withInputs({ batches, operations }: History): readonly BatchRecord[] {
   const submits = operations.filter((one) => one.kind === "submit");
   const inputs = submits.flatMap((submit) => submit.inputs);
@@ -36,7 +36,7 @@ function checkResults(job: ReplayedJob, runs: Runs): string[] {
     if (!gives || outcome?.state !== "succeeded") return [];
     const { index, attempt, value } = outcome;
     const sum = runs.get(nameOf({ job: job.id, task, attempt }))?.end?.sum;
-    // An attempt that never came to its end is checkWorkers' affair.
+    // checkWorkers reports attempts that never ended.
     if (sum === undefined || value === storedValue(sum) || sumOf(value) === sum) return [];
     const text = `the outcome of ${job.id}/${task} in batch ${index} is ${value}`;
     return [`P1: ${text}, attempt ${attempt} gave ${sum}`];

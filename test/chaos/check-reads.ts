@@ -1,11 +1,11 @@
-/** What clients read is a state that the journal had, and never an older one than they knew already. */
+/** Checks that every read matches a state of the journal, and that a client's reads never go backward. */
 import type { History, Read } from "./history.ts";
 import type { Replay, ReplayedJob } from "./replay.ts";
 
 export function checkReads(history: History, replayed: Replay): string[] {
   const violations: string[] = [];
   const ends = endsOf(replayed);
-  /** By client, and by client and job. */
+  /** The latest read, keyed by client and also by client and job. */
   const last = new Map<string, Read>();
   const reads = history.operations.filter((one) => one.kind === "read");
   for (const read of reads.toSorted((a, b) => a.at - b.at)) {
@@ -19,7 +19,7 @@ export function checkReads(history: History, replayed: Replay): string[] {
   return violations;
 }
 
-/** Indexes of each job's recorded outcomes, rising. */
+/** Returns the sorted batch indexes of each job's outcomes. */
 function endsOf(replayed: Replay): ReadonlyMap<string, readonly number[]> {
   const sorted = new Map<string, readonly number[]>();
   for (const { id, tasks } of replayed.jobs.values()) {
@@ -61,7 +61,7 @@ function checkSession(read: Read, last: ReadonlyMap<string, Read>): string[] {
   return violations;
 }
 
-/** How many of these rising numbers are not above `most`. */
+/** Counts the sorted numbers that are at most `most`. */
 function countUpTo(rising: readonly number[], most: number): number {
   let low = 0;
   let high = rising.length;

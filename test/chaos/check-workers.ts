@@ -1,19 +1,22 @@
 /**
- * P2: attempts start at most once, and only where the journal sent them. P3: nothing restarts unless its own worker
- * was harmed. P4: what a dead worker ran runs elsewhere, and dies with it. P5: no order of a leader that was none
- * took effect: every start is an assignment of the journal, by its fence, to that very process.
+ * Checks what ran on the workers.
+ *
+ * - An attempt starts at most once, and only where the journal assigned it (P2).
+ * - A task restarts only if its own worker was harmed (P3).
+ * - A dead worker's processes die with it, and its tasks run elsewhere (P4).
+ * - Orders from a deposed leader have no effect: each start matches an assignment's fence and process (P5).
  */
 import type { Harm, History, RunLine } from "./history.ts";
 import type { Attempt, Replay, ReplayedJob, ReplayedTask } from "./replay.ts";
 
-/** From the kill of a worker until no process of it may do anything more (W7). */
+/** How long a killed worker's child processes may outlive it. */
 const deathMs = 2_000;
 
 export interface Ran {
   readonly start: RunLine;
   end: RunLine | undefined;
 }
-/** By attempt, as `nameOf` names it. */
+/** Keyed by the attempt's `nameOf`. */
 export type Runs = ReadonlyMap<string, Ran>;
 
 export function checkWorkers(history: History, replayed: Replay): string[] {
@@ -36,7 +39,7 @@ export function checkWorkers(history: History, replayed: Replay): string[] {
   return [...violations, ...checkDeaths(lines, history.harms, killed)];
 }
 
-/** A slot whose worker was killed just before it asked for its parent: an orphan, and it says 1. */
+/** Corrects the pid of a slot that was orphaned before it read its parent's pid, and so logged 1. */
 function withWorker(line: RunLine, { jobs }: Replay): RunLine {
   if (line.pid !== 1) return line;
   const made = jobs.get(line.job)?.tasks[line.task]?.attempts[line.attempt - 1];
@@ -65,7 +68,7 @@ export function pairRuns(lines: readonly RunLine[], violations: string[] = []): 
   return runs;
 }
 
-/** The fence names the batch that made the attempt; a leader that was none has no batch. */
+/** The fence is the index of the assigning batch. A deposed leader's order has no such batch. */
 function checkStart(start: RunLine, { jobs }: Replay): string[] {
   const text = `attempt ${start.attempt} of ${start.job}/${start.task}`;
   const attempts = jobs.get(start.job)?.tasks[start.task]?.attempts ?? [];
@@ -82,7 +85,7 @@ function checkStart(start: RunLine, { jobs }: Replay): string[] {
   return [`P2: ${text} was taken back unstarted in batch ${made.endIndex}, yet it started`];
 }
 
-/** Also by a cut between it and the masters: then silence may make it lost, as it should. */
+/** Includes partitioned workers, which may rightly be declared lost. */
 function harmedWorkers(harms: readonly Harm[]): ReadonlySet<string> {
   return new Set(harms.filter(({ who }) => who === "worker").map(({ name }) => name));
 }

@@ -6,8 +6,8 @@ import type { AttemptAt, Forged } from "./falsify.ts";
 import { loadHistory } from "./history.ts";
 import type { Harm } from "./history.ts";
 
-// A round of two masters, killed, told to end and to step down, and three workers, one killed, one told to end; its
-// clients cancel, and send and take contents that are stored by their hash.
+// A recorded round with cancels and stored payloads. Its two masters are killed, terminated and asked to step
+// down. One of its three workers is killed and one is terminated.
 const good = loadHistory(fileURLToPath(new URL("./good-history-asked.jsonl", import.meta.url)));
 
 test("a history of a cluster that did what it was asked to has no violation", () => {
@@ -16,7 +16,7 @@ test("a history of a cluster that did what it was asked to has no violation", ()
 
 type Lie = readonly [name: string, sentence: RegExp, change: (forged: Forged) => void];
 
-/** Contents that are stored by their hash. */
+/** Forgeries that concern stored payloads. */
 const payloadLies: readonly Lie[] = [
   [
     "a task was given other contents than were submitted",
@@ -241,7 +241,7 @@ describe("a history that was falsified is found out:", () => {
   });
 });
 
-/** A line of a task with contents. */
+/** Finds a run line of a task with a payload. */
 function aLine(
   { runs }: Forged,
   what: "start" | "end",
@@ -299,12 +299,12 @@ function isAcknowledged({ operations }: Forged, { job, number }: AttemptAt): boo
   );
 }
 
-/** It runs on its own worker, by its own order: nothing is wrong but the time. */
+/** Adds a start with the right worker and fence, so that only its time is wrong. */
 function startLate(forged: Forged, { job, number, attempt }: AttemptAt): void {
   const { workerId: worker, pid, fence } = attempt;
   const at = (forged.batches.at(-1)?.seenAt ?? 0) + 60_000;
   const what = { what: "start", job: job.id, task: number, attempt: attempt.number } as const;
   forged.runs.push({ ...what, fence, worker, pid, at });
-  // What was harmed later is another matter.
+  // Later faults would excuse the delay.
   forged.harms = [];
 }

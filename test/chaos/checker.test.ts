@@ -21,7 +21,7 @@ test("a history of a cluster that kept its promises has no violation", () => {
   expect(check(good)).toEqual([]);
 });
 
-/** What is done to the history, and the sentence that must name it. */
+/** Each forgery of the history, with the violation that the checker must report. */
 const lies: readonly (readonly [name: string, sentence: RegExp, change: (f: Forged) => void])[] = [
   [
     "an acknowledged submit is not in the journal",

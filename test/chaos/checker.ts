@@ -1,9 +1,9 @@
 /**
- * The checker of rounds: a history in, sentences out, one for each breach of a promise (design.md §2: P1 to P5). No
- * sentence: nothing that was recorded speaks against them. Pure, and O(n log n).
+ * Checks a round's history against the promises P1 to P5 (docs/rules.md), and returns one sentence per
+ * violation. It is pure and takes O(n log n).
  *
- * The journal is the serialization: it is replayed by a second hand (replay.ts), and everything that clients and
- * workers saw is held against it. So no search over orders is needed.
+ * The journal defines the serial order, so no search over orderings is needed. An independent implementation
+ * (replay.ts) replays it, and everything that clients and workers observed is compared with the result.
  */
 import { checkCancels } from "./check-cancels.ts";
 import { checkClients } from "./check-clients.ts";

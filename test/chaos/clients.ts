@@ -1,4 +1,4 @@
-/** Clients that go on asking while things break, each in its own way, and take down what they are told. */
+/** Clients that keep sending different kinds of requests during faults, and record the responses. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError } from "skein";
 import type { JobHandle, JobView, Skein } from "skein";
@@ -15,7 +15,7 @@ import { stateOfReason } from "./replay.ts";
 
 export interface ClientsOptions {
   readonly connect: (retryMs: number) => Promise<Skein>;
-  /** Where masters listen, for a client that asks any of them. */
+  /** The addresses of all masters. */
   readonly masters: () => readonly string[];
   readonly token: string;
   readonly recorder: Recorder;
@@ -24,7 +24,7 @@ export interface ClientsOptions {
   readonly log: string;
   /** The longest a task runs. */
   readonly longMs: number;
-  /** Between two things that a client asks. */
+  /** The pause between a client's requests. */
   readonly paceMs: readonly [least: number, most: number];
 }
 
@@ -43,7 +43,7 @@ export class Clients {
   readonly #o: ClientsOptions;
   readonly #stopped = new AbortController();
   readonly #loops: Promise<void>[];
-  /** Jobs that were acknowledged, for those who read. */
+  /** Acknowledged jobs, for the reading clients. */
   readonly #jobs: string[] = [];
   readonly #connections = new Set<Skein>();
   #abandoned = false;
@@ -72,13 +72,13 @@ export class Clients {
     return this.#lastInput;
   }
 
-  /** Nothing new is asked; resolves when all have what they wait for. */
+  /** Stops sending requests, and resolves when the pending ones have finished. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await Promise.all(this.#loops);
   }
 
-  /** Gives up what they wait for: it stays unknown. */
+  /** Abandons the pending requests, whose results stay unknown. */
   async abandon(): Promise<void> {
     this.#abandoned = true;
     await Promise.all([...this.#connections].map((skein) => skein.close()));
@@ -103,7 +103,7 @@ export class Clients {
         if (this.#abandoned) await skein.close();
         return skein;
       } catch (error) {
-        // Connecting asks a master, once and not for long: there may be none now.
+        // Connecting makes one short attempt, which fails while no master is up.
         if (this.#abandoned) throw error;
         await sleep(100);
       }
@@ -158,7 +158,7 @@ export class Clients {
     if (job) await this.#stream(at, job);
   }
 
-  /** An open job (K1), whose inputs come slowly: masters change between its parts. */
+  /** Feeds an open job slowly, so that the leader changes between its parts. */
   async #open(at: Asking): Promise<void> {
     const inputs = this.#inputs(30, () => ({ ms: 0, failing: 0 }));
     async function* slowly(): AsyncGenerator<Work> {
@@ -182,7 +182,7 @@ export class Clients {
     if (job) await this.#stream(at, job);
   }
 
-  /** Contents that are stored by their hash, in and out; some of it fails once. */
+  /** Tasks with stored inputs and results. Some fail once. */
   async #payload(at: Asking): Promise<void> {
     const { random } = at;
     const size = () => random.between(100_000, 2_000_000);
@@ -197,7 +197,7 @@ export class Clients {
     await sleep(random.between(100, 400));
   }
 
-  /** Takes back what it has just asked for, all of it or some, while it waits, starts or runs. */
+  /** Submits a job and cancels all or part of it while it waits, starts or runs. */
   async #cancel(at: Asking): Promise<void> {
     const { skein, client, random } = at;
     const make = () => ({ ms: random.between(0, 400), failing: 0 });
@@ -217,7 +217,7 @@ export class Clients {
     await this.#stream(at, job);
   }
 
-  /** Tries once, is told that it is not known, and asks again with the same key until it is. */
+  /** Submits without SDK retries, and repeats with the same key while the result is unknown. */
   async #impatient({ client, random }: Asking): Promise<void> {
     await using skein = await this.#connect(1);
     for (const input of this.#inputs(1, () => ({ ms: 0, failing: 0 }))) {
@@ -233,7 +233,7 @@ export class Clients {
     }
   }
 
-  /** Reads a job at any master, which must stand at least where the last answer stood (L5). */
+  /** Reads a job from any master, requiring at least the index of the previous response. */
   async #readAnywhere({ client, random }: Asking): Promise<void> {
     const job = this.#jobs.at(-random.between(1, 5));
     const master = random.pick(this.#o.masters());
@@ -253,7 +253,7 @@ export class Clients {
       const ended = counts.succeeded + counts.failed + counts.cancelled;
       this.#o.recorder.read(client, at, { job, tasks, ended, index, term });
     } catch {
-      // That master is down, stopped or cut off: another one then.
+      // This master is down, stopped or partitioned. The next read picks again.
     }
   }
 
@@ -299,7 +299,7 @@ export class Clients {
     }
   }
 
-  /** As records with their positions: below the SDK's comfort. */
+  /** Reads the raw outcome stream, which includes the positions that the SDK hides. */
   async #stream({ skein, client }: Asking, { id: job }: JobHandle<unknown>): Promise<void> {
     const at = now();
     const outcomes: SeenOutcome[] = [];
@@ -319,7 +319,7 @@ export class Clients {
     }
   }
 
-  /** The job's counts, again and again, until it has ended. */
+  /** Polls the job's counts until it ends. */
   async #read({ client }: Asking, job: JobHandle<string>): Promise<void> {
     for (;;) {
       const at = now();
@@ -337,7 +337,7 @@ export class Clients {
 
 type MapOptions = NonNullable<Parameters<Skein["map"]>[2]>;
 
-/** Of a stored result the bytes, as the sum that this client counts itself. */
+/** Fetches a stored result and computes its checksum locally. */
 async function fetched(
   skein: Skein,
   value: string,
@@ -367,14 +367,14 @@ function taskCancelled({ state }: { readonly state: string }): Cancel["answer"] 
 
 const sure = new Set(["bad_request", "invalid", "too_large", "overloaded", "queue_full"]);
 
-/** Only what says that nothing was done is a failure; all the rest is not known. */
+/** An error counts as a failure only if it guarantees that nothing was done. All others are unknown. */
 function answerOf(error: unknown): { readonly kind: "failed" | "unknown"; readonly why: string } {
   if (!(error instanceof SkeinError)) return { kind: "unknown", why: String(error) };
   const why = `${error.code}: ${error.message}`;
   return { kind: sure.has(error.code) && error.code in errorKinds ? "failed" : "unknown", why };
 }
 
-/** What a large input is known by: the sum of its contents, and that of all of it, as the SDK stores it. */
+/** Reduces a large input to two checksums: one of its body, and one of the payload that the SDK stores. */
 function plain(work: Work | PayloadWork): Input {
   const { n, ms, failing } = work;
   if (!("body" in work)) return { n, ms, failing };

@@ -1,4 +1,4 @@
-/** Blows at etcd, and at the way to it. */
+/** Faults in etcd and in the connections to it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Nemesis } from "./nemesis.ts";
 
@@ -54,7 +54,7 @@ export const engineNemeses = {
       const others = world.members.map((_, at) => at).filter((at) => at !== from);
       const to = random.pick(others);
       world.note({ kind: "moved", who: "engine", name: world.members[to] ?? "", pid: 0 });
-      // A cluster that is busy with an election may refuse: then that is the blow.
+      // etcd may refuse during an election, which is disruption enough.
       await world.etcd.moveLeader(to).catch(() => {});
     },
   },

@@ -1,4 +1,4 @@
-/** The journal as the checker wants it: batches read through the Journal's own contract, entries reduced to facts. */
+/** Reads batches through the Journal interface, and reduces their entries to the facts that the checker needs. */
 import type { Entry } from "../../src/core/entry.ts";
 import { openJournal } from "../../src/journal/engines.ts";
 import type { Journal, StoredBatch } from "../../src/journal/journal.ts";
@@ -16,7 +16,7 @@ import { clientKeyText } from "../../src/protocol/request-key.ts";
 import { now, storedValue } from "./history.ts";
 import type { BatchRecord, Fact, Input } from "./history.ts";
 
-/** Reads along while the round goes on, so that a trim takes nothing from the history. */
+/** Tails the journal during the round, so that trimming cannot remove batches from the history. */
 export class JournalWatch implements AsyncDisposable {
   readonly batches: BatchRecord[] = [];
   readonly #journal: Journal;
@@ -26,7 +26,7 @@ export class JournalWatch implements AsyncDisposable {
   private constructor(journal: Journal) {
     this.#journal = journal;
     this.#timer = setInterval(() => {
-      // A member that is down now answers later; `finish` throws what does not pass.
+      // A member may be down temporarily. `finish` throws if the error persists.
       this.#reading = this.#reading.then(() => this.#read()).catch(() => {});
     }, 500);
   }
@@ -35,7 +35,7 @@ export class JournalWatch implements AsyncDisposable {
     return new JournalWatch(await openJournal(url));
   }
 
-  /** Reads to the head; nothing harms the engine any more. */
+  /** Reads up to the head. Call it after all faults are healed. */
   async finish(): Promise<readonly BatchRecord[]> {
     clearInterval(this.#timer);
     await this.#reading;
@@ -130,7 +130,7 @@ function attemptFacts(entry: Entry): readonly FactOnly[] {
 
 function keyOf(key: (Entry & { kind: "jobCreated" })["key"]): string | null {
   if (key === null) return null;
-  // Keys of people are of one principal each (K8): "by/key". A round has one.
+  // A user key is stored as "principal/key". A round has only one principal.
   return key.kind === "user" ? key.key.slice(key.key.indexOf("/") + 1) : clientKeyText(key);
 }
 
@@ -143,7 +143,7 @@ function inputsOf(bytes: Uint8Array): Input[] {
   });
 }
 
-/** The journal knows no more of it; `withInputs` in check-payloads.ts says what it was. */
+/** The journal has only the hash. `withInputs` in check-payloads.ts fills in the rest. */
 function storedInput(line: ReferenceLine): Input {
   if (!("stored" in line)) throw new Error("no task of a round has results of others in its input");
   return { n: 0, ms: 0, failing: 0, stored: line.stored.hash };

@@ -1,9 +1,9 @@
-/** Small changes to a history, each of which makes it a lie. What is not found throws: a lie must be one. */
+/** Helpers that forge a history to test the checker. A failed lookup throws, so that no forgery is a no-op. */
 import type { BatchRecord, Fact, History, Operation, RunLine } from "./history.ts";
 import { replay } from "./replay.ts";
 import type { Attempt, ReplayedJob, ReplayedTask } from "./replay.ts";
 
-/** The same with all that was `readonly` open for change: a copy. */
+/** A deeply mutable version of T. */
 type Open<T> = T extends string | number | boolean | null | undefined
   ? T
   : { -readonly [Key in keyof T]: Open<T[Key]> };
@@ -12,7 +12,7 @@ export type Forged = Open<History>;
 export type ForgedFact = Open<Fact>;
 
 export function forge(history: History, change: (forged: Forged) => void): History {
-  // A clone has the same shape, and nobody else holds it.
+  // The clone has the same shape and is not shared.
   const forged = structuredClone(history) as Forged;
   change(forged);
   return forged as History;
@@ -74,7 +74,7 @@ export interface AttemptAt {
   readonly attempt: Attempt;
 }
 
-/** An attempt by how it ended in the journal. */
+/** Finds a matching attempt in the replayed journal. */
 export function anAttempt(forged: Forged, fits: (at: AttemptAt) => boolean): AttemptAt {
   for (const job of replay(forged.batches as readonly BatchRecord[]).jobs.values()) {
     for (const [number, task] of job.tasks.entries()) {

@@ -1,4 +1,4 @@
-/** Ends that are asked for: SIGTERM, which lets a process put its things in order, and `step-down` (L6). */
+/** Graceful disruptions: SIGTERM and `step-down`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Nemesis } from "./nemesis.ts";
 

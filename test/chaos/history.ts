@@ -1,22 +1,22 @@
 /**
- * What happened in a round, as plain data: what clients asked and were told, what user code did on the workers,
- * what was harmed, and the journal. The checker reads nothing else, so that a history can be kept, replayed and
- * falsified. All times are milliseconds of CLOCK_MONOTONIC, which all processes of a machine share.
+ * The record of a round as plain data: client operations, task runs, injected faults and the journal. The
+ * checker reads nothing else, so a history can be saved, replayed and forged. All times are milliseconds of
+ * CLOCK_MONOTONIC, which all processes on a machine share.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** What a task is told, beside the file it writes to. The outcome follows from job, number and this. */
+/** A task's input, without its log file. Together with the job and task number, it determines the outcome. */
 export interface Input {
-  /** Unlike any other of the round. */
+  /** Unique within the round. */
   readonly n: number;
   readonly ms: number;
-  /** Attempts up to this number throw; `always` of them: the task fails for good. */
+  /** Attempts up to this number throw. With `always`, the task fails for good. */
   readonly failing: number;
-  /** Of contents that come with it: what whoever made them counted. */
+  /** The checksum of the input's body, computed by the client. */
   readonly sum?: string;
-  /** Of all of it, where it is too large to stand in the journal: by this the journal names it. */
+  /** The payload hash, if the input is too large to be inline in the journal. */
   readonly stored?: string;
-  /** Its result has a body of so many characters, and is stored too. */
+  /** The length of the result's body, which is stored too. */
   readonly gives?: number;
 }
 
@@ -25,7 +25,7 @@ export const always = 99;
 export interface History {
   readonly seed: number;
   readonly nemesis: string;
-  /** True when the round was given the time to end all that it began. */
+  /** True if all work had time to finish. */
   readonly settled: boolean;
   readonly operations: readonly Operation[];
   readonly runs: readonly RunLine[];
@@ -38,21 +38,21 @@ export interface History {
 export type Operation = Submitted | Cancel | Seen | Read;
 
 interface Asked {
-  /** One client asks one thing after the other. */
+  /** Each client's operations are sequential. */
   readonly client: string;
   readonly at: number;
-  /** Null: the round was over before an answer came. */
+  /** Null if the round ended before the response. */
   readonly endedAt: number | null;
 }
 
 export interface Submitted extends Asked {
   readonly kind: "submit";
-  /** A key of the client's own; null where the SDK made one. */
+  /** The client's own key, or null if the SDK generated one. */
   readonly key: string | null;
   readonly inputs: readonly Input[];
   /**
-   * `ok`: durable, said the cluster. `failed`: it said that this was not done and never will be. `unknown`:
-   * neither, whatever the reason.
+   * `ok` means that the submit is durable. `failed` means that it was not and never will be applied. Anything
+   * else is `unknown`.
    */
   readonly answer:
     | { readonly kind: "ok"; readonly job: string }
@@ -62,9 +62,9 @@ export interface Submitted extends Asked {
 export interface Cancel extends Asked {
   readonly kind: "cancel";
   readonly job: string;
-  /** Null: all of the job. */
+  /** Null for the whole job. */
   readonly task: number | null;
-  /** `ok`: durable, and so many of those it was about had ended then; of one task: as what. */
+  /** `ok` means that the cancel is durable. It includes the number of ended tasks, and a single task's state. */
   readonly answer:
     | {
         readonly kind: "ok";
@@ -81,20 +81,20 @@ export interface Seen extends Asked {
   readonly how: "answer" | "results" | "stream";
   readonly job: string;
   readonly outcomes: readonly SeenOutcome[];
-  /** The client was told that this is all. */
+  /** Whether the client reached the end of the outcomes. */
   readonly complete: boolean;
-  /** Why the client saw no more, when it was not told that this is all. */
+  /** Why the client stopped early. */
   readonly why?: string;
 }
 
 export interface SeenOutcome {
   readonly task: number;
   readonly state: string;
-  /** The result, or the error's message; of a stored result the sum of the bytes that came. */
+  /** The result, the error message, or the checksum of a fetched stored result. */
   readonly value: string;
-  /** Why a stored result could not be had. */
+  /** Why a stored result could not be fetched. */
   readonly missing?: string;
-  /** Of streams: the position, index.n. */
+  /** The position (index.n), if the outcome came from a stream. */
   readonly at?: readonly [index: number, n: number];
 }
 
@@ -104,7 +104,7 @@ export interface Read extends Asked {
   readonly job: string;
   readonly tasks: number;
   readonly ended: number;
-  /** Where the answering master stood, if it said so. */
+  /** The responding master's index, if it reported one. */
   readonly index?: number;
   readonly term?: number;
 }
@@ -119,10 +119,10 @@ export interface RunLine {
   readonly attempt: number;
   readonly fence: number;
   readonly worker: string;
-  /** Of the worker's process: its incarnation, seen from outside. */
+  /** The worker's pid, which identifies its incarnation. */
   readonly pid: number;
   readonly at: number;
-  /** Of contents: as they came at the start, and as they were returned at the end. */
+  /** The checksum of the input's body (start) or the result's body (end). */
   readonly sum?: string;
 }
 
@@ -135,15 +135,15 @@ export interface Harm {
   readonly name: string;
   readonly pid: number;
   readonly at: number;
-  /** Of a cut: there/back, as links.ts names them. */
+  /** For a partition, the flows as "there/back" (see links.ts). */
   readonly flows?: string;
-  /** Of a killed or ended process: those of its own that lived on for longer than it takes to kill them. */
+  /** The child processes that outlived a killed or terminated process for too long. */
   readonly survivors?: readonly string[];
-  /** Of one that was told to end: when it had. */
+  /** When a terminated process exited. */
   readonly goneAt?: number;
-  /** Of one that was told to end: its exit code, or the signal that ended it. */
+  /** The exit code or signal of a terminated process. */
   readonly exit?: number | string | null;
-  /** Of a leader that said that it gives up this term, for whom if it was told. */
+  /** For a step-down, the resigned term and the requested successor. */
   readonly term?: number;
   readonly to?: string | null;
 }
@@ -157,12 +157,12 @@ export interface BatchRecord {
   readonly hash: string;
   readonly previousHash: string;
   readonly time: number;
-  /** When it was read here: not long after it was appended. */
+  /** When the test read the batch, shortly after it was appended. */
   readonly seenAt?: number;
   readonly facts: readonly Fact[];
 }
 
-/** An entry, reduced to what is checked. `n`: its place in its batch. */
+/** An entry, reduced to the checked fields. `n` is its position in the batch. */
 export type Fact = { readonly n: number } & (
   | { readonly kind: "elected"; readonly term: number; readonly id: string; readonly life: string }
   | { readonly kind: "resigned"; readonly to: string | null }
@@ -212,24 +212,24 @@ interface Range {
   readonly count: number;
 }
 
-// ── what all of it rests on ──────────────────────────────────────────────────────────────
+// ── helpers ──────────────────────────────────────────────────────────────────────────────
 
 /** CLOCK_MONOTONIC, the same in all processes of this machine, in milliseconds. */
 export function now(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
 
-/** How a stored result stands in a history. */
+/** The representation of a stored result in a history. */
 export function storedValue(sum: string): string {
   return `stored ${sum}`;
 }
 
-/** What a task comes to: a result, or the message of the error that it ends with. */
+/** Returns a task's expected result or error message. */
 export function valueOf(job: string, task: number, { n, ms }: Pick<Input, "n" | "ms">): string {
   return `${job}/${task}:${n}:${(Math.imul(n ^ task, 0x9e3779b1) ^ ms) >>> 0}`;
 }
 
-/** Lines of JSON: one head, then one line for each thing, so that people can grep in it. */
+/** Writes a header and then one line of JSON per record, which is easy to grep. */
 export function saveHistory(file: string, history: History): void {
   const { seed, nemesis, settled, ...lists } = history;
   const lines = [JSON.stringify({ seed, nemesis, settled })];

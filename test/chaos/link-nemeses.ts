@@ -1,4 +1,4 @@
-/** Partitions (links.ts): of masters from workers, from each other, from etcd; both ways or one way. */
+/** One-way and two-way partitions (links.ts) that separate masters from workers, from each other or from etcd. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../simulator/random.ts";
 import type { Flow } from "./links.ts";
@@ -16,13 +16,13 @@ const oneWay: readonly Direction[] = [
   { there: "pass", back: "hold" },
 ];
 
-/** The directions of one blow: mostly silence, sometimes one way, sometimes resets. */
+/** Picks the kind of partition: silent in both directions, one-way, or resetting. */
 function direction(random: Random): Direction {
   return random.pick([both, both, reset, ...oneWay]);
 }
 
 async function hold(world: World, random: Random): Promise<void> {
-  // Below the 15 s after which a silent worker is lost, and after which no promise speaks of its tasks.
+  // Stay below 15 s, after which a silent worker is lost and its tasks may restart.
   await sleep(random.between(1_000, 5_000));
   world.healLinks();
 }

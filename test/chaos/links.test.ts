@@ -6,10 +6,10 @@ import { until } from "../processes/tools.ts";
 import { Links } from "./links.ts";
 import type { Gate } from "./links.ts";
 
-// A server that answers each byte with itself, behind a gate; this process is "me".
+// An echo server behind a gate. This process is "me".
 let links: Links;
 let gate: Gate;
-/** The server's. */
+/** The server's sockets. */
 let sockets: Set<Socket>;
 const dialled = new Set<Socket>();
 const server = createServer();
@@ -26,7 +26,7 @@ beforeEach(async () => {
   await once(server, "listening");
   links = new Links(() => new Map([[process.pid, "me"]]));
   gate = await links.gate("server");
-  // It listens on a port.
+  // A TCP server's address is an AddressInfo.
   const { port } = server.address() as AddressInfo;
   gate.aim(() => port);
 });

@@ -1,11 +1,11 @@
 /**
- * Partitions without root: a TCP proxy (a gate) in front of every master and every etcd member, and rules about who
- * reaches whom. Who it is that connects is found in /proc by the port it comes from, so that all processes use the
- * same addresses, as they would on a network.
+ * Network partitions without root access. A TCP proxy (a gate) sits in front of every master and etcd member,
+ * and rules decide which processes can reach it. The caller is identified by its source port in /proc, so all
+ * processes use the same addresses, as on a real network.
  *
- * `hold` is what a partition does to TCP: bytes wait, nobody hears of an end, and when it heals what was sent
- * arrives after all. `cut` is what a firewall or a dying middle box does: connections are reset, and new ones too.
- * Unlike a real partition, a new connection is accepted while it is held, and then nothing comes.
+ * - `hold` acts like a partition: data and closes are delayed, and arrive once it heals. Unlike in a real
+ *   partition, new connections are accepted, but stay silent.
+ * - `cut` acts like a firewall or a failing middlebox: existing and new connections are reset.
  */
 import { once } from "node:events";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
@@ -13,14 +13,14 @@ import { connect, createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** What becomes of bytes on their way. */
+/** How a link treats the bytes in one direction. */
 export type Flow = "pass" | "hold" | "cut";
 
 export interface Rule {
-  /** Names of processes: "m1", "w2", "etcd-0", "client"; all unless given. */
+  /** Process names, such as "m1", "w2", "etcd-0" or "client". The default is all. */
   readonly from?: readonly string[];
   readonly to?: readonly string[];
-  /** From the one that connects to the one that is connected to. */
+  /** The flow from the caller to the server. */
   readonly there: Flow;
   readonly back: Flow;
 }
@@ -37,12 +37,12 @@ export class Links implements Disposable {
   readonly #gates: Gate[] = [];
   #rules: readonly Rule[] = [];
 
-  /** `pids`: the names of processes; all others are clients. */
+  /** `pids` maps pids to names. All other processes count as clients. */
   constructor(pids: () => ReadonlyMap<number, string>) {
     this.#pids = pids;
   }
 
-  /** A gate in front of the process of this name; its target is known later. */
+  /** Creates a gate for the named process. `aim` sets its target later. */
   async gate(name: string): Promise<Gate> {
     const gate = new Gate(name, this);
     await gate.open();
@@ -97,12 +97,12 @@ export class Gate {
     return this.#port;
   }
 
-  /** Where the process behind it listens; 0 as long as it does not. */
+  /** `target` returns the port behind the gate, or 0 while nothing listens there. */
   aim(target: () => number): void {
     this.#target = target;
   }
 
-  /** Listens, on the port it had before. */
+  /** Starts listening, on the same port as before if reopened. */
   async open(): Promise<void> {
     for (let tries = 0; !this.#server; tries++) {
       const server = createServer({ allowHalfOpen: true }, (socket) => this.#enter(socket));
@@ -110,19 +110,19 @@ export class Gate {
         server.listen(this.#port, "127.0.0.1");
         await once(server, "listening");
         this.#server = server;
-        // Listening on a port, so it has one.
+        // A listening TCP server's address is an AddressInfo.
         this.#port = (server.address() as AddressInfo).port;
       } catch (error) {
-        // Somebody's outgoing connection may have that port for a moment.
+        // An outgoing connection may briefly occupy the port.
         if (tries === 50) throw error;
         await sleep(20);
       }
     }
   }
 
-  /** As if the process behind it had died: connections are reset, and new ones refused. */
+  /** Simulates a dead process by resetting connections and refusing new ones. */
   shut(): void {
-    // Stops listening at once; its connections are reset here, so that nobody has to wait for their end.
+    // `close` stops listening immediately. The connections are reset below, so there is no need to wait.
     this.#server?.close();
     this.#server = undefined;
     for (const passage of this.#passages) passage.reset();
@@ -176,12 +176,12 @@ class Passage {
   }
 }
 
-/** Bytes in one direction, and their end. */
+/** One direction of a connection. */
 class Lane {
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #flow: () => Flow;
-  /** How it ended on the far side, not told yet. */
+  /** How the source closed, if that has not been forwarded yet. */
   #ended: "no" | "end" | "reset" = "no";
 
   constructor(from: Socket, to: Socket, flow: () => Flow) {
@@ -216,14 +216,14 @@ class Lane {
   }
 }
 
-/** At once: by itself `resetAndDestroy` waits until all is written that was to be. */
+/** Resets immediately. `resetAndDestroy` alone would wait for pending writes. */
 function reset(socket: Socket): void {
   if (socket.destroyed) return;
   socket.resetAndDestroy();
   socket.destroy();
 }
 
-/** Which of these processes has the socket that comes from this local port (Linux). */
+/** Finds the process that owns the socket with this local port (Linux only). */
 function ownerOf(port: number, pids: ReadonlyMap<number, string>): string | undefined {
   const inode = inodeOf(port);
   if (inode === undefined) return undefined;

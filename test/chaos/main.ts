@@ -39,7 +39,7 @@ for (let seed = Number(values.seed); sum.rounds === 0 || performance.now() < end
   sum.rounds++;
   const asked = { seed, engine, nemeses: names, seconds, masters, tell };
   const round = await runRound(asked).catch((error: unknown) => {
-    // As text: an error may hold on to sockets and processes, which nobody wants to see printed.
+    // Print only the stack, because an error object may reference sockets and processes.
     const text = error instanceof Error ? error.stack : String(error);
     console.log(`seed ${seed}  ${engine}  ${names.join(",")}  the round broke: ${text}\n${again}`);
     return undefined;
@@ -68,15 +68,15 @@ console.log(
   `${rounds} rounds in ${minutes} minutes: ${strikes} blows, ${terms} terms, ${tasks} tasks; ` +
     `${failed} rounds broke a promise`,
 );
-// Not by itself: Node 20 turns forever in its own cleanup when sockets were reset (links.ts).
+// Exit explicitly, because Node 20 spins forever in its cleanup after sockets were reset (links.ts).
 process.exit(failed === 0 ? 0 : 1);
 
-/** Seconds since this began. */
+/** The seconds since the start. */
 function clock(): string {
   return ((performance.now() - began) / 1_000).toFixed(2).padStart(7);
 }
 
-/** The one asked for, or by turns. */
+/** Returns the requested engine, or alternates by seed. */
 function engineOf(seed: number): Engine {
   const { engine } = values;
   if (engine === undefined) return seed % 2 === 0 ? "etcd" : "sqlite";
@@ -84,7 +84,7 @@ function engineOf(seed: number): Engine {
   throw new Error(`no engine "${engine}" here: there are sqlite and etcd`);
 }
 
-/** Those asked for, or three that the seed draws. */
+/** Returns the requested nemeses, or three chosen by the seed. */
 function namesOf(seed: number, engine: Engine): readonly NemesisName[] {
   const fitting = Object.entries<Nemesis>(nemeses)
     .filter(([, one]) => (one.masters ?? 1) <= masters && (engine === "etcd" || !one.etcd))

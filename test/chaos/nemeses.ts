@@ -1,4 +1,4 @@
-/** All that is done to a cluster (nemesis.ts); here what befalls its processes. */
+/** The table of all nemeses (nemesis.ts). Those that target processes are defined here. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { engineNemeses } from "./engine-nemeses.ts";
 import { gentleNemeses } from "./gentle-nemeses.ts";
@@ -125,7 +125,7 @@ const processNemeses = {
       const worker = random.pick(world.workers);
       const wallMs = () => random.pick([-7_200_000, -30_000, -900, 1_500, 60_000, 7_200_000]);
       world.whims("master", master.id, master.child, { wallMs: wallMs() });
-      // No harm to it: a worker's wall clock decides nothing (T2, T3).
+      // This does not count as harming the worker, because nothing depends on its wall clock.
       world.whims("client", worker, world.cluster.worker(worker), { wallMs: wallMs() });
       await sleep(random.between(1_000, 3_000));
       world.whims("master", master.id, master.child, {});

@@ -1,19 +1,19 @@
 /**
- * What is done to a cluster. A nemesis is one blow, or a few that belong together, with its own repair; a round
- * strikes several times. All chance is of the round's seed.
+ * A nemesis injects one fault, or a few related ones, and then repairs them. A round strikes several times.
+ * All randomness comes from the round's seed.
  */
 import type { Random } from "../simulator/random.ts";
 import type { World } from "./world.ts";
 
 export interface Nemesis {
-  /** In a sentence, for people. */
+  /** A one-sentence description. */
   readonly text: string;
-  /** Which cluster it needs at least; one of a single master unless set. */
+  /** The minimum number of masters. The default is 1. */
   readonly masters?: number;
   readonly etcd?: boolean;
   readonly gates?: boolean;
   readonly whims?: boolean;
-  /** Silence makes a worker lost: sooner than usual, so that the round is short. */
+  /** Declares silent workers lost sooner than usual, to keep the round short. */
   readonly silence?: boolean;
   readonly strike: (world: World, random: Random) => Promise<void>;
 }

@@ -1,7 +1,7 @@
-/** Contents too large to travel inline: made from a few words, and told apart by their sum. Tasks carry this too. */
+/** Generates and checksums contents that are too large to be inline. Task bundles include this file. */
 import { createHash } from "node:crypto";
 
-/** Text of so many characters; other words, other text. */
+/** Returns pseudorandom text of the given length, seeded by `words`. */
 export function filler(words: string, length: number): string {
   const bytes = createHash("shake256", { outputLength: Math.ceil((length * 3) / 4) });
   return bytes.update(words).digest("base64").slice(0, length);

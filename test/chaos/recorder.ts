@@ -1,4 +1,4 @@
-/** Takes down what clients ask and are told, and reads what workers have written. */
+/** Records client requests and responses, and reads the lines that tasks logged. */
 import { existsSync, readFileSync } from "node:fs";
 import { now } from "./history.ts";
 import type { Cancel, Operation, Read, RunLine, Seen, Submitted } from "./history.ts";
@@ -9,12 +9,12 @@ export class Recorder {
   readonly #open = new Set<Operation>();
   readonly #done: Operation[] = [];
 
-  /** What was asked and has no answer yet counts as unknown. */
+  /** Pending requests count as unknown. */
   get operations(): readonly Operation[] {
     return [...this.#done, ...this.#open].toSorted((a, b) => a.at - b.at);
   }
 
-  /** Begins a submit; call what it returns with the answer. */
+  /** Records the start of a submit. Call the returned function with the response. */
   submit(
     client: string,
     asked: Pick<Submitted, "key" | "inputs">,
@@ -26,7 +26,7 @@ export class Recorder {
     return (told) => this.#end(open, { ...open, answer: told });
   }
 
-  /** Begins to cancel a job, or one task of it; call what it returns with the answer. */
+  /** Records the start of a job or task cancel. Call the returned function with the response. */
   cancel(client: string, asked: Pick<Cancel, "job" | "task">): (answer: Cancel["answer"]) => void {
     const answer = { kind: "unknown", why: "no answer before the end of the round" } as const;
     const open: Cancel = { kind: "cancel", ...this.#asked(client), ...asked, answer };
@@ -54,7 +54,7 @@ export class Recorder {
 
 export function readRuns(file: string): RunLine[] {
   if (!existsSync(file)) return [];
-  // What follows the last line end was cut off by a kill: that write never happened.
+  // Ignore an unterminated last line, which a kill cut short.
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
   return lines.map((line) => {
     const [what, job = "", task, attempt, fence, worker = "", pid, at, sum = "-"] = line.split(" ");

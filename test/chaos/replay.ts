@@ -1,6 +1,7 @@
 /**
- * The journal of a round folded by a second, much simpler hand than the core's: jobs, attempts, outcomes, and what
- * is wrong with the journal by itself (P2: one outcome; P5: terms, chain, attempt numbers).
+ * Replays a round's journal with an implementation that is independent of the core and much simpler. It
+ * rebuilds jobs, attempts and outcomes, and checks the journal itself: one outcome per task (P2), and valid
+ * terms, hash chain and attempt numbers (P5).
  */
 import type { BatchRecord, Fact, Input } from "./history.ts";
 
@@ -11,7 +12,7 @@ export interface ReplayedJob {
   readonly inputs: Input[];
   readonly tasks: ReplayedTask[];
   closed: boolean;
-  /** Index of the batch after which nothing of it may be assigned; 0: it was never stopped. */
+  /** The batch after which no task of the job may be assigned, or 0 if it was never stopped. */
   stoppingAt: number;
 }
 
@@ -29,9 +30,9 @@ export interface Attempt {
   /** The process that was registered as this worker then. */
   readonly pid: number;
   end: "unassigned" | "lost" | "failed" | "outcome" | undefined;
-  /** Where its end stands; 0: nowhere. */
+  /** The batch that ended the attempt, or 0. */
   endIndex: number;
-  /** Where it stands that its worker has nothing of it any more, after its task had ended; 0: nowhere. */
+  /** The batch that released the attempt after its task had ended, or 0. */
   releasedIndex: number;
 }
 
@@ -51,7 +52,7 @@ export interface Life {
   readonly life: string;
 }
 
-/** A process said here what it has, and was told what is to end (W2). */
+/** A worker's registration, in which it lists its attempts and learns which to kill. */
 export interface Registration extends Life {
   readonly index: number;
 }
@@ -275,7 +276,7 @@ class Fold implements Replay {
     this.#end(last, how, index);
   }
 
-  /** A success of an older attempt may be the outcome too (K5). */
+  /** The success of an older attempt can also become the outcome. */
   #record(fact: Fact & { kind: "outcome" }, index: number): void {
     const job = this.#job(fact.job, index);
     const name = `${job.id}/${fact.task}`;

@@ -1,6 +1,6 @@
 /**
- * One round: a cluster under load, blows of some nemeses, peace, and then the question whether every promise was
- * kept. All chance but that of the machine is of the seed.
+ * Runs one round: puts a cluster under load, injects faults, heals them, and checks the promises. The seed
+ * determines everything except the machine's timing.
  */
 import { join } from "node:path";
 import { cp, mkdtemp, writeFile } from "node:fs/promises";
@@ -21,16 +21,16 @@ import type { Engine } from "./world.ts";
 
 export interface RoundOptions {
   readonly seed: number;
-  /** One blow of each in turn, again and again until the time is over; each strikes at least once. */
+  /** The nemeses take turns until the time is up. Each strikes at least once. */
   readonly nemeses: readonly NemesisName[];
   readonly seconds: number;
-  /** "sqlite" unless set. */
+  /** The default is "sqlite". */
   readonly engine?: Engine;
   readonly masters?: number;
   readonly workers?: number;
-  /** Between two things that a client asks, in milliseconds; 5 to 40 unless set. */
+  /** The pause between a client's requests. The default is 5 to 40 ms. */
   readonly paceMs?: readonly [least: number, most: number];
-  /** What is going on, for people who watch. */
+  /** Receives progress messages. */
   readonly tell?: ((line: string) => void) | undefined;
 }
 
@@ -40,11 +40,11 @@ export interface RoundResult {
   readonly strikes: number;
   readonly tasks: number;
   readonly terms: number;
-  /** Where history and data are kept, when something is wrong. */
+  /** The folder with the history and data of a failed round. */
   readonly kept: string | undefined;
 }
 
-/** From peace until all that was begun has ended: the bound that a broken system reaches. */
+/** How long the work may take to finish after healing. Only a broken system reaches this limit. */
 const settleMs = 60_000;
 
 export async function runRound(options: RoundOptions): Promise<RoundResult> {
@@ -55,7 +55,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const whims = needs.some((one) => one.whims);
   const env = {
     ...(needs.some(({ silence }) => silence) ? { SKEIN_LOST_AFTER_MS: "5000" } : {}),
-    // Masters that start from snapshots, and a journal that is trimmed behind them: in every other round.
+    // Half of the rounds snapshot often, so that masters restart from snapshots and a trimmed journal.
     ...(random.chance(0.5) ? { SKEIN_SNAPSHOT_BATCHES: "400" } : {}),
   };
   const size = { engine, masters, workers, gated, whims };
@@ -114,10 +114,10 @@ async function strike(world: World, random: Random, options: RoundOptions): Prom
   return strikes;
 }
 
-/** Waits until every client has its answer and every job has ended; says so when that takes too long (P6). */
+/** Waits for all responses and jobs, and reports a violation on timeout (P6). */
 async function settle(world: World, clients: Clients, troubles: string[]): Promise<boolean> {
   const stopped = clients.stop().then(() => true);
-  // Waits for nothing when the clients are done in time.
+  // The timer must not keep the process alive.
   const late = sleep(settleMs, false, { ref: false });
   const answered = await Promise.race([stopped, late]);
   if (!answered) {
@@ -133,7 +133,7 @@ async function settle(world: World, clients: Clients, troubles: string[]): Promi
   return true;
 }
 
-/** History, data and what the processes said, where they outlive the round. */
+/** Saves the history, data and logs in a folder that outlives the round. */
 async function keep(world: World, history: History): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), `skein-chaos-${history.seed}-`));
   saveHistory(join(dir, "history.jsonl"), history);

@@ -26,7 +26,7 @@ test("masters, workers and standbys cut off from each other, also one way: every
   await keeps({ seed: 3, nemeses: names(linkNemeses) });
 });
 
-// whimsLibrary says aloud why there is none.
+// whimsLibrary prints the reason for the skip.
 test.skipIf(whimsLibrary() === undefined)(
   "slow disks, stalled disks and wrong clocks: every promise holds (P1 to P5; skipped without cc)",
   async () => {

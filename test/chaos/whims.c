@@ -1,8 +1,8 @@
 // Slow disks and wrong clocks, for tests: loaded into a process before libc (LD_PRELOAD).
 //
-// At its start a process makes the file $TEST_WHIMS/<pid> and maps it: two 64-bit numbers, which a test writes
-// while the process runs. The first is how many milliseconds each fsync takes longer, the second how many
-// milliseconds the wall clock is ahead. The monotonic clock is left alone, as it is by those who set clocks.
+// At startup, a process creates and maps the file $TEST_WHIMS/<pid>. It holds two 64-bit numbers that a test sets
+// while the process runs: the delay added to each fsync, and the offset of the wall clock, both in milliseconds.
+// The monotonic clock is unaffected, as it is when a real clock is set.
 
 #define _GNU_SOURCE
 #include <dlfcn.h>

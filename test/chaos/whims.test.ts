@@ -10,7 +10,7 @@ let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "skein-whims-"))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
-// Whoever calls whimsLibrary without a compiler is told; rounds then leave those nemeses out.
+// Without a compiler, whimsLibrary prints a warning and rounds skip these nemeses.
 test.skipIf(whimsLibrary() === undefined)(
   "one process has a slow disk and a wrong clock for as long as it is told (skipped without cc)",
   async () => {

@@ -1,4 +1,4 @@
-/** Slow disks and wrong clocks of single processes (whims.c), where there is a C compiler. */
+/** Gives individual processes a slow disk or a wrong clock (whims.c). It requires a C compiler. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 const source = fileURLToPath(new URL("./whims.c", import.meta.url));
 const cache = fileURLToPath(new URL("../../.cache/whims", import.meta.url));
 
-/** The compiled library, or undefined where no `cc` makes one: said aloud, once. */
+/** Returns the compiled library. If `cc` fails, warns and returns undefined. */
 function compile(): string | undefined {
   const name = createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16);
   const target = join(cache, `${name}.so`);
@@ -36,7 +36,7 @@ export function whimsLibrary(): string | undefined {
   return library;
 }
 
-/** What a process needs in its environment to be open to whims; nothing where there are none. */
+/** Returns the environment that preloads the library, or an empty one if it is unavailable. */
 export function whimsEnv(folder: string): Readonly<Record<string, string>> {
   const preload = whimsLibrary();
   return preload === undefined ? {} : { LD_PRELOAD: preload, TEST_WHIMS: folder };
@@ -47,7 +47,7 @@ export interface Whims {
   readonly wallMs?: number;
 }
 
-/** From now on, for as long as that process lives; it maps the file, so that it sees this at once. */
+/** Sets a process's disk delay and clock offset. They apply immediately, because the process maps the file. */
 export function setWhims(folder: string, pid: number, { syncMs = 0, wallMs = 0 }: Whims): void {
   const file = join(folder, String(pid));
   if (!existsSync(file)) return;

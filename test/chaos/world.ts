@@ -1,4 +1,4 @@
-/** What a round harms: real masters, workers and etcd members, each blow noted with its time. */
+/** The real masters, workers and etcd members of a round, with methods that inject and record faults. */
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -29,25 +29,25 @@ export interface WorldOptions {
   readonly engine: Engine;
   readonly masters: number;
   readonly workers: number;
-  /** Gates in front of everything, so that it can be partitioned. */
+  /** Puts proxies in front of all servers, to allow partitions. */
   readonly gated: boolean;
-  /** Slow disks and wrong clocks can be had. */
+  /** Enables slow disks and wrong clocks. */
   readonly whims: boolean;
   /** Added to the environment of all processes. */
   readonly env: Readonly<Record<string, string>>;
-  /** What is going on, for people who watch. */
+  /** Receives progress messages. */
   readonly tell: (line: string) => void;
 }
 
-/** A worker that is to end gives what runs 10 s, and then a leader 30 s to take its last reports. */
+/** A terminated worker waits up to 10 s for its tasks, and then up to 30 s for a leader to take its reports. */
 const endMs = 60_000;
 
-/** A killed worker's processes are gone after this long, on a machine that has other things to do. */
+/** How long a killed worker's processes may take to exit on a busy machine. */
 const goneMs = 10_000;
 
 export class World implements AsyncDisposable {
   readonly harms: Harm[] = [];
-  /** What the processes wrote to stderr. */
+  /** The stderr output of all processes. */
   readonly said: string[] = [];
   readonly #options: WorldOptions;
   readonly #pids = new Map<number, string>();
@@ -121,7 +121,7 @@ export class World implements AsyncDisposable {
   #advertise(master: MasterProcess): string {
     const gate = this.#gates.get(master.id);
     if (!gate) throw new Error(`there is no gate in front of ${master.id}`);
-    // Known as soon as it listens: others may dial it before anybody asks for its address again.
+    // Look up the port on each connection, because others may dial as soon as the master listens.
     gate.aim(() => (master.url === "" ? 0 : Number(new URL(master.url).port)));
     return `http://127.0.0.1:${gate.port}`;
   }
@@ -175,20 +175,20 @@ export class World implements AsyncDisposable {
     this.#gates.get(master.id)?.shut();
   }
 
-  /** SIGTERM: it hands over if it leads, and ends. */
+  /** Sends SIGTERM. A leader hands over before it exits. */
   async endMaster(master: MasterProcess): Promise<void> {
     if (!master.lives) return;
     await this.#end("master", master.id, master.child);
     this.#gates.get(master.id)?.shut();
   }
 
-  /** The leader gives up its term, for another that is named or not. */
+  /** Asks the leader to step down, optionally naming a successor. */
   async stepDown(from: MasterProcess, to?: string): Promise<void> {
     await using skein = await this.connect(5_000);
     const { client } = skein;
     const term = (await from.status())?.master.term;
     const asked = { ...(term === undefined ? {} : { term }), ...(to === undefined ? {} : { to }) };
-    // Nobody may stand by just now, or another may lead already: then that is the blow.
+    // The request may fail if there is no standby or the leader has changed, which is fine.
     const given = await client.stepDown(asked).catch(() => undefined);
     const told = given ? { term: given.term, to: given.to } : {};
     this.note({ kind: "moved", who: "master", ...processOf(from.id, from.child), ...told });
@@ -214,7 +214,7 @@ export class World implements AsyncDisposable {
 
   // ── workers ──────────────────────────────────────────────────────────────────────────────
 
-  /** SIGKILL; what it leaves behind must be gone soon after. */
+  /** Sends SIGKILL. The worker's child processes must exit soon after. */
   async killWorker(id: string): Promise<void> {
     const child = this.cluster.worker(id);
     if (hasEnded(child)) return;
@@ -226,7 +226,7 @@ export class World implements AsyncDisposable {
     this.#noted({ kind: "killed", who: "worker", name: id, pid, at, survivors });
   }
 
-  /** SIGTERM: what runs may end, what waits is given back. */
+  /** Sends SIGTERM. Running attempts may finish, and waiting ones are given back. */
   async endWorker(id: string): Promise<void> {
     const child = this.cluster.worker(id);
     if (!hasEnded(child)) await this.#end("worker", id, child);
@@ -249,7 +249,7 @@ export class World implements AsyncDisposable {
     if (hasEnded(this.cluster.worker(id))) this.cluster.startWorker(id);
   }
 
-  /** SIGTERM, and gone; killed when it takes longer than anything it may wait for. */
+  /** Sends SIGTERM and waits for the exit. Kills the process if it exceeds `endMs`. */
   async #end(who: "master" | "worker", name: string, child: ChildProcess): Promise<void> {
     const { pid = 0 } = child;
     const doomed = descendantsOf(pid);
@@ -292,7 +292,7 @@ export class World implements AsyncDisposable {
 
   // ── links, disks, clocks ─────────────────────────────────────────────────────────────────
 
-  /** `who` is harmed by it: "worker" only where silence may make one lost. */
+  /** `who` is recorded as harmed. Pass "worker" only if the silence may get the worker declared lost. */
   partition(who: Harm["who"], names: readonly string[], rule: Rule): void {
     const { there, back } = rule;
     const flows = `${there}/${back}`;
@@ -310,9 +310,9 @@ export class World implements AsyncDisposable {
     setWhims(join(this.cluster.dir, "whims"), child.pid ?? 0, whims);
   }
 
-  // ── all of it ────────────────────────────────────────────────────────────────────────────
+  // ── the whole cluster ────────────────────────────────────────────────────────────────────
 
-  /** Nothing is harmed any more: all go on, all that died live again. */
+  /** Heals all faults, resuming stopped processes and restarting dead ones. */
   async heal(): Promise<void> {
     this.healLinks();
     for (const [at] of this.members.entries()) {
@@ -337,7 +337,7 @@ export class World implements AsyncDisposable {
 
 const prefix = "/chaos";
 
-/** Those that are there for longer than it takes to kill them. */
+/** Returns the processes that are still alive after `goneMs`. */
 async function survivorsOf(doomed: readonly number[]): Promise<string[]> {
   const gone = until(() => !doomed.some(isAlive), goneMs);
   return gone.then(

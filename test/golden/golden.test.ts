@@ -1,4 +1,4 @@
-// J1: what an older release wrote, this one replays to the same state. Journals here are never rewritten.
+// Checks that journals of older releases replay to the same state (J1). These journals are never rewritten.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -11,7 +11,7 @@ const releases = readdirSync(folder)
 
 const read = (name: string) => readFileSync(new URL(name, folder));
 
-describe("J1: golden journals", () => {
+describe("golden journals", () => {
   for (const release of releases) {
     it(`the journal of ${release} replays to the state it had`, () => {
       const expected: unknown = JSON.parse(read(`${release}.json`).toString());
@@ -27,7 +27,7 @@ describe("J1: golden journals", () => {
     expect(nowhere).toEqual([]);
   });
 
-  it("one flipped bit anywhere in a journal is noticed (J5)", () => {
+  it("one flipped bit anywhere in a journal is noticed", () => {
     const bytes = read(`${releases[0]}.journal`);
     for (let at = 40; at < bytes.length; at += 997) {
       const damaged = Uint8Array.from(bytes);

@@ -1,5 +1,5 @@
-// The file of a golden journal: encoded batches as the engines store them, each after its length (4 bytes, big
-// endian). Beside it stands a JSON file with what replaying it must give.
+// The format of a golden journal: batches as the engines store them, each prefixed with its length (4 bytes,
+// big endian). A JSON file next to it holds the expected result of the replay.
 
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { checkNext, headOf } from "../../src/journal/chain.ts";
@@ -17,11 +17,11 @@ export interface Outcome {
   readonly entries: number;
   readonly kinds: Readonly<Record<string, number>>;
   readonly digest: string;
-  /** The state as people read it: what a difference in the digest is about. */
+  /** The state in readable form, to explain a digest mismatch. */
   readonly state: readonly string[];
 }
 
-/** A new kind of entry must be listed here, and then told by a new golden journal. */
+/** A new kind of entry must be listed here and covered by a new golden journal. */
 const kinds: Readonly<Record<EntryKind, true>> = {
   elected: true,
   renewed: true,
@@ -73,7 +73,7 @@ export function packBatches(batches: readonly Uint8Array[]): Uint8Array {
   return packed;
 }
 
-/** Batches of one journal, checked as a master checks them: format, CRC, chain. */
+/** Decodes the batches, and checks their format, CRC and hash chain as a master does. */
 export function unpackBatches(packed: Uint8Array): StoredBatch[] {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength);
   const batches: StoredBatch[] = [];
@@ -89,7 +89,7 @@ export function unpackBatches(packed: Uint8Array): StoredBatch[] {
   return batches;
 }
 
-/** Folds all of it; every digest that the journal holds must be the state's own (L10). */
+/** Applies all batches, and checks each digest in the journal against the state. */
 export function replay(batches: readonly StoredBatch[]): Outcome {
   const state = createState(batches[0]?.journalId ?? "");
   const check = createDigestCheck((index, own, recorded) => {

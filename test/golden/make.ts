@@ -1,8 +1,8 @@
-// Writes the golden journal of this release:  npx tsx test/golden/make.ts
+// Writes the golden journal of this release: npx tsx test/golden/make.ts
 //
-// Run it once for every release, right before it is tagged, and commit what it writes. Journals of releases are
-// never written anew: that an old one no longer replays is the very news this is for. Before the release its own
-// may be replaced, when the story or the entries have changed:  npx tsx test/golden/make.ts --again
+// Run it once per release, right before tagging, and commit the result. Never regenerate a released journal,
+// because its purpose is to reveal when old data no longer replays. If the story or the entries change before
+// the release, replace the unreleased journal with --again.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { Entry } from "../../src/core/entry.ts";
@@ -39,7 +39,7 @@ const jsonFile = new URL(`${manifest.version}.json`, folder);
 writeFileSync(jsonFile, `${JSON.stringify(outcome, null, 2)}\n`);
 console.log(`${outcome.batches} batches, ${outcome.entries} entries, ${packed.length} bytes`);
 
-/** Entries of masters among themselves, and those that nothing decides yet: one batch each. */
+/** Adds one batch for each entry that the story cannot produce: those about masters, and those not yet in use. */
 function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const last = before.at(-1);
   if (!last) throw new Error("the story is empty");

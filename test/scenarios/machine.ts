@@ -1,5 +1,5 @@
-// What stands around the loop in a scenario: a clock that only scripts move, and a journal in an array. Both
-// are synchronous; what the loop puts off runs when the script's command is through.
+// A scenario's manual clock and in-memory journal. Both are synchronous. Work that the loop defers runs after
+// the script's command.
 
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { checkNext, headOf } from "../../src/journal/chain.ts";
@@ -8,7 +8,7 @@ import type { AppendResult, EncodedBatch, Head, StoredBatch } from "../../src/jo
 import type { CancelTimer } from "../../src/lib/clock.ts";
 import { HandClock } from "../../src/lib/hand-clock.fixture.ts";
 
-/** Noon of a winter day; the wall clock of every scenario starts here. */
+/** Every scenario's wall clock starts at noon UTC on January 1, 2026. */
 const wallStart = 1_767_268_800_000;
 
 export class ScriptClock extends HandClock {
@@ -29,13 +29,13 @@ export class ScriptClock extends HandClock {
     this.#deferred.push(fire);
   }
 
-  /** Runs what was put off, until nothing is left. */
+  /** Runs deferred callbacks until none are left. */
   settle(): void {
     for (let fire = this.#deferred.shift(); fire; fire = this.#deferred.shift()) fire();
   }
 }
 
-/** What happens to the next append. */
+/** A fault to inject into the next append. */
 export type JournalFault = "lose" | "lose-answer" | "refuse";
 
 export class ScriptJournal {

@@ -1,4 +1,4 @@
-// Runs a script block by block on a cluster of its own and puts what happened in the place of its output.
+// Runs a script on a fresh cluster, replacing each block's expected output with the actual output.
 
 import { parseCommand, parseScript } from "./script.ts";
 import type { Script } from "./script.ts";

@@ -1,5 +1,6 @@
-// Stories of a cluster as scripts: every `.txt` here is run, and its output must be what stands in it. After a
-// change that is meant, look at the difference that this makes:  UPDATE_GOLDEN=1 npx vitest run test/scenarios
+// Runs every `.txt` script in this folder and compares its output. After an intended change, review the diff
+// from:
+// UPDATE_GOLDEN=1 npx vitest run test/scenarios
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -17,7 +17,7 @@ export interface Block {
 
 export interface Script {
   readonly blocks: readonly Block[];
-  /** What follows the last block. */
+  /** The lines after the last block. */
   readonly after: readonly string[];
 }
 
@@ -90,7 +90,7 @@ export function parseDuration(text: string): number {
   return Number(match[1]) * unit;
 }
 
-/** Tasks as a script names them: "a", "a/3", "a/3..7", each perhaps with an attempt: "a/3@2". */
+/** A script's reference to tasks: "a", "a/3" or "a/3..7", optionally with an attempt, as in "a/3@2". */
 export interface TaskWords {
   readonly job: string;
   readonly first: number | null;

@@ -1,4 +1,4 @@
-// Entries, orders and states as lines that people read: the golden output of scenarios.
+// Formats entries, orders and states as the readable golden output of scenarios.
 
 import { stateOf } from "../../src/core/columns.ts";
 import type { Effect } from "../../src/core/effect.ts";
@@ -8,7 +8,7 @@ import type { Job, State } from "../../src/core/state.ts";
 import { endReason, taskState, taskStates } from "../../src/protocol/model.ts";
 import { decodeOutcomes, storedBit } from "../../src/protocol/outcome-block.ts";
 
-/** How scripts call what the core numbers. */
+/** Maps the core's numbers to the script's names. */
 export interface Names {
   readonly job: (number: number) => string;
   readonly worker: (number: number) => string;
@@ -220,7 +220,7 @@ function otherWords(entry: OtherEntry): string {
   }
 }
 
-/** "a/0..2@1 succeeded a/3@2 error": neighbours of equal attempt and reason in one word. */
+/** Formats outcomes, merging neighbors with the same attempt and reason: "a/0..2@1 succeeded a/3@2 error". */
 export function showBlock(names: Names, job: number, block: Uint8Array): string {
   const columns = decodeOutcomes(block);
   const runs: { first: number; count: number; attempt: number; code: number }[] = [];
@@ -242,7 +242,7 @@ export function showBlock(names: Names, job: number, block: Uint8Array): string 
 
 // ── effects ──────────────────────────────────────────────────────────────────────────────
 
-/** Orders to workers that hear them, and what is worth telling beside the entries. */
+/** Formats the orders to registered workers, and other notable effects. */
 export function showEffects(
   state: State,
   names: Names,
@@ -280,7 +280,7 @@ function drainWords(state: State, worker: number): string {
   return name === "draining" || name === "drained" ? "on" : "off";
 }
 
-/** Orders to cancel come one a task: neighbours are shown as one. */
+/** Merges the cancel orders for adjacent tasks. */
 function joined(effects: readonly Effect[]): Effect[] {
   const all: Effect[] = [];
   for (const effect of effects) {
@@ -297,7 +297,7 @@ function joined(effects: readonly Effect[]): Effect[] {
   return all;
 }
 
-// ── what scripts ask ─────────────────────────────────────────────────────────────────────
+// ── queries ──────────────────────────────────────────────────────────────────────────────
 
 export function showExplanation(
   state: State,
@@ -352,7 +352,7 @@ function queueLines(state: State): string[] {
   return [...queues, ...keys];
 }
 
-/** P6: every task that is neither running nor ended has a reason. */
+/** Finds tasks that are neither running nor ended and have no explanation (P6). */
 export function unexplained(state: State, time: number): string[] {
   const found: string[] = [];
   for (const job of state.jobs.values()) {

@@ -1,5 +1,5 @@
-// The verbs of scenarios. Requests of one block are decided in one turn, in order (L1); every other verb lets
-// the loop do what waits first.
+// The commands of scenario scripts. The requests of a block are decided in order, in one turn. Any other
+// command first lets the loop finish its pending work.
 
 import { crc32 } from "node:zlib";
 import type { RequestKey } from "../../src/core/entry.ts";
@@ -59,7 +59,7 @@ export const controls: ReadonlyMap<string, Verb> = new Map(
 
 type Yes<R extends Request> = Extract<AnswerOf<R>, { readonly ok: true }>;
 
-/** Asks the loop; only what is not simply "yes" is said. */
+/** Sends a request to the loop, and prints the response if it is a refusal. */
 function ask<R extends Request>(
   world: World,
   request: R,
@@ -98,7 +98,7 @@ function submitJob(world: World, command: Command): void {
   });
 }
 
-/** "key=c1:7" is an SDK's, "key=nightly" a person's own; "body" stands for the request's bytes. */
+/** "key=c1:7" is an SDK key and "key=nightly" a user key. "body" stands for the request's bytes. */
 function keyIn(options: Command["options"]): RequestKey | null {
   const text = options.get("key");
   if (text === undefined) return null;
@@ -156,7 +156,7 @@ function noteSnapshot(world: World): void {
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
 
-/** Registers; a known worker again, in its old life or (life=2) in a new one. */
+/** Registers a worker. A known worker keeps its incarnation, unless `life=2` gives it a new one. */
 function registerWorker(world: World, { words, options, sections }: Command): void {
   const [id = ""] = words;
   const before = world.workers.get(id);
@@ -182,7 +182,7 @@ function registerWorker(world: World, { words, options, sections }: Command): vo
   });
 }
 
-/** As sessions.ts does it: what is held is settled, then the verdict, then orders again (W2, W3). */
+/** Completes a registration as the master does: settles held attempts, gives the verdict, and resends orders. */
 function settleRegistration(
   world: World,
   number: number,
@@ -229,7 +229,7 @@ function scriptWorker(world: World, id: string): ScriptWorker {
   return worker;
 }
 
-/** "report w1 a/0..1 succeeded a/2 error ms=5": all of it in one report. */
+/** Sends one report, such as "report w1 a/0..1 succeeded a/2 error ms=5". */
 function reportEnds(world: World, { words, options }: Command): void {
   const [id = "", ...rest] = words;
   const items = new Map<number, OutcomeItem[]>();
@@ -294,7 +294,7 @@ function news(world: World, id: string, what: "silent" | "heard"): void {
   ask(world, { kind: "workerNews", worker: world.workerNumber(id), incarnation, news: what });
 }
 
-/** "lose w1 gone": a goodbye; "lose w1 silent": nothing heard; otherwise its exit is confirmed. */
+/** "lose w1 gone" is a goodbye, "lose w1 silent" a timeout, and plain "lose w1" a confirmed exit. */
 function loseWorker(world: World, { words, options }: Command): void {
   const [id = ""] = words;
   const gone = words.includes("gone");

@@ -1,6 +1,6 @@
-// A cluster in a script's hands: the real loop and core on a journal in memory, a standby that folds what the
-// journal holds, and the names that the script gave. After every block the two states must agree, every number
-// must be what counting gives, and every task that does not run must have a reason (P6).
+// The cluster that a script drives: the real loop and core on an in-memory journal, plus a standby that
+// replays it. After every block, both states must agree, every counter must match a recount, and every
+// waiting task must have a reason (P6).
 
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
 import { createState } from "../../src/core/state.ts";
@@ -18,7 +18,7 @@ import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";
 import { showEffects, showEntry, showTime, unexplained } from "./show.ts";
 
-/** A worker as the script plays it. */
+/** A worker simulated by the script. */
 export interface ScriptWorker {
   readonly id: string;
   readonly info: WorkerInfo;
@@ -32,10 +32,10 @@ export class World {
   readonly clock = new ScriptClock();
   readonly journal = new ScriptJournal();
   readonly workers = new Map<string, ScriptWorker>();
-  /** Workers whose registration in this term is complete: only they are sent orders. */
+  /** The workers that have registered in this term. Only they receive orders. */
   readonly hearing = new Set<number>();
   readonly recalls = new Map<number, number>();
-  /** What J7 leaves of dispatch. */
+  /** The dispatch limit, which drops as the journal fills up. */
   dispatchMax = 100_000;
   #lines: string[] = [];
   #loop: Loop;
@@ -61,7 +61,7 @@ export class World {
     return this.#loop;
   }
 
-  /** What was said since the last time, with names in the place of ids. */
+  /** Returns the output since the last call, with ids replaced by names. */
   take(): string[] {
     const lines = this.#lines;
     this.#lines = [];
@@ -72,7 +72,7 @@ export class World {
     this.#lines.push(line);
   }
 
-  /** Lets the loop do what waits. */
+  /** Lets the loop finish its pending work. */
   settle(): void {
     this.clock.settle();
   }
@@ -90,7 +90,7 @@ export class World {
 
   // ── names ──────────────────────────────────────────────────────────────────────────────
 
-  /** The id of a new job, by the name that the script gives it. */
+  /** Creates an id for the job with this name in the script. */
   newJobId(name: string): string {
     const id = (this.#idNames.size + 1).toString(16).padStart(16, "0");
     this.#idNames.set(id, name);
@@ -115,7 +115,7 @@ export class World {
     return job;
   }
 
-  /** Its number, also when the job has left the state. */
+  /** Returns the job's number, even after the job has left the state. */
   jobNumber(name: string): number {
     const found = [...this.#jobNames].filter(([, known]) => known === name).at(-1);
     if (!found) throw new Error(`job "${name}" never came to be`);
@@ -139,7 +139,7 @@ export class World {
 
   // ── the master ─────────────────────────────────────────────────────────────────────────
 
-  /** The master dies and starts again, on a snapshot of its state or on the journal alone. */
+  /** Restarts the master, from a snapshot or from the journal alone. */
   restart(from: "snapshot" | "journal"): void {
     const before = this.#loop.peek(encodeState);
     this.#loop.stop();

@@ -32,11 +32,11 @@ export function defineCompletion(completion: Command, cli: Cli): void {
     .action((name: Shell) => void cli.print(scripts[name]));
 }
 
-/** Who presses TAB does not wait longer for the cluster; what is known without it is shown then. */
+/** How long TAB waits for the cluster before it shows only the static candidates. */
 const askMs = 280;
 const itemsMax = 200;
 
-/** Never fails, never says anything: whatever goes wrong, there is nothing to offer. */
+/** Defines the hidden command behind TAB. It reports no errors: a failed lookup yields no candidates. */
 export function defineComplete(
   complete: Command,
   cli: Cli,
@@ -55,7 +55,7 @@ export function defineComplete(
     });
 }
 
-/** One line, and nothing that a terminal would obey. */
+/** Replaces control characters, including newlines and tabs, with spaces. */
 function bare(text: string): string {
   return text.replaceAll(/\p{Cc}/gu, " ");
 }
@@ -65,7 +65,7 @@ async function namesOf(kind: Kind, typed: string, place: Place, cli: Cli): Promi
     const { env, signal: end } = cli.io;
     const { masters, token } = await findCluster(place, env);
     const client = createClient({ masters, token, retryMs: 0, transport: httpTransport });
-    // For tests, on machines that are busy: nothing promises that it stays.
+    // SKEIN_COMPLETE_MS is for tests on busy machines. It is not a supported setting.
     const late = AbortSignal.timeout(Number(env["SKEIN_COMPLETE_MS"]) || askMs);
     const all = await asked[kind](client, AbortSignal.any([end, late]));
     return all.filter(({ value }) => value.startsWith(typed.toLowerCase()));

@@ -1,4 +1,4 @@
-// skein doctor: what commonly goes wrong, looked for on this machine and in the cluster.
+// skein doctor: checks this machine and the cluster for common problems.
 
 import type { Command } from "commander";
 import type { Cli } from "../cli.ts";
@@ -54,7 +54,7 @@ function page({ findings, localOnly }: Examined, all: boolean, cli: Cli): string
   return [head, ...only, "", ...lines].map((line) => `${line}\n`).join("");
 }
 
-/** What is well, in a few lines: so that the rest stands on one screen with the verdict. */
+/** Lists passed checks by name only, so that the verdict and the problems fit on one screen. */
 function wellLines(findings: readonly Finding[], style: Style): string[] {
   const names = findings.map(({ check }) => check).join(", ");
   const indent = " ".repeat(6);

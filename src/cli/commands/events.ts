@@ -1,4 +1,4 @@
-// skein events: what happened to the cluster, the newest last; with -f as it happens.
+// skein events: prints the cluster's events, oldest first, and follows new ones with -f.
 
 import type { Command } from "commander";
 import type { Client, EventView } from "../../client/index.ts";
@@ -39,7 +39,7 @@ export function defineEvents(events: Command, cli: Cli): void {
   ).action(async (options: EventsOptions) => {
     const client = await cli.client(options);
     const filter = await filterOf(client, options, cli);
-    // What is wrong with it is said before anything is shown.
+    // Parse the filter first, so that an invalid one is reported before any output.
     const terms = parseFilter("events", filter, cli.io.now());
     const query = { signal: cli.io.signal };
     const [newest] = options.follow ? (await client.eventList({ limit: 1 }, query)).items : [];
@@ -70,7 +70,7 @@ async function filterOf(
 interface Following {
   readonly options: EventsOptions;
   readonly terms: readonly Term[];
-  /** What happened after this event is told. */
+  /** The id of the event after which to start. */
   readonly after: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-// skein explain CODE: why an error comes about and what to do; or what a task's end reason means.
+// skein explain CODE: explains an error code or a task's end reason.
 
 import type { Command } from "commander";
 import { errorCauses } from "../../protocol/error-causes.ts";
@@ -15,7 +15,7 @@ import type { Style } from "../style.ts";
 
 const reasons: readonly EndReason[] = Object.values(endReasons);
 
-/** Takes any word, and knows those that there are: completion offers them. */
+/** Accepts any word, and lists the known codes for completion. */
 const codeOf: WordParser = Object.assign((text: string) => text, {
   words: [...new Set([...Object.keys(errorKinds), ...reasons.map(({ name }) => name)])],
 });
@@ -30,7 +30,7 @@ export function defineExplain(explain: Command, cli: Cli): void {
     .action((code: string | undefined, { json }: { readonly json?: boolean }) => {
       if (code === undefined) return listAll(json ?? false, cli);
       const reason = reasons.find(({ name }) => name === code);
-      // One word is both: the error is the one that people meet.
+      // If a word is both an error code and an end reason, users more likely mean the error.
       if (isErrorCode(code)) {
         const { title, status, exit, retryable, hint } = errorKinds[code];
         if (!json) return void cli.print(errorPage(code, cli.out));

@@ -1,4 +1,4 @@
-// skein help [TOPIC]: what --help says, and pages on what no single command owns.
+// skein help [TOPIC]: prints the help for a command or a general topic.
 
 import type { Command } from "commander";
 import type { Cli } from "../cli.ts";

@@ -304,7 +304,7 @@ function defineRetry(retry: Command, cli: Cli): void {
   });
 }
 
-/** Where something succeeded before, people want its results and those of the retry together. */
+/** If an earlier job has results too, suggests the command that combines them with the retry's. */
 function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
   const watch: Step = ["watch", `skein watch ${shortId(id)}`];
   const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];

@@ -1,4 +1,4 @@
-// skein logs JOB[/TASK]: what an attempt printed, its stdout on stdout and its stderr on stderr.
+// skein logs JOB[/TASK]: prints task output, keeping stdout and stderr apart.
 
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
@@ -67,7 +67,7 @@ const units: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** Milliseconds since 1970 of "10m" ago, or of a date. */
+/** Parses an age ("10m") or a date into milliseconds since 1970. */
 function timeOf(text: string, now: number): number {
   const [, number, unit = ""] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
   if (number !== undefined) return now - Number(number) * (units[unit] ?? 0);
@@ -82,7 +82,7 @@ function streamOf({ stdout, stderr }: Pick<LogsOptions, "stdout" | "stderr">): S
   return stdout === stderr ? "both" : stdout ? "stdout" : "stderr";
 }
 
-/** Returns false when there was nothing. */
+/** Returns false if there was no output. */
 async function show(
   client: Client,
   { job, task }: TaskAddress,
@@ -102,7 +102,7 @@ async function show(
     const wanted = { attempt, follow, stream, signal, grep, tail, since } as const;
     for await (const record of client.logs(job, task, wanted)) {
       some = true;
-      // What was asked for alone is data, whichever stream it was; what is missing is none.
+      // A stream requested on its own is data and goes to stdout. Notices about missing output do not.
       const asData = stream !== "both" && !record.missing;
       await writeRecord(asData ? { ...record, stream: "stdout" } : record, cli);
     }

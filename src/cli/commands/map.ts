@@ -1,5 +1,5 @@
-// skein map FILE[#export] --input …: a task once for each input, results in order on stdout.
-// skein map --input … -- COMMAND…: a command once for each, and what it prints.
+// skein map FILE[#export] --input …: runs a task for each input, and prints the results in order.
+// skein map --input … -- COMMAND…: runs a command for each input, and prints its output.
 
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
@@ -86,7 +86,7 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
   const behind = cli.flags.behindDashes?.length ?? 0;
   const before = words.slice(0, words.length - behind);
   const command = words.slice(words.length - behind);
-  // A module may stand behind the dashes as well.
+  // A module may also come after the `--`.
   const isModule = command.length === 1 && /\.[cm]?[jt]s(#|$)/.test(command[0] ?? "");
   const [file, ...rest] = isModule ? words : before;
   if (rest.length > 0 || (file !== undefined && command.length > 0 && !isModule)) {
@@ -114,7 +114,7 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
   };
 }
 
-/** A shell puts the names of files in the place of a pattern that is not quoted. */
+/** The error for extra arguments, which often come from an unquoted pattern that the shell expanded. */
 function tooMany(input: string | undefined, file = "", words: readonly string[] = []) {
   if (input !== undefined && words.some((word) => existsSync(word))) {
     return usageError(
@@ -148,14 +148,14 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
 
   function onPlainFile(word: string): void {
     const isTable = /\.(csv|tsv|tab|json)$/i.test(word);
-    // A command takes files, mostly; one of lines may have been meant as such.
+    // Commands usually take files, so warn only if this one looks like a table or a list.
     if (isCommand && !isTable && !/\.(txt|li?st)$/i.test(word)) return;
     const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
     cli.say(`1 input: the path of ${word}. ${how}`);
   }
 }
 
-/** "file.ts#name": that export. "file.ts": the only task, or the one named like the file. */
+/** Loads the export that "file.ts#name" names, or the only task of "file.ts". */
 async function loadTask(text: string): Promise<Task<unknown, unknown>> {
   const at = text.lastIndexOf("#");
   const [file, name] = at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];

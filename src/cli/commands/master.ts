@@ -1,4 +1,4 @@
-// skein master: one master in this process. Its subcommands are in masters.ts.
+// skein master: runs a master in this process. The subcommands are in masters.ts.
 
 import type { Command } from "commander";
 import { startExport } from "../../lib/tracing.ts";
@@ -66,21 +66,21 @@ export function defineMaster(master: Command, cli: Cli): void {
 }
 
 async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
-  // Inputs and secrets are in all that a master writes, wherever its journal stands.
+  // Any file that a master writes may contain inputs or secrets, wherever the journal is stored.
   process.umask(0o077);
   const dataDir = options.data ?? defaultDataDir(cli.io.env);
   const log = makeLog(options, cli);
   const people = isForPeople(options, cli);
-  // Loaded here, so that --help comes at once.
+  // Imported lazily to keep --help fast.
   const { startMaster } = await import("../../master/master.ts");
   const settings = { ...settingsOf(options), ...testSettings(cli.io.env) };
   await using _tracing = startExport("skein-master", log);
-  // Listens first: whoever reads "ready" may tell it to end at once.
+  // Listen for signals before reporting "ready", because one may follow immediately.
   using told = untilToldToEnd(cli, options.exitWithStdin ?? false);
-  // Asked once more, it does not finish what it has begun: the journal is safe at any moment.
+  // A second signal exits without cleanup. The journal is safe at any moment.
   void told.insisted.then(() => process.exit(exitCodes.interrupted));
   const token = cli.io.env["SKEIN_TOKEN"] || undefined;
-  // It may wait for the journal's engine, and for as long as that is away.
+  // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
   const patience = new AbortController();
   let isStarting = true;
   void told.asked.then(() => {
@@ -119,7 +119,7 @@ function settingsOf(options: MasterOptions) {
   return { host, port, advertise, id, journalUrl, join, allowHosts, strictQueues };
 }
 
-/** For tests that cannot wait: no option names them, and nothing promises that they stay. */
+/** Environment variables that speed up tests. They are not supported settings. */
 function testSettings(env: Cli["io"]["env"]) {
   const number = (name: string) => (env[name] ? Number(env[name]) : undefined);
   const batches = number("SKEIN_SNAPSHOT_BATCHES");
@@ -129,12 +129,12 @@ function testSettings(env: Cli["io"]["env"]) {
   };
 }
 
-/** Masters of one data directory are m1, m2 …; those of an engine elsewhere are known by their hosts. */
+/** The default id is m1 with a local journal, and the host name with --journal. */
 function idOf({ id, journal }: MasterOptions): string {
   return id ?? (journal === undefined ? "m1" : idOfHost());
 }
 
-/** A journal that must not be used is no bug of this program: its error says itself what to do. */
+/** Reports an unusable journal as a data error, not a bug. The halt's message already explains the fix. */
 function haltError(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   if (error.name !== "JournalHalt") return error;

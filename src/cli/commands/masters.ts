@@ -1,4 +1,4 @@
-// skein master list | step-down: who leads, and giving the lead away.
+// skein master list|step-down
 
 import type { Command } from "commander";
 import type { Client, MastersView } from "../../client/index.ts";
@@ -16,7 +16,7 @@ type Master = MastersView["items"][number];
 /** An election that takes longer than this has failed. */
 const electionMs = 30_000;
 const lookMs = 50;
-/** Clocks that are further apart than this are told (T1). */
+/** A larger clock difference is highlighted. */
 const clockMsMax = 1_000;
 
 export function defineMasterList(list: Command, cli: Cli): void {

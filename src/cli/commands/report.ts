@@ -1,4 +1,4 @@
-// skein job report JOB FILE.html: a job as one page that can be sent to anyone.
+// skein job report JOB FILE.html: writes a self-contained HTML report of a job.
 
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";

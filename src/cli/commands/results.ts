@@ -1,4 +1,4 @@
-// skein results JOB: results in the order of tasks, a line of JSON each.
+// skein results JOB: prints one line of JSON per result, in task order.
 
 import type { Command } from "commander";
 import { lineageOf } from "../../sdk/lineage.ts";

@@ -1,5 +1,4 @@
-// skein run -- CMD…: a command on the cluster as if it ran here. Its output streams, its exit code
-// is ours.
+// skein run -- CMD…: runs a command on the cluster, streams its output, and exits with its exit code.
 
 import { constants } from "node:os";
 import type { Command } from "commander";
@@ -98,7 +97,7 @@ async function runCommand(
     await followTask(skein.client, { job: handle.id, task: 0 }, cli, signal);
     await conclude(skein.client, handle, cli, signal, stop.signal.aborted);
   } finally {
-    // A cancellation under way reaches the cluster before this process ends.
+    // Let a pending cancellation reach the cluster before this process exits.
     if (!leave.signal.aborted) await skein.close();
   }
 }
@@ -113,7 +112,7 @@ function detached(id: string, options: RunOptions, cli: Cli): void {
   cli.raw(stepsText(steps, cli.err));
 }
 
-/** Says how it ended and takes over its exit code. */
+/** Reports the command's outcome and adopts its exit code. */
 async function conclude(
   client: Client,
   handle: TaskHandle<unknown>,
@@ -122,7 +121,7 @@ async function conclude(
   interrupted: boolean,
 ): Promise<void> {
   const outcome = await handle.outcome({ signal });
-  // Nobody to tell: a script has the exit code.
+  // A script needs no success message, because it has the exit code.
   if (outcome.state === "succeeded" && !cli.io.stderr.isTTY) return;
   const [view, { attempts }] = await Promise.all([
     handle.job.view({ signal }),
@@ -137,7 +136,7 @@ async function conclude(
     return cli.say(cli.err.dim(text));
   }
   const { error, attempt } = outcome;
-  // One that could not be started has the code that a shell gives: 127, or 126.
+  // A command that could not start has the shell's exit code for that: 126 or 127.
   const started = isOwnExit(outcome.reason) || error.exitCode !== undefined;
   const own = started ? commandExit(error) : exitCodes.failed;
   cli.exitCode = interrupted ? exitCodes.interrupted : own;
@@ -146,7 +145,7 @@ async function conclude(
   if (interrupted) return cli.say(`${head}${why}.`);
   if (attempt === 0) return cli.sayNext(head + why, ["why", `skein why ${id}`]);
   const after = ` after ${took} (attempt ${attempt}/${Math.max(attempt, view.attempts)})`;
-  // A whole sentence comes last.
+  // Other reasons are full sentences, which read better at the end.
   const text = isOwnExit(outcome.reason) ? head + why + after : head + after + why;
   cli.sayNext(text, ...failedSteps(view));
 }
@@ -155,7 +154,7 @@ function whyText({ reason, error }: Pick<Lost, "reason" | "error">): string {
   return reason === "cancelled" ? "" : `: ${errorText(error, reason)}`;
 }
 
-/** A shell's convention: 128 and the signal's number. */
+/** Follows the shell convention for signals: 128 plus the signal number. */
 function commandExit({ exitCode, signal }: TaskError): number {
   if (exitCode !== undefined && exitCode !== 0) return exitCode;
   const numbers: Readonly<Record<string, number>> = constants.signals;

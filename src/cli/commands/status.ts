@@ -1,4 +1,4 @@
-// skein status: the verdict first, numbers second.
+// skein status: prints the cluster's verdict, followed by its key numbers.
 
 import type { Command } from "commander";
 import type { StatusView } from "../../client/index.ts";
@@ -62,7 +62,7 @@ function leaderText({ leader }: StatusView, cli: Cli): string {
   return `${id} at ${address}, elected ${ago(since, cli.io.now())} in term ${term}`;
 }
 
-/** The others; of one master alone there is nothing to say, unless it is not the leader itself. */
+/** Describes the masters other than the leader. Empty if there are none. */
 function mastersText({ master, masters }: StatusView, cli: Cli): string {
   const { standingBy, away, unknown } = masters;
   const parts = [

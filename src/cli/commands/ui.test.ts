@@ -24,7 +24,7 @@ function ui(args: string, env: Readonly<Record<string, string>>, columns?: numbe
   return run(`ui ${args}`, columns === undefined ? options : { ...options, columns });
 }
 
-/** A program in `dir` that writes down what it is to open. */
+/** Creates a fake browser in `dir` that records the URL it is given. */
 async function browser(name: string, exit = 0) {
   const path = join(dir, name);
   await writeFile(path, `#!/bin/sh\nprintf '%s\\n' "$@" > "${path}.opened"\nexit ${exit}\n`);
@@ -55,7 +55,7 @@ test("opens that address in the browser that BROWSER names, or the desktop's", a
   expect(named.stderr).toContain("Opened in your browser.");
   const desktop = await browser("xdg-open");
   const found = await ui("", { PATH: `${dir}:/usr/bin:/bin`, DISPLAY: ":0" }, 80);
-  // Elsewhere the system has another program for it.
+  // Other platforms use a different opener.
   if (process.platform === "linux") expect(await desktop.opened()).toBe(found.stdout);
 });
 

@@ -1,4 +1,4 @@
-// skein ui: the dashboard, logged in by a code that is good once and for a minute.
+// skein ui: opens the dashboard with a single-use login code that expires after a minute.
 
 import { spawn } from "node:child_process";
 import type { Command } from "commander";
@@ -23,7 +23,7 @@ export function defineUi(ui: Command, cli: Cli): void {
       const { url, expires } = await client.loginCode();
       if (options.json) return cli.json({ url, expires });
       cli.print(`${url}\n`);
-      // A script that reads the address has its own use for it.
+      // A script that reads the URL needs the single-use code for itself.
       const opens = options.open && cli.io.stdout.isTTY;
       const opened = opens && (await openBrowser(url, cli.io.env));
       const where = opened ? "Opened in your browser." : "Open it in a browser of this machine.";
@@ -31,10 +31,10 @@ export function defineUi(ui: Command, cli: Cli): void {
     });
 }
 
-/** A program that cannot open it says so at once; one that is the browser itself goes on. */
+/** An opener that fails exits quickly. One that is still running after this long is the browser itself. */
 const refusedMs = 1_000;
 
-/** Whether there was a program to open it with. */
+/** Returns whether a browser was opened. */
 async function openBrowser(url: string, env: Io["env"]): Promise<boolean> {
   const [command, ...args] = opener(env);
   if (command === undefined) return false;
@@ -49,7 +49,7 @@ async function openBrowser(url: string, env: Io["env"]): Promise<boolean> {
   });
 }
 
-/** BROWSER is what people set by hand, and editors that work on another machine. */
+/** BROWSER takes precedence: users set it, and so do remote editors. */
 function opener(env: Io["env"]): readonly string[] {
   if (env["BROWSER"]) return [env["BROWSER"]];
   if (process.platform === "darwin") return ["open"];

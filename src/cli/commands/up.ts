@@ -1,5 +1,4 @@
-// skein up: a cluster on this machine, in the foreground. It ends with Ctrl-C, and starts again
-// where it was.
+// skein up: runs a local cluster in the foreground until Ctrl-C. The next run resumes from the same state.
 
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
@@ -49,7 +48,7 @@ export function defineUp(up: Command, cli: Cli): void {
     )
     .option("--workers <n>", "worker processes, each with its share", wholeNumber(0, 64), 1)
     .option("--no-restart", "leave what dies dead, and say how to start it again")
-    // For an owner that may die before it can do so.
+    // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     new Up(cli, options).run(),
@@ -80,7 +79,7 @@ class Up {
       logLevel: options.logLevel,
       env: cli.io.env,
       onLine: (child, line) => {
-        // While all of it ends, nobody need hear how one misses the other.
+        // During shutdown, warnings about lost connections are noise.
         if (this.#ending.signal.aborted && / warn /.test(line)) return;
         cli.say(`${cli.err.dim(`${child} |`)} ${line}`);
       },
@@ -94,7 +93,7 @@ class Up {
     try {
       const started = this.#start();
       const first = await Promise.race([started.then(() => "ready" as const), told.asked]);
-      // What was still starting is ended with the rest.
+      // Children that are still starting are stopped with the rest.
       if (first !== "ready") started.catch(() => {});
       const lost = first === "ready" ? await this.#untilOver(told) : undefined;
       await this.#end(told);
@@ -102,7 +101,7 @@ class Up {
     } catch (error) {
       this.#ending.abort();
       await cluster.endNow();
-      // It has said itself what is wrong.
+      // The child has already printed its error.
       if (error instanceof ChildFailed) throw new Quit(error.exit.code || exitCodes.failed);
       throw error;
     } finally {
@@ -167,7 +166,7 @@ class Up {
     this.#cli.jsonLine(ready);
   }
 
-  /** Nothing is started again silently: who dies is named. With --no-restart it is said how to start it by hand. */
+  /** Reports every exit of the process. With --no-restart, also prints how to restart it manually. */
   #watch(post: Post, advice: readonly string[]): void {
     if (this.#options.restart) return this.#revival.watch(post);
     const { child } = post;
@@ -197,7 +196,7 @@ class Up {
     this.#cli.say(`${this.#cli.err.symbols.fail} The ${name} (pid ${pid}) ended: ${how}.`);
   }
 
-  /** Undefined when it was told to end; else how the last process ended that could not be brought back. */
+  /** Resolves to undefined when asked to stop, or to the last exit when restarts have been given up. */
   #untilOver(told: Told): Promise<Exit | undefined> {
     const over = this.#options.restart ? this.#lost() : this.#allDead();
     return Promise.race([told.asked.then(() => undefined), over]);
@@ -245,7 +244,7 @@ class Up {
     await this.#cluster.end();
   }
 
-  /** Messages of `up` are what it is for: on stdout, unless that is for programs. */
+  /** Prints a status message, unless --json is set. */
   #note(text: string): void {
     if (!this.#options.json) this.#cli.say(text);
   }

@@ -1,4 +1,4 @@
-// skein version: of this CLI and of the cluster, and whether they understand each other.
+// skein version: prints the versions of the CLI and the cluster, and warns if they differ.
 
 import type { Command } from "commander";
 import { version as ownVersion } from "../../lib/version.ts";

@@ -1,4 +1,4 @@
-// skein watch [JOB]: the cluster, or one job, as it is now, until Ctrl-C or the job's end.
+// skein watch [JOB]: shows the cluster or a job live, until Ctrl-C or the end of the job.
 
 import type { Command } from "commander";
 import { createClient, SkeinError } from "../../client/index.ts";
@@ -34,7 +34,7 @@ export function defineWatch(watch: Command, cli: Cli): void {
     ),
   ).action(async (job: string | undefined, options: ClusterOptions) => {
     const { masters, token, hint } = await findCluster(options, cli.io.env);
-    // Its trouble is drawn, not said: so it does not come from the connection of other commands.
+    // The shared connection prints network errors, but this command draws them, so it needs its own client.
     const client = createClient({ masters, token, retryMs: askMs, transport: httpTransport });
     const source = job === undefined ? ofCluster(client, cli) : ofJob(client, job, cli);
     await follow(source, hint, options, cli);
@@ -42,7 +42,7 @@ export function defineWatch(watch: Command, cli: Cli): void {
 }
 
 const everyMs = 1_000;
-/** A master that falls silent is told of after this. */
+/** How long to retry before reporting that no master responds. */
 const askMs = 2_000;
 const seriesEvery = 10;
 const waitingEvery = 2;
@@ -50,17 +50,17 @@ const pictureEvery = 2;
 const errorsEvery = 5;
 const secondsKept = 120;
 
-/** What is watched: asked anew each time. */
+/** The cluster or job to poll. */
 interface Source {
   ask(signal: AbortSignal): Promise<Seen>;
 }
 
 interface Seen {
-  /** What changes when something did. */
+  /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
   readonly frame: (size: Size) => string[];
-  /** The exit code, when there is nothing more to come. */
+  /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
 }
 
@@ -99,7 +99,10 @@ async function follow(
   }
 }
 
-/** Until the end, or the signal. Trouble after the first answer is shown, and it asks again. */
+/**
+ * Polls until the job ends or the signal aborts. After the first response, transient errors are shown and
+ * retried.
+ */
 async function poll(
   source: Source,
   signal: AbortSignal,
@@ -124,7 +127,7 @@ async function poll(
   }
 }
 
-/** What a new leader or a restarted master mends. */
+/** Transient errors, which a new leader or a restarted master resolves. */
 const passes: ReadonlySet<string> = new Set([
   "unreachable",
   "not_leading",

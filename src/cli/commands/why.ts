@@ -1,4 +1,4 @@
-// skein why JOB[/TASK]: the cluster's own explanation, in words.
+// skein why JOB[/TASK]: prints the cluster's explanation of a task's state.
 
 import type { Command } from "commander";
 import type { WhyView } from "../../client/index.ts";
@@ -59,7 +59,7 @@ export function whyPage(why: WhyView, cli: Cli): string {
   const name = style.bold(`${shortId(job)}/${task}`);
   const verdict = linesOf(`task ${name}, ${state(why.state, style)}: ${why.verdict}`, style);
   const command = why.command === undefined ? "" : `${cut(why.command, style.width, style)}\n`;
-  // One reason that says the same again is none.
+  // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Step[] = [
     ["logs", `skein logs ${shortId(job)}/${task}`],
@@ -102,7 +102,7 @@ function attempts(why: WhyView, cli: Cli): string {
   );
 }
 
-/** What goes first, when it may start, and what would let it run. */
+/** Describes the work ahead of the task, its expected start, and the changes that would let it run. */
 function ahead({ line, forecast, change }: WhyView, cli: Cli): string {
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
   const changes = change.map(({ text, command }) => {

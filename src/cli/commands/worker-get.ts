@@ -1,4 +1,4 @@
-// skein worker get: one worker, and what it ran last.
+// skein worker get: shows a worker and its latest attempts.
 
 import type { Command } from "commander";
 import type { ListedAttemptView, WorkerDetailView } from "../../client/index.ts";
@@ -80,7 +80,7 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
   );
 }
 
-/** What can be done to it in its state. */
+/** Suggests the commands that apply to the worker's state. */
 function stepsOf({ id, state: word }: WorkerDetailView): readonly Step[] {
   if (word === "lost" || word === "gone") return [["forget", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {

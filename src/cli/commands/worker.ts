@@ -1,4 +1,4 @@
-// skein worker: one worker in this process. skein worker list|drain; the other changes are in worker-changes.ts.
+// skein worker: runs a worker in this process. Also defines skein worker list|drain.
 
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -39,7 +39,7 @@ import { defineGet } from "./worker-get.ts";
 import { passEnvName } from "../../worker/slots/kept-environment.ts";
 import { idOfHost, offer } from "../worker-offer.ts";
 
-/** Told to end by a signal, running tasks get this long. */
+/** How long running tasks may take to finish after a stop signal. */
 const drainMs = 10_000;
 const lookMs = 500;
 
@@ -94,15 +94,15 @@ async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   const url = options.master?.join(",") ?? options.url;
   const { masters, token } = await findCluster({ ...options, url }, cli.io.env);
   const root = options.data ?? defaultDataDir(cli.io.env);
-  // Loaded here: `worker list` is for people who wait.
+  // Imported lazily to keep `worker list` fast.
   const { startWorker } = await import("../../worker/worker.ts");
   const { deliverLeftBehind } = await import("../../worker/left-behind.ts");
   const log = makeLog(options, cli);
-  // Nobody else may put a worker's folder in place of this one.
+  // Other users must not be able to replace the worker's folder.
   makePrivateDir(join(root, "workers"));
-  // Its slots read it from their environment.
+  // Slots read this list from their environment.
   if (options.passEnv) process.env[passEnvName] = options.passEnv.join(",");
-  // Its slots send traces, and cannot say what they lack.
+  // Slots export the traces but cannot report a missing exporter, so check here.
   canExport(log);
   const workersDir = join(root, "workers");
   const common = { masters, token, version, pool: options.pool, log };
@@ -127,7 +127,7 @@ async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   void told.asked.then(() => (wasTold = true));
   const { code, reason } = await worker.closed;
   cli.exitCode = code;
-  // Drained by the cluster's order: `skein up` must not start it again.
+  // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
   if (code !== 0 && people) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
 }

@@ -1,4 +1,4 @@
-// What may stand where the cursor is: found by walking commander's own tree along the words before it.
+// Finds completion candidates by walking Commander's command tree along the words before the cursor.
 
 import type { Argument, Command, Option } from "commander";
 
@@ -12,11 +12,11 @@ export type Kind = "jobs" | "workers" | "queues";
 
 export interface Candidates {
   readonly items: readonly Candidate[];
-  /** To be asked of the cluster. */
+  /** The kind of names to fetch from the cluster. */
   readonly kind?: Kind | undefined;
-  /** Names of files are the shell's business. */
+  /** Whether the shell should complete file names. */
   readonly files?: boolean;
-  /** Which cluster, as the words before the cursor say. */
+  /** The cluster options typed so far. */
   readonly place: Place;
 }
 
@@ -28,19 +28,19 @@ export interface Place {
 
 interface Spot {
   readonly command: Command;
-  /** Arguments of the command before the cursor. */
+  /** The number of the command's arguments before the cursor. */
   readonly args: number;
-  /** The option whose value stands at the cursor. */
+  /** The option whose value is being completed. */
   readonly option: Option | undefined;
   readonly used: ReadonlySet<Option>;
   readonly place: Place;
 }
 
-/** `words`: all after the program's name, the last one as far as it is typed. */
+/** `words` are the arguments after the program name. The last one is the partial word at the cursor. */
 export function candidatesFor(program: Command, words: readonly string[]): Candidates {
   const current = words.at(-1) ?? "";
   const spot = walk(program, words.slice(0, -1));
-  // Bash gives "--name=value" as three words.
+  // Bash splits "--name=value" into three words.
   const found = spot.option ? valuesOf(spot.option) : wordsAt(spot, current);
   const typed = spot.option && current === "=" ? "" : current;
   return {
@@ -91,7 +91,7 @@ function valuesOf(option: Option): Omit<Candidates, "place"> {
 
 function wordsOf({ argChoices, parseArg }: Option | Argument): readonly string[] | undefined {
   if (argChoices) return argChoices;
-  // Parsers of `oneOf` know their words.
+  // A `WordParser` lists its valid values.
   return parseArg && "words" in parseArg ? (parseArg.words as readonly string[]) : undefined;
 }
 
@@ -130,7 +130,7 @@ const optionKinds: ReadonlyMap<string, Kind> = new Map([
   ["--worker", "workers"],
 ]);
 
-/** Commander keeps it to itself. */
+/** Commander does not expose its hidden flag, so this goes by the name. */
 function isHidden(command: Command): boolean {
   return command.name().startsWith("__");
 }

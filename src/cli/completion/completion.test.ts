@@ -96,7 +96,7 @@ describe("what is offered", () => {
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port } = server.address() as AddressInfo;
     const env = { SKEIN_URL: `http://127.0.0.1:${port}`, SKEIN_TOKEN: "t" };
-    // That it ends at all shows it: nobody ever answers there.
+    // The server never responds, so returning at all proves the timeout.
     const ran = await run("__complete -- job get ''", { env });
     expect(ran).toEqual({ code: 0, stdout: "", stderr: "" });
     for (const socket of sockets) socket.destroy();

@@ -1,9 +1,9 @@
-// The completion of each shell: a few lines that ask `skein __complete` at every TAB, and so are never out of date.
+// Shell completion scripts. They call `skein __complete` on every TAB, so they are never out of date.
 
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 
-/** In place of names: the shell completes files by itself. */
+/** A candidate that tells the shell to complete file names itself. */
 export const filesMark = ":files";
 
 const bash = `# bash completion for skein: eval "$(skein completion bash)"

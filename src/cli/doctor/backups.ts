@@ -1,4 +1,4 @@
-// Backups on a disk, as `skein doctor --backup` sees them: which is the newest, and whether it could be restored.
+// Finds the newest backup for `skein doctor --backup`, and checks whether it can be restored.
 
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,16 +7,16 @@ import { SkeinError } from "../../protocol/errors.ts";
 export interface FoundBackup {
   readonly file: string;
   readonly ageMs: number;
-  /** Why it could not be restored; undefined when all its hashes are right. */
+  /** Why the backup cannot be restored. Undefined if all its hashes match. */
   readonly trouble?: string | undefined;
-  /** Age of the newest one that could be, where this one could not. */
+  /** The age of the newest intact backup, if this one is damaged. */
   readonly soundAgeMs?: number | undefined;
 }
 
-/** Reading one takes as long as the disk needs for it. */
+/** How many older backups to verify. Each one must be read in full. */
 const readMax = 3;
 
-/** A file, or the newest backup in a folder of them. Other files in it are passed over. */
+/** Checks a backup file, or the newest backup in a folder. Other files in the folder are ignored. */
 export async function newestBackup(path: string, now: number): Promise<FoundBackup | "none"> {
   const found = await stat(path).catch(() => undefined);
   if (!found) return "none";

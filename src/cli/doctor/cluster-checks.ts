@@ -1,4 +1,4 @@
-// Checks of a cluster: pure functions of what its masters answered and of what was seen from here (reach.ts).
+// Cluster checks: pure functions of the responses and measurements that examine.ts collects.
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { count, duration, plural } from "../format.ts";
@@ -8,10 +8,10 @@ import type { Finding } from "./finding.ts";
 
 export interface Reached {
   readonly address: string;
-  /** Undefined: it did not answer. */
+  /** The response time, or undefined if the master did not respond. */
   readonly ms: number | undefined;
   readonly why?: string | undefined;
-  /** Its wall clock minus this machine's; undefined where it did not say. */
+  /** The master's wall clock minus this machine's, if known. */
   readonly clockMs?: number | undefined;
 }
 
@@ -58,7 +58,7 @@ const skewWarnMs = 1_000;
 const skewBadMs = 30_000;
 const ntp = "Let every machine set its clock by NTP.";
 
-/** Between masters, as the one that was asked sees them. */
+/** Checks the clock differences between masters, as the responding master sees them. */
 export function checkMasterClocks({ items }: MastersView): Finding {
   const known = items.filter(({ clockMs }) => clockMs !== null);
   const worst = Math.max(0, ...known.map(({ clockMs }) => Math.abs(clockMs ?? 0)));
@@ -69,7 +69,7 @@ export function checkMasterClocks({ items }: MastersView): Finding {
   return worst > skewWarnMs ? warn("masters' clocks", what, why, ntp) : ok("masters' clocks", what);
 }
 
-/** The head of an answer tells whole seconds: nearer than this is no difference. */
+/** The Date header has only whole seconds, so smaller differences are ignored. */
 const ownSkewMs = 3_000;
 
 export function checkOwnClock(reached: readonly Reached[]): Finding {
@@ -128,7 +128,7 @@ export function checkWorkers(
   return ok("workers", `${count(active)} active`);
 }
 
-/** Both ways: they hold a session with a master, and their port takes connections. */
+/** Checks both directions: each worker has a session with a master, and its port accepts connections. */
 export function checkWorkerReach(
   workers: readonly WorkerView[],
   refused: readonly { readonly id: string; readonly why: string }[],
@@ -165,7 +165,7 @@ export function checkArchive({
   return behind >= behindBad ? bad("archive", what, why, todo) : warn("archive", what, why, todo);
 }
 
-/** The newest backup; undefined: no place of backups was named. */
+/** `found` is the newest backup, or undefined without --backup. */
 export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   const make = "skein backup FILE";
   if (found === undefined) {
@@ -188,7 +188,7 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   return ageMs > 7 * day ? warn("backup", what, why, make) : ok("backup", what);
 }
 
-/** What the masters themselves want looked at. */
+/** Passes on the problems that the masters report themselves. */
 export function checkAttention({ attention }: Pick<OverviewView, "attention">): Finding {
   if (attention.length === 0) return ok("cluster", "the masters see nothing wrong");
   const level = attention.some((one) => one.level === "bad") ? bad : warn;

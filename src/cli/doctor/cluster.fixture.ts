@@ -1,4 +1,4 @@
-// For tests: what the masters of a cluster that is well answer.
+// Test responses from the masters of a healthy cluster.
 
 import type { MasterView, OverviewView, StatusView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
@@ -66,7 +66,7 @@ export function fakeStatus(more: Partial<StatusView> = {}): StatusView {
   };
 }
 
-/** Routes of a fake cluster at `url`, which is its worker too. */
+/** The routes of a fake cluster. `url` doubles as its worker's address. */
 export function wellRoutes(url: () => string, more: FakeRoutes = {}): FakeRoutes {
   return {
     "GET /v1/version": () => ({ version, protocol: protocolVersion, node: "v20.20.2" }),

@@ -333,7 +333,7 @@ const rows: readonly Row[] = [
 describe("a check", () => {
   test.each(rows)("of %s", (_, made, level, what) => {
     expect([made.level, made.what]).toEqual([level, what]);
-    // What is not well is told with what to do.
+    // Every problem comes with a fix.
     expect(made.todo !== undefined || level === "ok" || level === "unknown").toBe(true);
   });
 });
@@ -398,7 +398,7 @@ describe("a cluster", () => {
     }
   }
 
-  /** From the first line that tells of the cluster. */
+  /** Returns the output from the first cluster check on. */
   const ofCluster = (text: string) =>
     plainText(text).slice(plainText(text).search(/^\w+ +masters /m));
 

@@ -1,4 +1,4 @@
-// Runs the checks: of this machine always, of the cluster where one is known.
+// Runs the local checks and, if a cluster is configured, the cluster checks.
 
 import { addresses, createClient } from "../../client/index.ts";
 import type { Client, WorkerView } from "../../client/index.ts";
@@ -22,7 +22,7 @@ import { httpTransport } from "../http-transport.ts";
 
 export interface Examined {
   readonly findings: readonly Finding[];
-  /** Why the cluster was not looked at. */
+  /** Why the cluster checks were skipped. */
   readonly localOnly: string | undefined;
 }
 
@@ -42,7 +42,7 @@ export async function examine(options: DoctorOptions, io: Io): Promise<Examined>
   });
   const known = found instanceof SkeinError ? undefined : found;
   const here = await examineHere(options, known?.masters ?? [], io);
-  // Also without a cluster: that is when one wants to restore it.
+  // Check backups even without a cluster, since that is when they are needed.
   const { backup } = options;
   if (backup !== undefined) here.push(cluster.checkBackup(await newestBackup(backup, io.now())));
   if (found instanceof SkeinError) {
@@ -89,7 +89,7 @@ async function examineHere(
   ];
 }
 
-/** A master refuses without a token, and says so in its own words. */
+/** Recognizes a master by the error code it returns for a request without a token. */
 async function portOwner(machine: Machine): Promise<"nobody" | "skein" | "another"> {
   if ((await machine.dial("127.0.0.1", portDefault)) !== undefined) return "nobody";
   try {
@@ -101,7 +101,7 @@ async function portOwner(machine: Machine): Promise<"nobody" | "skein" | "anothe
   }
 }
 
-/** Of this very address, without the client, which would go on to another master. */
+/** Queries exactly this address. The client would fail over to another master. */
 function askVersion(
   address: string,
   headers: Readonly<Record<string, string>>,
@@ -178,7 +178,7 @@ async function reach(address: string, token: string, io: Io): Promise<Reached> {
     await response.text();
     const ms = performance.now() - begin;
     const date = Date.parse(response.header("date") ?? "");
-    // It was made half-way, and its second had begun half a second before on the average.
+    // The Date header was set halfway through the round trip, and is rounded down by 500 ms on average.
     const clockMs = Number.isNaN(date) ? undefined : date + 500 + ms / 2 - io.now();
     return { address, ms, clockMs };
   } catch (error) {
@@ -187,7 +187,7 @@ async function reach(address: string, token: string, io: Io): Promise<Reached> {
   }
 }
 
-/** Active ones whose port takes no connection from here. */
+/** Returns the active workers whose port cannot be reached from here. */
 async function refusedBy(workers: readonly WorkerView[], machine: Machine) {
   const some = workers.filter(({ state }) => state === "active").slice(0, dialledMax);
   const all = await Promise.all(

@@ -1,9 +1,9 @@
-// What a check says: how it is, and where it is not well, why, and what to do about it.
+// The result of a check: what was found and, for a problem, why it matters and how to fix it.
 
 export type Level = "ok" | "warn" | "bad" | "unknown";
 
 export interface Finding {
-  /** Short and stable: scripts may ask for it. */
+  /** A short name that must stay stable, because scripts select by it. */
   readonly check: string;
   readonly level: Level;
   readonly what: string;
@@ -15,7 +15,7 @@ export function ok(check: string, what: string): Finding {
   return { check, level: "ok", what };
 }
 
-/** It could not be looked at; that alone is no fault. */
+/** The check could not run, which is not a problem in itself. */
 export function unknown(check: string, what: string, todo?: string): Finding {
   return { check, level: "unknown", what, todo };
 }

@@ -1,4 +1,4 @@
-// Checks of this machine: pure functions of what was measured (machine.ts), so that each can be shown a bad one.
+// Local checks. They are pure functions of the measurements from machine.ts, so tests can pass in bad values.
 
 import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/file-systems.ts";
@@ -50,7 +50,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: Place): Find
   return ok("data directory", exists ? dir : `${dir}, which is not there yet`);
 }
 
-/** What the master keeps free for outcomes and trims; less counts as full. */
+/** The space that a master reserves for outcomes and trims. With less, the disk counts as full. */
 const freeBad = 64 * 2 ** 20;
 const freeWarn = 2 * 2 ** 30;
 
@@ -70,7 +70,7 @@ export function checkDiskFree({ dir, freeBytes, totalBytes }: Place): Finding {
 const syncWarnMs = 25;
 const syncBadMs = 250;
 
-/** The median of a few fsyncs; undefined where none could be made. */
+/** `syncMs` is the median fsync time, or undefined if it could not be measured. */
 export function checkDiskSpeed(syncMs: number | undefined): Finding {
   if (syncMs === undefined) return unknown("disk speed", "nothing could be written to measure it");
   const what = `an fsync takes ${syncMs < 1 ? "under 1 ms" : duration(syncMs)}`;
@@ -82,7 +82,7 @@ export function checkDiskSpeed(syncMs: number | undefined): Finding {
 
 export interface TokenFile {
   readonly path: string;
-  /** Undefined: there is none. */
+  /** Undefined if the file does not exist. */
   readonly mode: number | undefined;
   readonly inEnvironment: boolean;
 }
@@ -118,7 +118,7 @@ export function checkOpenFiles(limit: number | undefined): Finding {
     : warn("open files", what, why, todo);
 }
 
-/** A worker offers this part of the memory unless it is told. */
+/** The share of memory that a worker offers by default. */
 const offeredShare = 0.8;
 
 export function checkMemory(capacity: Capacity): Finding {
@@ -144,7 +144,7 @@ export function checkCpu(capacity: Capacity): Finding {
   );
 }
 
-/** `name` is that of process 1, who inherits all that others leave behind. */
+/** `name` is the name of process 1, which inherits orphaned processes and must reap them. */
 export function checkInit(name: string | undefined): Finding {
   if (name === undefined) return unknown("init", "this system does not say what process 1 is");
   if (name !== "node") return ok("init", `process 1 is ${name}`);
@@ -158,7 +158,7 @@ export function checkInit(name: string | undefined): Finding {
 
 export interface Lookup {
   readonly name: string;
-  /** Empty: it has none. */
+  /** Empty if the name does not resolve. */
   readonly addresses: readonly string[];
 }
 
@@ -186,7 +186,7 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || host === "[::1]" || host.startsWith("127.");
 }
 
-/** Programs that do not run yet want this port; `owner` is who has it. */
+/** Checks that no other program occupies the master's port. */
 export function checkPort(port: number, owner: "nobody" | "skein" | "another"): Finding {
   if (owner === "nobody") return ok("port", `${port} is free`);
   if (owner === "skein") return ok("port", `a master listens at ${port}`);
@@ -221,7 +221,7 @@ export function checkProxy(
   return ok("proxy", `${set.join(", ")} is set; Skein goes to its masters directly`);
 }
 
-/** "" of what is no address. */
+/** Returns "" for an invalid URL. */
 export function hostOf(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname : "";
 }

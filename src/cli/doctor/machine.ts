@@ -1,4 +1,4 @@
-// What the checks of this machine are told: measured here, in a second or two, without leaving anything behind.
+// Measures this machine for the local checks. It takes a second or two and leaves nothing behind.
 
 import { lookup } from "node:dns/promises";
 import { constants as fsConstants } from "node:fs";
@@ -15,7 +15,7 @@ import type { Lookup, Place, TokenFile } from "./local-checks.ts";
 
 export { capacity, firstProgram };
 
-/** All that is asked of a machine: for tests another one. */
+/** The measurements as an interface, so that tests can supply a fake machine. */
 export interface Machine {
   readonly placeOf: typeof placeOf;
   readonly syncTime: typeof syncTime;
@@ -33,7 +33,7 @@ const syncBytes = 4_096;
 const lookupMs = 2_000;
 const dialMs = 1_000;
 
-/** The directory, or the nearest one above it that is there. */
+/** Inspects the directory or, if it does not exist, its nearest existing parent. */
 export async function placeOf(dir: string): Promise<Place & { readonly there: string }> {
   const exists = await isThere(dir);
   let there = dir;
@@ -68,7 +68,7 @@ export async function syncTime(dir: string): Promise<number | undefined> {
     }
     return times.toSorted((a, b) => a - b)[syncs >> 1];
   } catch {
-    return undefined; // whether it can be written is another check's matter
+    return undefined; // another check reports whether the directory is writable
   } finally {
     await rm(path, { force: true }).catch(() => {});
   }
@@ -115,7 +115,7 @@ export async function lookups(hosts: readonly string[]): Promise<Lookup[]> {
   );
 }
 
-/** Undefined when a connection to `port` is made; else why not. */
+/** Returns why a TCP connection failed, or undefined if it succeeded. */
 export function dial(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = createConnection({ host, port });

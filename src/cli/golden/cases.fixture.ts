@@ -1,11 +1,10 @@
-// For tests: the command lines that stand in the golden files, by command. `--help` of each, and what --json prints,
-// are shown without being named here.
+// The command lines in the golden files, by command. The --help and --json variants are added automatically.
 
 import type { Case } from "./transcript.fixture.ts";
 
 const line = (text: string, more: Omit<Case, "line"> = {}): Case => ({ line: text, ...more });
 
-/** Of what starts processes of the compiled CLI: src/cli/compiled.test.ts. */
+/** Cases that spawn the compiled CLI. src/cli/compiled.test.ts runs them. */
 export const compiledCases: Readonly<Record<string, readonly Case[]>> = {
   up: [line("up --data state --port 0", { slow: true, endsAt: /First job|"ready":true/ })],
 };

@@ -1,4 +1,4 @@
-// For tests: the golden file of one command, and what is put in place of what differs from run to run.
+// Builds a command's golden file, replacing the values that vary between runs.
 
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -15,7 +15,7 @@ export function fileOf(command: string): string {
 }
 
 export interface Golden {
-  /** With its path: "job list". */
+  /** The full name: "job list". */
   readonly command: string;
   readonly lines: readonly Case[];
   readonly hasJson: boolean;
@@ -23,7 +23,7 @@ export interface Golden {
   readonly scrub: (text: string) => string;
 }
 
-/** Holds a command to its file: --help, its lines in all looks, and --json where it has that. */
+/** Compares a command with its golden file: --help, each case in every output style, and --json if supported. */
 export async function checkGolden(golden: Golden): Promise<void> {
   const { command, lines, hasJson, runOf } = golden;
   const scrub = (text: string) => scrubbed(golden.scrub(text));
@@ -42,7 +42,7 @@ export async function checkGolden(golden: Golden): Promise<void> {
   else expect(text).toBe(await readFile(file, "utf8").catch(() => ""));
 }
 
-/** Before what belongs to the command that is run. */
+/** Inserts --json before any `--`. */
 function withJson(line: string): string {
   return line.includes(" -- ") ? line.replace(" -- ", " --json -- ") : `${line} --json`;
 }
@@ -62,7 +62,7 @@ function scrubbed(text: string): string {
     .replace(/"bytes": \d{5,}/g, '"bytes": 443045');
 }
 
-/** What a master or worker logs comes in no certain order with the rest: only that there is a log is shown. */
+/** Log lines interleave unpredictably with other output, so the file shows only that there is a log. */
 function withoutLog(text: string): string {
   const rest = text.replace(/^2│(\{"ts"|\d{4}-\d\d-\d\dT[\d:.]+Z (info|warn)).*\n/gm, "");
   return rest === text ? text : `${rest}2│(a log)\n`;

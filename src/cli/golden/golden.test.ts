@@ -1,5 +1,6 @@
-// What every command prints, for people, pipes and programs, as files that can be read and judged. After a change that is
-// meant: UPDATE_GOLDEN=1 npx vitest run --project unit src/cli/golden, and read what git shows.
+// Compares every command's output with a readable golden file. After an intended change, review the diff
+// from:
+// UPDATE_GOLDEN=1 npx vitest run --project unit src/cli/golden
 
 import { cp, mkdir, mkdtemp, readdir, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,7 +23,7 @@ const program = await wholeProgram(
 );
 const commands = new Map([["", program], ...commandsIn(program, "")]);
 
-/** Every command of the program itself, with its path: "job list". */
+/** Lists all subcommands with their full names, such as "job list". */
 function commandsIn(parent: Command, path: string): [string, Command][] {
   return parent.commands.flatMap((command) => {
     const name = `${path} ${command.name()}`.trimStart();
@@ -33,9 +34,9 @@ function commandsIn(parent: Command, path: string): [string, Command][] {
 const closer = new Closer();
 afterAll(() => closer[Symbol.asyncDispose]());
 
-/** The cluster of world.fixture.ts; and for commands that speak to more than the API a real one, without any work. */
+/** The fake cluster of world.fixture.ts, and an idle real one for commands that need more than the API. */
 const places = { fake: { url: "", token: "secret" }, real: { url: "", token: "" } };
-/** What is in the folder that each command runs in. */
+/** The template for each command's working folder. */
 let home = "";
 
 beforeAll(async () => {
@@ -69,7 +70,7 @@ describe("every command, as it is seen in a terminal, a pipe and by programs", (
   });
 });
 
-/** In a folder of its own, a copy of `home`. */
+/** Runs a case in its own copy of `home`. */
 function runOf({ real = false }: Case): Run {
   const { url, token } = places[real ? "real" : "fake"];
   return async (argv, io) => {

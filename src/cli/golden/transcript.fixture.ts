@@ -1,8 +1,8 @@
-// For tests: what a command prints, in every look that people and programs meet, as text that can be read.
+// Records a command's output in every output style ("look") as readable text.
 //
-//   1│ stands before a line of stdout, 2│ before one of stderr; ␛ is the escape that begins a colour.
-//   What a terminal shows for a while only, a progress line or a picture, is not there, as it is not in the end.
-//   All but "a pipe" are terminals of 80 columns.
+// - 1│ marks a line of stdout, and 2│ a line of stderr. ␛ is the escape character.
+// - Temporary output, such as progress lines and the alternate screen, is omitted.
+// - Every look except "a pipe" is a terminal of 80 columns.
 
 import { expect } from "vitest";
 import { fakeIo, wordsOf } from "../fakes.fixture.ts";
@@ -11,17 +11,17 @@ import type { Io } from "../io.ts";
 import { plainText, widthOf } from "../style.ts";
 
 export interface Case {
-  /** As it is typed behind "skein". */
+  /** The arguments after "skein". */
   readonly line: string;
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
-  /** Ctrl-C comes when this was printed. */
+  /** Sends Ctrl-C once the output matches. */
   readonly endsAt?: RegExp;
-  /** It takes seconds: shown in a terminal and a pipe, not in every look of them. */
+  /** The case takes seconds, so it runs only in one terminal and a pipe. */
   readonly slow?: boolean;
-  /** The one that is shown with --json too; the first unless set. */
+  /** Selects the case that also runs with --json. The default is the first. */
   readonly json?: boolean;
-  /** Against a real master instead of the cluster of world.fixture.ts. */
+  /** Runs against a real master instead of world.fixture.ts. */
   readonly real?: boolean;
 }
 
@@ -43,7 +43,7 @@ interface Shown {
   readonly text: string;
 }
 
-/** All looks of one command line; those that are alike stand together, of the one in colour what has some. */
+/** Records a case in all looks. Identical outputs are merged, and the color look shows only its colored lines. */
 export async function transcriptOf(one: Case, run: Run, scrub: Scrub): Promise<string> {
   const shown = new Map<string, Shown>();
   for (const [look, options] of Object.entries(looks)) {
@@ -69,11 +69,11 @@ function promptOf({ line, stdin, env = {} }: Case): string {
   return `$ ${pipe}${set.join("")}skein ${line}`.trimEnd();
 }
 
-/** The document that --json prints; into a pipe, as it is for programs. */
+/** Records the --json output into a pipe. */
 export async function jsonOf(one: Case, run: Run, scrub: Scrub): Promise<string> {
   const io = fakeIo({ env: { ...terminal, ...one.env }, ...stdinOf(one) });
   const code = await runUntil(one, run, io);
-  // One document, or one a line of commands that go on.
+  // Long-running commands print one document per line. The others print a single one.
   const { stdout, stderr } = io.text;
   expect(stdout, `${one.line}: ${stderr}`).not.toBe("");
   const documents = stdout.startsWith("{\n") ? [stdout] : stdout.trimEnd().split("\n");
@@ -96,7 +96,7 @@ async function runUntil({ line, endsAt }: Case, run: Run, io: FakeIo): Promise<n
 }
 
 const escape = "\u001b";
-/** Progress lines, and pictures on the terminal's other screen. */
+/** Matches progress lines and the alternate screen. */
 const takenBack = new RegExp(
   `[^\\n\\r]*\\r${escape}\\[K|${escape}\\[\\?1049h[^]*?${escape}\\[\\?1049l`,
   "g",
@@ -114,16 +114,16 @@ function checkLook(look: string, { pieces }: FakeIo): void {
     expect.soft(all, look).toBe(text);
     expect.soft(text.replace(/\p{ASCII}/gu, ""), look).toBe("");
   }
-  // Words that are wider than the terminal stand alone, so that an address or a command is copied whole.
+  // An overlong word gets its own line, so that an address or command can be copied whole.
   const wide = plainText(text)
     .split("\n")
     .filter((line) => widthOf(line) > columns && /\S\s+\S/.test(line))
-    // A log's lines are for programs as much as for people.
+    // Log lines are not wrapped, because programs read them too.
     .filter((line) => !/^\d{4}-\d\d-\d\dT/.test(line));
   expect.soft(wide, look).toEqual([]);
 }
 
-/** With a gutter that says which stream each line went to. */
+/** Prefixes each line with its stream. */
 function textOf(pieces: readonly Piece[]): string {
   let text = "";
   for (const piece of joined(pieces)) {
@@ -136,7 +136,7 @@ function textOf(pieces: readonly Piece[]): string {
   return text.replaceAll(escape, "␛").replaceAll("\r", "␍");
 }
 
-/** One piece for all that went to a stream in a row. */
+/** Merges consecutive writes to the same stream. */
 function joined(pieces: readonly Piece[]): Piece[] {
   const runs: Piece[] = [];
   for (const piece of pieces) {

@@ -1,4 +1,4 @@
-// For tests: the cluster that every command is shown with. It never changes: what a command changes, it only answers.
+// The fake cluster behind the golden files. It acknowledges changes but never applies them.
 //
 //   4f2a91c0  square, 1,000 tasks, all succeeded      77aa0011  render, 48 tasks, runs in the queue film
 //   9b03d5aa  encode, one command, failed with 3      c0de00aa  train, waits for a gpu that no worker has
@@ -69,7 +69,7 @@ const train = fakeJob({
   ended: null,
 });
 const jobs = [train, render, encode, square];
-/** What `skein map` and `skein run -- true` are answered with. */
+/** The job returned to `skein map` and `skein run -- true`. */
 const mapped = fakeJob({
   id: "5eed00aa11112222",
   state: "failed",
@@ -139,7 +139,7 @@ const tasks: Readonly<Record<string, TaskDetailView>> = {
   },
 };
 
-/** As lists have them: with where they belong. */
+/** Attempts as lists return them, with their job and task. */
 const ranThere: readonly ListedAttemptView[] = [
   { job: train, task: 3, ...attempt({ worker: "gpu-1", runMs: 61_000 }) },
   {
@@ -269,7 +269,7 @@ const events: readonly EventView[] = [
 
 const { error, exit } = endReasons;
 
-/** What the stream of a job's outcomes says: one block, and the end. */
+/** A job's outcome stream: one block, then the end. */
 function outcomes(job: JobView, items: readonly Partial<OutcomeItem>[]) {
   const rest = { attempt: 1, code: 0, micros: 412_000, logBytes: 3, value: json(null) };
   const block = encodeOutcomes(items.map((item, task) => ({ task, ...rest, ...item })));
@@ -281,7 +281,7 @@ function outcomes(job: JobView, items: readonly Partial<OutcomeItem>[]) {
   return { [`GET /v1/jobs/${job.id}/outcomes`]: () => body };
 }
 
-/** Whoever submits gets a job that has ended already: the command's own, or the map's. */
+/** Every submit returns a job that has already ended. */
 function submitted(body: string): JobView {
   const [head = ""] = body.split("\n");
   const { spec } = JSON.parse(head) as { readonly spec: { readonly code: { argv?: string[] } } };
@@ -289,7 +289,7 @@ function submitted(body: string): JobView {
   return program === undefined ? mapped : program === "true" ? ran : encode;
 }
 
-/** A mark for each task, in the order of states. */
+/** One cell per task, sorted by state. */
 function gridOf({ tasks: all, counts: by }: JobView): GridView {
   const states = Buffer.from(
     pictureStates.flatMap((state, n) =>
@@ -299,7 +299,7 @@ function gridOf({ tasks: all, counts: by }: JobView): GridView {
   return { tasks: all, perCell: 1, states: states.toString("base64") };
 }
 
-/** Routes of one job, by its id and by the first digits that people type. */
+/** A job's routes, under both its full id and its prefix. */
 function jobRoutes(job: JobView): FakeRoutes {
   const { errors, stream } = smallFacts();
   const all = Object.values(tasks).filter((task) => task.job === job.id);
@@ -335,7 +335,7 @@ const bulk = (body: string) => {
   return { matched: 2, done: dryRun ? 0 : 2, dryRun, items };
 };
 
-/** Each answer is held to the schema of its route: what no master would say proves nothing. */
+/** Validates each fake response against its route's schema, so that it is one a master could send. */
 function truthful(fakes: FakeRoutes): FakeRoutes {
   const table: readonly Route[] = Object.values(routes);
   const held = Object.entries(fakes).map(([name, answer]) => {
@@ -436,7 +436,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
   });
 }
 
-/** A machine on which nothing is wrong but one thing. */
+/** A machine with exactly one problem. */
 export const machine: Machine = {
   placeOf: async (dir) => {
     const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };

@@ -1,4 +1,4 @@
-// For tests: a job of which everything is known, small or large.
+// Report data for a small and a large test job.
 
 import type { StreamView } from "../../client/index.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
@@ -94,7 +94,7 @@ export function smallFacts(task = "render"): Facts {
   };
 }
 
-/** A million tasks on `workers` workers: the master gives cells of time. */
+/** A million tasks on `workers` workers, aggregated into time cells. */
 export function largeFacts(workers = 500): Facts {
   const cells: NonNullable<StreamView["cells"]> = {
     ms: 1_500,

@@ -1,4 +1,4 @@
-// What a report tells: asked of the cluster once, and what follows from it by counting.
+// Fetches the data for a job report and computes its statistics.
 
 import type { Client, ErrorGroupsView, GridView, JobView, StreamView } from "../../client/index.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
@@ -10,11 +10,11 @@ export interface Facts {
   readonly stream: StreamView;
   readonly grid: GridView;
   readonly errors: ErrorGroupsView;
-  /** When it was asked, wall clock in ms. */
+  /** When the data was fetched, in milliseconds since 1970. */
   readonly at: number;
 }
 
-/** The most that a master gives; a job of more attempts comes as cells of time. */
+/** The most bars that a master returns. More attempts are aggregated into time cells. */
 const barsMax = 50_000;
 const cellsMax = 5_000;
 
@@ -41,13 +41,13 @@ export interface Attempt {
   readonly task: number;
   readonly attempt: number;
   readonly worker: string;
-  /** Ms after the stream's `from`. */
+  /** Milliseconds after the stream's `from`. */
   readonly start: number;
   readonly ms: number;
   readonly state: PictureState;
 }
 
-/** Undefined when there were too many to be given one by one. */
+/** Returns undefined if the master aggregated the attempts. */
 export function attemptsOf({ bars, lanes }: StreamView): readonly Attempt[] | undefined {
   return bars?.task.map((task, i) => {
     const start = bars.start[i] ?? 0;
@@ -62,7 +62,7 @@ export function attemptsOf({ bars, lanes }: StreamView): readonly Attempt[] | un
   });
 }
 
-/** Those that took longest; what was given back did not run. */
+/** Returns the longest attempts, excluding those that were given back and never ran. */
 export function slowest(attempts: readonly Attempt[], most: number): readonly Attempt[] {
   return attempts
     .filter(({ state }) => state !== "given_back")
@@ -72,14 +72,14 @@ export function slowest(attempts: readonly Attempt[], most: number): readonly At
 
 export interface WorkerShare {
   readonly worker: string;
-  /** Undefined where attempts are not known one by one. */
+  /** Undefined if the master aggregated the attempts. */
   readonly attempts: number | undefined;
   readonly failed: number | undefined;
   readonly lost: number | undefined;
   readonly busyMs: number;
 }
 
-/** What each worker did, the busiest first. */
+/** Returns the totals per worker, busiest first. */
 export function workerShares(stream: StreamView): readonly WorkerShare[] {
   const shares = stream.bars ? sharesOfBars(attemptsOf(stream) ?? []) : sharesOfCells(stream);
   return shares.toSorted((a, b) => b.busyMs - a.busyMs || (a.worker < b.worker ? -1 : 1));
@@ -119,12 +119,12 @@ function sharesOfCells({ cells, lanes }: StreamView): readonly WorkerShare[] {
   }));
 }
 
-/** Run times of what succeeded: the share `p` of them was not longer. */
+/** Returns the nearest-rank percentile, for `p` between 0 and 1. */
 export function percentile(sorted: readonly number[], p: number): number {
   return sorted[Math.max(0, Math.ceil(sorted.length * p) - 1)] ?? 0;
 }
 
-/** How it ended, or how far it is; what went wrong most often. */
+/** Summarizes the job's outcome or progress, and its most common error. */
 export function verdictOf(
   { state, tasks, counts, attemptsLost }: JobView,
   { groups }: ErrorGroupsView,
@@ -154,7 +154,7 @@ function endSentence(state: JobView["state"], tasks: number, counts: JobView["co
 
 const sentenceMax = 160;
 
-/** The first line of a text, with a full stop. */
+/** Returns the first line of a text, ending with a period. */
 function sentence(text: string): string {
   const line = Array.from(text.split("\n")[0]?.trim() ?? "");
   const short =

@@ -1,10 +1,9 @@
-// HTML that cannot be broken by what stands in it.
+// HTML templates that are safe for untrusted values.
 //
-//   H1. Every value in a template is text and escaped, unless it came from `markup` itself.
-//   H2. What a terminal or a browser would obey instead of showing (control characters, marks that turn the direction
-//       of writing) is shown by its name.
+// - Every interpolated value is escaped, unless it came from `markup` itself.
+// - Control characters and bidirectional marks are replaced with visible symbols.
 
-/** Pieces of a page that are markup already. */
+/** Markup that needs no escaping. */
 export class Html {
   readonly text: string;
 
@@ -15,7 +14,10 @@ export class Html {
 
 type Value = Html | string | number | readonly Html[] | undefined;
 
-/** A template: markup`<b>${name}</b>`. (A tag that is called html has its whitespace changed by formatters.) */
+/**
+ * A template tag: markup`<b>${name}</b>`. It is not named `html`, because formatters would change the
+ * whitespace.
+ */
 export function markup(parts: TemplateStringsArray, ...values: readonly Value[]): Html {
   const texts = values.map(textOf);
   return new Html(parts.map((part, i) => part + (texts[i] ?? "")).join(""));
@@ -40,7 +42,7 @@ export function escaped(text: string): string {
   return visible(text).replace(/[&<>"']/g, (mark) => entities[mark] ?? "");
 }
 
-/** All controls but tab and newline, what turns the direction of writing, and halves of characters. */
+/** Matches control characters except tab and newline, bidirectional marks, and lone surrogates. */
 const unseen = /(?![\t\n])\p{Cc}|[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]|\p{Cs}/gu;
 const controlPictures = 0x2400;
 
@@ -53,12 +55,12 @@ export function visible(text: string): string {
   });
 }
 
-/** A text that someone chose: it keeps to itself whichever way it is written. */
+/** Isolates user-supplied text, so that its writing direction cannot affect its surroundings. */
 export function named(text: string): Html {
   return markup`<bdi>${text}</bdi>`;
 }
 
-/** JSON inside a script element: nothing in it can end the element. Texts for people are made `visible` before. */
+/** Serializes JSON so that it cannot close its script element. Pass displayed strings through `visible` first. */
 export function jsonData(value: unknown): Html {
   const text = JSON.stringify(value).replace(
     /[<>&\u2028\u2029]/g,

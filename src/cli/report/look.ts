@@ -1,4 +1,4 @@
-// How a report looks: one style sheet, light and dark by the reader's own setting, and on paper.
+// The report's style sheet, with light, dark and print variants.
 
 const light = `
   --page: #f6f7f9; --card: #ffffff; --ink: #1b2330; --soft: #5c6779; --line: #e3e7ed; --plot: #f3f5f8;

@@ -1,4 +1,4 @@
-// A report as one page: nothing in it comes from elsewhere, and its own policy forbids it to.
+// Renders a report as one self-contained page. Its content security policy forbids external resources.
 
 import { createHash } from "node:crypto";
 import type { ErrorGroupsView, JobView } from "../../client/index.ts";
@@ -20,7 +20,7 @@ const workersShown = 50;
 const groupsShown = 20;
 const messageMax = 4_000;
 
-/** States in words for people. */
+/** The display names of the states. */
 export const stateWords = pictureStates.map((state) =>
   state === "given_back"
     ? "given back unstarted"
@@ -140,14 +140,14 @@ const order = [
   "waiting",
 ] as const;
 
-/** The counts as one bar. */
+/** Draws the task counts as one stacked bar. */
 function share({ counts, tasks }: JobView): Html | undefined {
   if (tasks === 0) return undefined;
   let x = 0;
   const parts = order.flatMap((state) => {
     const n = counts[state];
     if (n === 0) return [];
-    // What there is a little of is to be seen.
+    // A minimum width keeps small counts visible.
     const wide = Math.max(4, (n / tasks) * 1_000);
     const part = markup`<rect class="s-${state}" x="${tenth(x)}" width="${tenth(wide)}" height="12"
       ><title>${count(n)} ${state}</title></rect
@@ -180,7 +180,7 @@ function legend({ states }: Picture): Html | undefined {
   return markup`<div class="legend">${items}</div>`;
 }
 
-/** Cells are no bars: what their shade says. */
+/** Explains the shading if the stream is drawn as cells instead of bars. */
 function shades({ stream }: Facts): string {
   if (!stream.cells) return "";
   const what = `${count(stream.total)} attempts, in cells of ${duration(stream.cells.ms)}`;

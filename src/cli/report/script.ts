@@ -1,4 +1,4 @@
-// The only script of a report: says what is under the pointer. It puts text into one element, and nothing else.
+// The report's only script, which shows tooltips. It writes plain text into a single element.
 
 export const script = `
 (() => {

@@ -1,8 +1,8 @@
-// The task stream as SVG: a row per slot, a bar per attempt; or cells of time where there are too many attempts.
+// Draws the task stream as SVG, with a row per slot and a bar per attempt. Large jobs use time cells instead.
 //
-//   T1. The picture stands without a script: the script only says what is under the pointer.
-//   T2. Its size is bounded by what can be seen: bars of one state that touch on the screen are drawn as one, workers
-//       beyond `rowsMax` share rows.
+// - The picture works without JavaScript, which only adds tooltips.
+// - Its size is bounded: touching bars of the same state are merged, and more than `rowsMax` workers share
+//   rows.
 
 import type { StreamView } from "../../client/index.ts";
 import { duration } from "../format.ts";
@@ -16,36 +16,36 @@ const laneMax = 18;
 const labelMin = 13;
 const labelChars = 16;
 const labelCharWide = 6.9;
-/** What ends thinner than this would not be seen. */
+/** A thinner bar would be invisible. */
 const barMin = 0.8;
 const rowsMax = 160;
 const columnsMax = 400;
-/** How dark a cell is, from nearly idle to its worker's most. */
+/** The number of cell shades, from nearly idle to the worker's peak load. */
 const levels = 4;
 
-/** Drawn in this order: what needs a look lies on top. */
+/** The drawing order, which puts problems on top. */
 const onTop = ["given_back", "succeeded", "running", "cancelled", "lost", "failed"];
 
 export interface Picture {
   readonly svg: Html;
-  /** States that occur, in the order of a legend. */
+  /** The states that occur, in legend order. */
   readonly states: readonly string[];
-  /** For the script: see script.ts. */
+  /** Tooltip data for script.ts. */
   readonly data: object;
 }
 
-/** Where the bars are; times begin at its left edge. */
+/** The plot area. Time starts at its left edge. */
 interface Plot {
   readonly left: number;
   readonly width: number;
-  /** Of a row. */
+  /** The height of one row. */
   readonly height: number;
   readonly span: number;
 }
 
 interface Row {
   readonly label: string;
-  /** Its worker's first. */
+  /** Whether this is the worker's first row. */
   readonly first: boolean;
 }
 
@@ -123,7 +123,7 @@ function pathsOf(placed: readonly Placed[], plot: Plot): Map<string, string[]> {
   return paths;
 }
 
-/** What the script needs to find a bar: by lane, gaps and lengths in units of time. */
+/** Encodes the bars for the tooltip script, lane by lane, as gaps and lengths in multiples of `unit`. */
 function barData({ bars, lanes, from, to }: StreamView, placed: readonly Placed[]) {
   const unit = to - from > 600_000 ? 1 : 0.1;
   const workers = [...new Set(lanes.map(({ worker }) => worker))];
@@ -249,7 +249,7 @@ function rowData(
   });
 }
 
-// ── around both ──────────────────────────────────────────────────────────────────────────
+// ── frame, labels, axis ──────────────────────────────────────────────────────────────────
 
 function drawn(paths: ReadonlyMap<string, readonly string[]>): readonly Html[] {
   const rank = (key: string) => onTop.indexOf(key.split(" ")[0] ?? "");
@@ -277,7 +277,7 @@ function frame(rows: readonly Row[], plot: Plot, marks: readonly Html[]): Html {
   </svg>`;
 }
 
-/** Of every worker that has room. */
+/** Labels each worker, skipping labels that would overlap. */
 function labels(rows: readonly Row[], { left, width, height }: Plot): readonly Html[] {
   let free = -Infinity;
   return rows.flatMap(({ label, first }, i) => {

@@ -1,4 +1,4 @@
-// What is drawn while a cluster or a job is watched: pure functions of what the masters answered.
+// Renders the frames of `skein watch` as pure functions of the masters' responses.
 
 import type {
   ErrorGroupsView,
@@ -21,7 +21,7 @@ const sparkMax = 60;
 const attentionMax = 4;
 const jobsMax = 8;
 
-/** Values as a line of blocks, the newest at the right; of several in a column the largest. */
+/** Draws values as blocks, newest on the right. A column that covers several values shows the largest. */
 export function sparkline(values: readonly number[], width: number, style: Style): string {
   const { ramp } = style.symbols;
   const steps = Array.from(ramp);
@@ -33,7 +33,7 @@ export function sparkline(values: readonly number[], width: number, style: Style
   const top = Math.max(...columns, Number.MIN_VALUE);
   const marks = columns.map((value) => {
     if (value <= 0) return steps[0];
-    // What is little is more than nothing.
+    // A small value must look different from zero.
     return steps[Math.max(1, Math.round((value / top) * (steps.length - 1)))];
   });
   return " ".repeat(Math.max(0, width - marks.length)) + style.cyan(marks.join(""));
@@ -51,10 +51,10 @@ function verdictLine(level: OverviewView["level"], verdict: string, style: Style
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
-/** What is asked at its own pace, beside the overview. */
+/** Data that is polled less often than the overview. */
 export interface ClusterMore {
   readonly series?: SeriesView | undefined;
-  /** The newest jobs that wait. They are shown where the screen has room. */
+  /** The newest waiting jobs, shown if the screen has room. */
   readonly waiting?: readonly JobView[] | undefined;
 }
 
@@ -135,7 +135,7 @@ function jobsLines(
     return parts.filter((part) => part !== "").join("  ");
   });
   const seen = new Set(running.map(({ id }) => id));
-  // One of them may have begun since they were asked for.
+  // A job may have started since the list was fetched.
   const still = waiting.filter((job) => job.state === "waiting" && !seen.has(job.id));
   const others = still.slice(0, room - rows.length);
   for (const { id, task, state: word } of others) {
@@ -160,7 +160,7 @@ function workerLines(
 ): string[] {
   const head = ["", style.dim(`WORKERS   ${count(workers.total)}`)];
   if (workers.total === 0) return [...head, "  none: skein worker, or skein up --workers 2"];
-  // Ill ones first: the healthy are many.
+  // List unhealthy workers first, since the list may be truncated.
   const sorted = workers.items.toSorted((a, b) => rank(a.state) - rank(b.state));
   const lines = Math.max(1, room - head.length);
   const shown = sorted.slice(0, sorted.length > lines ? lines - 1 : lines);
@@ -184,7 +184,7 @@ function rank(word: string): number {
   return ["lost", "suspect", "draining", "drained", "cordoned", "active"].indexOf(word);
 }
 
-/** One line that says the same, for a pipe. */
+/** Summarizes the cluster in one line, for a pipe. */
 export function clusterLine({
   verdict,
   level,
@@ -262,7 +262,7 @@ function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: St
   });
 }
 
-/** A mark for each cell, in the order of `pictureStates`: told apart without colours too. */
+/** The symbol for each state in `pictureStates`. They are readable without color. */
 const marks = {
   unicode: Array.from("··:▸▶█✖-"),
   ascii: Array.from("..:>>#x-"),

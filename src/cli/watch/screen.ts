@@ -1,7 +1,7 @@
-// The terminal while something is watched: its other screen, so that what stood there before comes back.
+// Draws `skein watch` on the terminal's alternate screen.
 //
-//   W1. Whatever ends the watch, the first screen and the cursor come back.
-//   W2. A picture is drawn over the one before in one write, and never wider or higher than the terminal.
+// - The main screen and the cursor are restored however the watch ends.
+// - Each frame replaces the previous one in a single write, and never exceeds the terminal's size.
 
 import type { Sink } from "../io.ts";
 import { cut } from "../render.ts";
@@ -43,7 +43,7 @@ export class Screen implements Disposable {
     this.#sink.write(start + this.#last.map((line) => line + lineEnd).join("\r\n") + below);
   }
 
-  /** The last picture stays on the first screen. */
+  /** Leaves the last frame on the main screen. */
   [Symbol.dispose](): void {
     if (!this.#open) return;
     this.#open = false;

@@ -229,7 +229,7 @@ describe("skein watch", () => {
     return { io, ended };
   }
 
-  /** Batches go by; now and then a task ends. */
+  /** A cluster whose index keeps rising, and where a task ends now and then. */
   function cluster(more: FakeRoutes = {}) {
     let asked = 0;
     return fakeCluster({
