@@ -1,4 +1,4 @@
-// What the API's handlers work with: the running master as they see it.
+// The running master as the API's handlers see it.
 
 import type { AnswerOf, Request } from "../core/machine.ts";
 import type { Refusal } from "../core/refusal.ts";
@@ -32,51 +32,51 @@ export interface Master {
   readonly peers: PeersView;
   readonly archive: Archive;
   readonly payloads: PayloadStore;
-  /** The same payloads, as other masters have them (A1). */
+  /** The payloads of the whole cluster, including those that only other masters have. */
   readonly copies: PayloadCopies;
-  /** For masters that start anew (A6). */
+  /** The files that a new master copies from this one. */
   readonly files: PeerFiles;
   readonly hub: Hub;
   readonly sessions: Sessions;
-  /** From the workers that ran them. */
+  /** Fetches the logs of attempts from the workers that ran them. */
   readonly logs: LogRelay;
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
-  /** What workers have pushed. */
+  /** The logs that workers have pushed. */
   readonly keptLogs: KeptLogs;
   readonly metrics: Metrics;
   readonly log: Log;
-  /** It was told to stop: nobody new is to be sent here. */
+  /** This master was told to stop, so no new clients should be sent to it. */
   isLeaving: boolean;
-  /** Of its folder on the disk, once it serves. */
+  /** The condition of this master's folder. Set once the master serves. */
   folder?: { readonly trouble: string | undefined };
   readonly startedWall: number;
   readonly settings: MasterSettings;
-  /** Bytes and shares of journal and disk, as of a second ago at most (J7). */
+  /** How full the journal and disk are, measured at most a second ago. */
   readonly usage: () => Usage;
 }
 
-/** What the API asks of the part that stands for election and resigns. */
+/** The part of `Leadership` that the API uses. */
 export interface LeadershipView {
-  /** Gives the lead to that standby, or to any; `done` is called when that is durable, or refused. */
+  /** Hands over to the named standby, or to any. Calls `done` once that is durable or refused. */
   stepDown(to: string | null, done: (answer: { readonly ok: true } | Refusal) => void): void;
-  /** How old this master's state may be, in ms (L5). */
+  /** How old this master's state may be. */
   newsAgeMs(): number;
   /** Address of the other master that leads, while there is fresh news of it. */
   leaderElsewhere(): string | undefined;
-  /** Whether a leader that is stopped but not dead is got rid of; true unless told. */
+  /** Whether the cluster can replace a leader that is stopped but not dead. True by default. */
   survivesStopped?(): boolean;
 }
 
 export interface MasterSettings {
   readonly strictQueues: boolean;
-  /** Host header values that are let in (D1), without ports: "127.0.0.1", "localhost", "[::1]" … */
+  /** The accepted values of the Host header, without ports: "127.0.0.1", "localhost", "[::1]" … */
   readonly allowedHosts: readonly string[];
 }
 
 export interface Usage {
   readonly journalBytes: number;
-  /** 0 to 1: of the engine's quota or the disk, whichever is nearer. */
+  /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
   readonly share: number;
 }
 
@@ -96,7 +96,7 @@ export function ask<R extends Request>(
   });
 }
 
-/** Looks at the state; resolves once all that was seen is durable. `look` must copy what it returns. */
+/** Reads the state and resolves once all that was read is durable. `see` must copy what it returns. */
 export function look<T>(
   master: Pick<Master, "loop">,
   see: (state: State, time: number) => T,

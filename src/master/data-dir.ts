@@ -1,6 +1,7 @@
-// A master's data directory. What all masters of it share lies at its root, what is one's own in a folder of its id:
+// A master's data directory. Files that its masters share are at the root, and each master has its own
+// folder:
 //
-//     <data>/token                  what opens the door (D1)
+//     <data>/token                  the cluster's access token
 //     <data>/journal.db             the journal, unless --journal names another
 //     <data>/masters/<id>/          lock, address, archive.db, payloads, history, snapshots
 
@@ -19,7 +20,7 @@ import type { FoundToken } from "./token.ts";
 export interface DataDirOptions extends Patience {
   readonly root: string;
   readonly id: string;
-  /** Else that of the directory, which is made if there is none. */
+  /** Defaults to the directory's token, which is created if there is none. */
   readonly token?: string | undefined;
 }
 
@@ -29,16 +30,16 @@ export interface DataDir extends FoundToken {
   readonly own: string;
   /** The journal of all masters of this directory. */
   readonly journal: string;
-  /** Addresses that other masters have left here: they may have ended. */
+  /** The addresses that other masters published here. Those masters may have exited since. */
   others(): readonly string[];
-  /** Says where this master listens, for whoever can read this directory. */
+  /** Writes this master's address into the directory. */
   publish(url: string): void;
   release(): void;
 }
 
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
-/** Makes what is missing, finds the token and takes the folder of this id for this process. */
+/** Creates missing files, finds the token, and locks this master's folder. */
 export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   const { root, id, token } = options;
   if (!idPattern.test(id)) {
@@ -59,7 +60,7 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
     });
   }
   try {
-    // Of an earlier life that was killed: nobody listens there for this master any more.
+    // A killed predecessor leaves a stale address behind.
     rmSync(addressFile(root, id), { force: true });
     return taken({ root, id, own, journal, ...(await findToken(root, id, token)) }, lock);
   } catch (error) {

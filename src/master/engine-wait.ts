@@ -1,5 +1,5 @@
-// A master that starts before its journal's engine waits for it: after a power cut machines start in any order. Whatever
-// time does not mend is no `EngineUnavailable`, and ends the start at once.
+// Waits for the journal's engine at startup, because machines start in any order after a power failure. Any
+// error other than `EngineUnavailable` is permanent and fails the start at once.
 
 import { EngineUnavailable } from "../journal/unavailable.ts";
 import { delay } from "../lib/abort.ts";
@@ -7,15 +7,15 @@ import type { Log } from "../lib/log.ts";
 
 export interface EngineWait {
   readonly log: Log;
-  /** Aborted when the master is told to end before it has started. */
+  /** Aborted if the master is told to stop before it has started. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const againMs = 1_000;
-/** Whoever reads the log sees now and then that it still waits, and for what. */
+/** How often the log repeats that the master is still waiting. */
 const sayMs = 30_000;
 
-/** What `ask` gives once the engine answers. @throws whatever else went wrong, or the signal's reason */
+/** Retries `ask` until the engine answers. @throws any other error, or the signal's reason */
 export async function onceEngineAnswers<T>(
   ask: () => Promise<T>,
   { log, signal }: EngineWait,

@@ -1,5 +1,5 @@
-// What is wrong with the journal's engine although it works: into the log when it begins and when it is over. Status,
-// metrics and `skein doctor` read it from the journal itself.
+// Logs each warning of the journal's engine when it appears and when it clears. Status, metrics and `skein
+// doctor` read the warnings directly from the journal.
 
 import type { EngineWarning, Journal } from "../journal/journal.ts";
 import type { Log } from "../lib/log.ts";
@@ -14,7 +14,7 @@ export class EngineWarnings {
     this.#log = log;
   }
 
-  /** To be called after each look at the journal's usage. */
+  /** Call this after each poll of the journal's usage. */
   tell(): void {
     const warnings = this.#journal.warnings ?? [];
     for (const { kind, text, todo } of warnings) {

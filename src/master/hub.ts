@@ -1,5 +1,5 @@
-// Who follows which job: recorded outcomes and ends are handed to those who listen, in order, after they are
-// durable. A doorbell, not a store (E1): a reader that cannot keep up goes on from the archive.
+// Notifies listeners of a job's outcomes and its end, in order, once they are durable. The hub stores
+// nothing: a reader that falls behind continues from the archive (E1).
 
 import type { Effect } from "../core/effect.ts";
 import type { JobNumber } from "../protocol/ids.ts";
@@ -7,13 +7,12 @@ import type { Position } from "../protocol/outcome-stream.ts";
 
 export interface HubListener {
   readonly onBlock?: (at: Position, block: Uint8Array) => void;
-  /** The job has ended: `state` is succeeded, failed or cancelled. */
   readonly onEnd?: (at: Position, state: "succeeded" | "failed" | "cancelled") => void;
-  /** Blocks and the end may have been recorded without a word: look into state and archive. */
+  /** Notifications may have been missed. The listener must check the state and the archive. */
   readonly onMissed?: () => void;
 }
 
-/** Told of every batch, after the archive has it. */
+/** A watcher is notified of every batch, after the batch is added to the archive. */
 export interface HubWatcher {
   readonly onBatch: (effects: readonly Effect[]) => void;
   readonly onMissed: () => void;
@@ -23,7 +22,7 @@ export class Hub {
   readonly #watchers = new Set<HubWatcher>();
   readonly #listeners = new Map<JobNumber, Set<HubListener>>();
 
-  /** Returns a function that ends it. */
+  /** Returns a function that unsubscribes. */
   listen(job: JobNumber, listener: HubListener): () => void {
     const all = this.#listeners.get(job) ?? new Set();
     this.#listeners.set(job, all.add(listener));
@@ -33,7 +32,7 @@ export class Hub {
     };
   }
 
-  /** Returns a function that ends it. */
+  /** Returns a function that unsubscribes. */
   watch(watcher: HubWatcher): () => void {
     this.#watchers.add(watcher);
     return () => void this.#watchers.delete(watcher);
@@ -55,7 +54,7 @@ export class Hub {
     for (const listener of [...(this.#listeners.get(job) ?? [])]) listener.onEnd?.(at, state);
   }
 
-  /** The state was built anew: what was folded on the way has rung for nobody. */
+  /** Called after a rebuild, whose batches notified nobody. */
   missed(): void {
     for (const watcher of this.#watchers) watcher.onMissed();
     for (const listeners of [...this.#listeners.values()]) {
@@ -63,7 +62,7 @@ export class Hub {
     }
   }
 
-  /** Jobs that are followed. */
+  /** The number of jobs that have listeners. */
   get size(): number {
     return this.#listeners.size;
   }

@@ -1,5 +1,5 @@
-// A master as one process runs it: opens what it keeps, grounds the state, serves, stands for election. Read
-// this first, then wiring.ts and loop.ts.
+// Starts a master: opens its stores, loads the state, serves the API and stands for election. Read this
+// first, then wiring.ts and loop/loop.ts.
 
 import { randomBytes } from "node:crypto";
 import type { Server } from "node:http";
@@ -51,35 +51,35 @@ export interface MasterOptions {
   /** Loopback only: there is no TLS yet (D2). */
   readonly host?: string;
   readonly port?: number;
-  /** What clients, workers and masters are told to dial instead of where it listens: a tunnel or proxy. */
+  /** The address of a tunnel or proxy that others should dial instead of the listening address. */
   readonly advertise?: string | undefined;
   readonly id?: string;
-  /** Else that of the data directory (D1): masters on several machines share one. */
+  /** Defaults to the data directory's token. Masters on several machines must share one. */
   readonly token?: string | undefined;
   readonly log: Log;
   readonly allowHosts?: readonly string[] | undefined;
   readonly strictQueues?: boolean | undefined;
-  /** Another journal than SQLite in the data directory: a URL of journal/engines.ts. */
+  /** A journal URL (see journal/engines.ts). Defaults to SQLite in the data directory. */
   readonly journalUrl?: string | undefined;
-  /** Addresses of other masters, to copy from; those found in the data directory unless set. */
+  /** Addresses of other masters to copy from, in addition to those in the data directory. */
   readonly join?: readonly string[] | undefined;
-  /** When a silent worker is lost (W4); the default unless set. */
+  /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
-  /** After how much journal a snapshot is made (A4); the defaults unless set. */
+  /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
-  /** Ends a start that waits for the journal's engine. */
+  /** Aborts a start that is waiting for the journal's engine. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface RunningMaster extends AsyncDisposable {
   readonly url: string;
   readonly token: string;
-  /** Resolves with the reason when it has stopped, asked or not. */
+  /** Resolves with the reason when the master halts or is told to stop. */
   readonly closed: Promise<string>;
   stop(): Promise<void>;
 }
 
-/** What this version can read and write (L11); a leader writes what all masters can read. */
+/** The feature levels that this version supports. A leader writes only what all masters can read. */
 const featureLevels = [1, 1] as const;
 const loopback = ["127.0.0.1", "localhost", "[::1]", "::1"];
 const defaultPort = 7420;
@@ -141,14 +141,14 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     master.isLeaving = true;
     await handOver(master);
     await closer[Symbol.asyncDispose]().catch((error: unknown) => {
-      // The journal is safe at any moment; what a broken disk does not take is said, and is no reason to fail.
+      // The journal is safe at all times, so a failed close deserves only a warning.
       options.log.warn("this master could not close all that it had open", { error });
     });
   };
   return { url, token: dir.token, closed: stopped.reason, stop, [Symbol.asyncDispose]: stop };
 }
 
-/** Asked before this master listens: its own address would answer. */
+/** The check must run before this master listens, or its own address would answer. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Wired & Master): OriginalOptions {
   const { journal, loop, tail, token, identity } = master;
   const others = othersNamed(options, dir);
@@ -164,7 +164,7 @@ async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): 
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
-  // Before any of what it may copy is opened.
+  // Repairing and copying must finish before the affected files are opened.
   const others = {
     dir: dir.own,
     journal,
@@ -283,12 +283,12 @@ function keptLogs(options: MasterOptions, dir: DataDir, store: LogStore, { loop 
   });
 }
 
-/** Masters that this one was told of, and those that have left an address in the same directory. */
+/** The addresses from --join, and those that other masters published in the data directory. */
 function othersNamed({ join: named = [] }: MasterOptions, dir: DataDir): readonly string[] {
   return [...named, ...dir.others()];
 }
 
-/** Listens; the address is known to the cluster from the election on. */
+/** Starts listening, and adds the address to this master's identity. */
 async function serve(
   master: Wired & Master,
   host: string,

@@ -1,9 +1,9 @@
-// The folder of a master while it runs. Somebody may delete it ("clearing up"), or its disk may become read-only. What is
-// open goes on working then, and nobody would notice before the next start.
+// Watches a running master's folder, which may be deleted or become read-only. Open files keep working, so
+// the damage would otherwise go unnoticed until the next start.
 //
-//   W1. A deleted folder is made anew, with all that this process still has: its archive, whose file is open, and its
-//       state as a snapshot. Payloads and logs are gone.
-//   W2. What is written into deleted files until the next start is saved when this master ends in order.
+// - A deleted folder is recreated with what this process still has: the open archive, and the state as a
+//   snapshot. Payloads and logs are lost.
+// - The archive keeps writing to its deleted file, so a clean shutdown saves it again.
 
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -21,7 +21,7 @@ export interface OwnFolderOptions {
   readonly archive: Pick<Archive, "copyTo">;
   readonly snapshots: Pick<SnapshotKeeper, "lost">;
   readonly log: Log;
-  /** Writes down anew where this master listens. */
+  /** Publishes this master's address again. */
   readonly publish: () => void;
   readonly halt: (why: Error) => void;
 }
@@ -33,7 +33,7 @@ export class OwnFolder {
   readonly #timer: NodeJS.Timeout;
   #lock: FileLock | undefined;
   #mending: Promise<void> | undefined;
-  /** A sentence for people; undefined while all is well. */
+  /** A description of the problem, or undefined if there is none. */
   trouble: string | undefined;
 
   constructor(options: OwnFolderOptions) {
@@ -43,7 +43,7 @@ export class OwnFolder {
 
   look(): void {
     const { dir, log } = this.#options;
-    // Its lock is there from the beginning. Numbers of inodes would say nothing: some file systems change them.
+    // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#mending || existsSync(join(dir, "lock.db"))) return;
     this.trouble =
       `The folder ${dir} was deleted while this master ran: payloads and logs that were only there are lost. ` +
@@ -56,7 +56,6 @@ export class OwnFolder {
       .finally(() => (this.#mending = undefined));
   }
 
-  /** W1. */
   async #mend(): Promise<void> {
     const { dir, snapshots, publish, halt } = this.#options;
     makeDir(dir, 0o700);
@@ -81,7 +80,7 @@ export class OwnFolder {
     await rename(draft, join(dir, "archive.db"));
   }
 
-  /** W2. Before the archive is closed. */
+  /** Must be called before the archive is closed. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     await this.#mending;
@@ -90,7 +89,7 @@ export class OwnFolder {
   }
 }
 
-/** Whether the disk below a folder takes no writes at all, as after an error of the disk: a full one is another matter. */
+/** Whether the folder's file system is read-only, as after a disk error. A full disk does not count. */
 export function isReadOnly(dir: string): boolean {
   const file = join(dir, `.write-test-${process.pid}`);
   try {

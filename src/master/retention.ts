@@ -1,5 +1,5 @@
-// What leaves the disk in time: retired jobs from the archive, old logs, and stored payloads that no entry ever named.
-// Payloads that entries named are freed by the core's own timers.
+// Periodically deletes retired jobs from the archive, old logs, and payloads that no entry ever named. The
+// core's own timers free the payloads that entries did name.
 
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
@@ -22,11 +22,11 @@ export interface RetentionOptions {
 }
 
 const everyMs = 10 * 60_000;
-/** An upload that nobody has named for so long, nor asked for to name it, is an orphan. */
+/** An upload becomes an orphan when it has been neither named nor requested for this long. */
 const orphanMs = 60 * 60_000;
-/** In one entry. */
+/** The most hashes in one entry. */
 const freedAtOnce = 5_000;
-/** What one hash takes there. */
+/** The size of one hash in an entry. */
 const hashBytes = 70;
 
 export class Retention {

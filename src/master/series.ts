@@ -1,5 +1,6 @@
-// The last day as this master saw it: a point every ten seconds, from its own state, so that graphs need no other
-// program and a standby that takes over has them too. In memory: a master that starts anew begins with none.
+// A time series of the last day, sampled from this master's state every ten seconds. Graphs therefore need no
+// other program, and survive a failover. The series is kept in memory, so a restarted master begins with
+// none.
 
 import type { State, Worker } from "../core/state.ts";
 import { unended } from "../core/commands/end-job.ts";
@@ -8,7 +9,7 @@ import type { SeriesView } from "../protocol/picture-views.ts";
 
 export interface Sample {
   readonly wall: number;
-  /** Ever since the cluster began. */
+  /** Totals since the cluster was created. */
   readonly succeeded: number;
   readonly failed: number;
   readonly waiting: number;
@@ -30,9 +31,9 @@ export interface SeriesPorts {
 
 export class Series {
   readonly #ports: SeriesPorts;
-  /** One a second: what rates are made of. */
+  /** One sample per second, for the rates. */
   #seconds: Sample[] = [];
-  /** One every ten. */
+  /** One sample every ten seconds. */
   #points: Sample[] = [];
   #ticks = 0;
   #stop = () => {};
@@ -56,7 +57,7 @@ export class Series {
     this.#stop = this.#ports.clock.after(1_000, () => this.#tick());
   }
 
-  /** Ends per second, over the last five. */
+  /** Tasks ended per second, over the last five seconds. */
   rates(): { readonly succeeded: number; readonly failed: number } {
     const last = this.#seconds.at(-1);
     const first = this.#seconds.at(-6) ?? this.#seconds[0];
@@ -71,7 +72,7 @@ export class Series {
 
   view(span: "15m" | "24h"): SeriesView {
     const all = this.#points.slice(span === "15m" ? -91 : -pointsMax);
-    // What ended before the first point is no part of the picture.
+    // The first point only serves as the baseline for the differences.
     const points = all.slice(1);
     const gained = (pick: (sample: Sample) => number) =>
       points.map((point, i) => Math.max(0, pick(point) - pick(all[i] ?? point)));
@@ -104,7 +105,7 @@ function sampleOf(state: State, wall: number): Sample {
   return { wall, succeeded, failed, waiting, assigned, used, total, oldestWaitMs };
 }
 
-/** Of the workers that are there, in whole cpus. */
+/** Sums the cpus of the workers that are neither lost nor gone. */
 export function cpus(state: State, which: "total" | "used"): number {
   let sum = 0;
   for (const worker of state.workers.values()) {
@@ -117,7 +118,7 @@ export function isHere({ state }: Worker): boolean {
   return state !== "lost" && state !== "gone";
 }
 
-/** How long the job that has had ready tasks longest has waited; 0 when none has. */
+/** The longest wait of any job with ready tasks, or 0 if there is none. */
 export function oldestWait(state: State, time: number): number {
   let since = time;
   for (const { jobs, head } of state.classes.values()) {

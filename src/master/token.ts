@@ -1,8 +1,8 @@
-// The token of a data directory: who has it may do anything. All masters of the directory have the same.
+// The token of a data directory, which grants full access. All masters of the directory share it.
 //
-//   T1. A token that somebody wrote is never replaced, however bad it is: programs elsewhere have it.
-//   T2. A file without any character in it is what a power cut leaves of one that was never synced (so did versions before
-//       0.1). Nobody can have written that on purpose: a new token is made, unless another master lives with the old one.
+// - An existing token is never replaced, however weak it is, because other programs have it.
+// - An empty file is what a power failure leaves of a token that was never synced, as in versions before 0.1.
+//   It gets a new token, unless another master is still running with the old one.
 
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -15,18 +15,18 @@ import { SkeinError } from "../protocol/errors.ts";
 
 export interface FoundToken {
   readonly token: string;
-  /** The directory's own token is another: who reads it is refused by this master. */
+  /** The given token differs from the directory's, so this master refuses clients that read the file. */
   readonly tokenDiffers: boolean;
-  /** The file was empty, and has a new token: programs elsewhere must be given it. */
+  /** The file was empty and now has a new token, which other programs must be given. */
   readonly tokenRepaired: boolean;
 }
 
 const tokenCharsMin = 32;
-/** Older versions made the file first and filled it then. */
+/** Older versions created the file first and filled it afterward. */
 const fillMs = 1_000;
 const lookMs = 10;
 
-/** The file is made with the token that was given too: whoever reads this directory is to be let in. */
+/** A new file is written even for a given token, so that clients that read the directory are let in. */
 export async function findToken(
   root: string,
   id: string,
@@ -56,20 +56,20 @@ async function readFilled(file: string): Promise<string> {
   }
 }
 
-/** XFS leaves zeros where others leave nothing. */
+/** After a power failure, XFS leaves zeros where other file systems leave an empty file. */
 function textOf(file: string): string {
   return readFileSync(file, "utf8").replaceAll("\0", "").trim();
 }
 
 interface Broken {
   readonly root: string;
-  /** Of the master that starts. */
+  /** The id of the starting master. */
   readonly id: string;
   readonly file: string;
   readonly fresh: string;
 }
 
-/** One master at a time: the next one finds what the first has written. */
+/** Repairs under a lock, so that a second master finds the token that the first one wrote. */
 async function repair({ root, id, file, fresh }: Broken): Promise<string> {
   const lock = await waitForFileLock(join(mastersDir(root), ".token-repair"), { graceMs: fillMs });
   try {

@@ -1,4 +1,5 @@
-// How full the journal and its disk are (J7): looked at once a second, read by submits and by dispatch.
+// Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
+// (J7).
 
 import type { Journal, JournalUsage } from "../journal/journal.ts";
 import { EngineUnavailable } from "../journal/unavailable.ts";
@@ -6,12 +7,12 @@ import { limits } from "../protocol/limits.ts";
 import type { Archive } from "./archive/archive.ts";
 import type { Usage } from "./context.ts";
 
-/** Bytes that the archive may be behind before submits are refused and dispatch slows. */
+/** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;
-/** Tasks assigned in one turn: a turn stays short. */
+/** The most tasks assigned in one turn, which keeps turns short. */
 const dispatchPerTurn = 20_000;
 
-/** 0 to 1: of the engine's quota or the disk, whichever is nearer. */
+/** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
 export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
   // The disk counts as full when what is left would not hold a reserve for outcomes and trims.
   const ofDisk = diskFree < limits.diskReserveBytes ? 1 : bytes / (bytes + diskFree);
@@ -20,7 +21,7 @@ export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
 
 export interface UsageListeners {
   readonly onError: (error: unknown) => void;
-  /** After each look: what the engine warns of is up to date. */
+  /** Called after each poll, when the engine's warnings are up to date. */
   readonly onLook: () => void;
 }
 
@@ -30,7 +31,7 @@ export class UsageWatch {
   readonly #archive: Archive;
   readonly #timer: NodeJS.Timeout;
   readonly #onLook: () => void;
-  /** The least that dispatch was given since the last look. */
+  /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
 
@@ -58,14 +59,14 @@ export class UsageWatch {
     return max;
   }
 
-  /** Calls `listener` when there is room again for more than dispatch was given: nothing else would wake it. */
+  /** Calls `listener` when the dispatch limit rises again, because nothing else would wake the loop. */
   onRoom(listener: () => void): void {
     this.#onRoom = listener;
   }
 
   async look(): Promise<void> {
     const usage = await this.#journal.usage().catch((error: unknown) => {
-      // While the engine is away nothing is appended: what was known last is good enough.
+      // Nothing is appended while the engine is unavailable, so the last value still holds.
       if (error instanceof EngineUnavailable) return undefined;
       throw error;
     });

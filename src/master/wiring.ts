@@ -1,5 +1,4 @@
-// How the parts of a master hang together. Each is made with ports that find the others when they are called.
-// What becomes of a durable batch is in performing.ts, the ports towards other masters are in peer-wiring.ts.
+// Creates the parts of a master and connects them. Their ports look up the other parts only when called.
 
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -64,7 +63,7 @@ export async function wire(options: WiringOptions): Promise<Wired> {
   return wired;
 }
 
-/** From here on this master may stand for election; what it knows already is told to all parts. */
+/** Passes the loaded state to all parts, and allows this master to stand for election. */
 export function start(wired: Wired): void {
   wired.leadership.start();
   wired.loop.peek((state) => adopted(wired, state));
@@ -107,7 +106,7 @@ function loopPorts(
   };
 }
 
-/** Any trouble with the journal is a halt (J5), but an engine that is away: `ground` waits for it. */
+/** Any journal error halts the master, except for an unavailable engine, which the load waits for. */
 async function rebuild(
   { ground, log, halt }: WiringOptions,
   wired: Wired,
@@ -185,7 +184,7 @@ function wireStoppedWriters(
   });
 }
 
-/** `done(false)` when the journal did not answer since this was asked. */
+/** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
 function lookNow({ tail }: Wired, done: (answered: boolean) => void): void {
   const asked = systemClock.now();
   tail.look(() => done(tail.answeredAt >= asked));

@@ -1,7 +1,8 @@
-// How attempts ended on each worker in the last hour, and which worker fails what others do well. Counted by every master
-// from durable batches, in memory: one that starts anew begins with none.
+// Counts how attempts ended on each worker in the last hour, to find a worker that fails tasks that succeed
+// elsewhere. Every master counts durable batches in memory, so a restarted master begins at zero.
 //
-// Workers are compared on tasks of the same name only. Who got nothing but a broken job fails all of it, and is not to blame.
+// Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
+// blamed.
 
 import type { Effect } from "../core/effect.ts";
 import type { State } from "../core/state.ts";
@@ -18,7 +19,7 @@ interface Ends {
 
 export interface WorkerHour {
   readonly lastHour: Readonly<Ends>;
-  /** What is wrong with it, to be read after its name; null when nothing is known to be. */
+  /** A description of the worker's fault, worded to follow its name. Null if none is known. */
   readonly fault: string | null;
 }
 
@@ -33,10 +34,10 @@ interface Slice {
 const sliceMs = 600_000;
 const slicesKept = 6;
 const namesMax = 20;
-/** One answer stands for all who ask within this time. */
+/** How long a computed result is reused. */
 const sharedMs = 500;
 
-/** A worker is at fault from so many failures, so large a share, and so many times what others' share lets expect. */
+/** A faulty worker reaches all three: this many failures, this share, and this multiple of the expected. */
 const failuresMin = 5;
 const shareMin = 0.1;
 const timesExpected = 4;
@@ -55,7 +56,7 @@ export class WorkerEnds {
     this.#clock = clock;
   }
 
-  /** Takes what a durable batch ended; attempts that were cancelled or given back tell nothing. */
+  /** Counts the attempts that a durable batch ended, except canceled and returned ones. */
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === "attempt" && effect.charged) {
@@ -124,11 +125,11 @@ function add(to: Ends, { ended, failed }: Readonly<Ends>): void {
 }
 
 interface Compared {
-  /** All that ended on it, and of that what others ran too. */
+  /** `all` counts every end on the worker, and `own` only those of tasks that others ran too. */
   readonly all: Ends;
   readonly own: Ends;
   readonly elsewhere: Ends;
-  /** Failures it would have with the others' share, task by task. */
+  /** The failures that the worker would have at the others' failure rate for each task. */
   expected: number;
 }
 

@@ -1,5 +1,5 @@
-// Masters that have been away so long that nothing waits for them any more: neither trims nor feature levels. One
-// that returns joins anew.
+// Forgets masters that have been away for long, so that trims and feature levels stop waiting for them. A
+// master that returns joins again.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -17,7 +17,7 @@ const lookMs = 10_000;
 
 export class Absences {
   readonly #options: AbsencesOptions;
-  /** Since when the leader has missed whom. */
+  /** When the leader first found each master absent. */
   readonly #since = new Map<string, number>();
   #cancel: CancelTimer;
 

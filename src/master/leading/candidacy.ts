@@ -1,10 +1,10 @@
-// How a follower stands for election: its `elected` goes to the journal, and the journal decides (L2).
+// A standby's bid for leadership: it appends an `elected` entry, and the journal decides (L2).
 //
-//   C1. Nothing is applied here. What stands at the contested index is followed like any other batch, one's
-//       own `elected` included; so it does not matter by which way, or how late, it is found.
-//   C2. As long as that index is empty the identical batch is appended again, never another: the one whose
-//       answer was lost may still land (J3). That holds over candidacies too.
-//   C3. A withdrawn candidacy sends nothing more. What it has sent may land all the same.
+// - Nothing is applied here. The batch at the contested index is followed like any other, even this master's
+//   own `elected`, so it does not matter how or when that batch is found.
+// - While the index is empty, only the identical batch is retried, because an append whose response was lost
+//   may still land (J3). This also holds across candidacies.
+// - A withdrawn candidacy sends nothing more, but a batch that it already sent may still land.
 
 import { decodeBatch } from "../../journal/batch.ts";
 import type { AppendResult, EncodedBatch, StoredBatch } from "../../journal/journal.ts";
@@ -19,12 +19,12 @@ export interface CandidacyPorts {
   look(done: () => void): void;
   /** Index of the batch that would come next. */
   next(): number;
-  /** False while there is no sound state to stand on. */
+  /** False while this master leads, has halted, or is rebuilding its state. */
   ready(): boolean;
   compose(): EncodedBatch;
   /** The journal has not answered for a lease. */
   stuck(): void;
-  /** It is in the journal. */
+  /** The `elected` batch is in the journal. */
   won(batch: StoredBatch): void;
 }
 
@@ -37,7 +37,7 @@ export class Candidacy {
   /** When the first append of the batch began, by this process's clock. */
   #since = 0;
   #onItsWay = false;
-  /** The answer to one of its appends was lost. */
+  /** The response to an append of the batch was lost. */
   #unsure = false;
   #tries = 0;
 
@@ -49,7 +49,7 @@ export class Candidacy {
     return this.#stands;
   }
 
-  /** When the append of the batch that is out began: a lease counts from there (L3). */
+  /** When the current batch was first sent. The winner's lease counts from that time. */
   get since(): number {
     return this.#batch === null ? this.#ports.clock.now() : this.#since;
   }
@@ -63,7 +63,7 @@ export class Candidacy {
     this.#stands = false;
   }
 
-  /** The state has moved on: what was tried at or below this index is decided. */
+  /** The state has reached this index, which settles any bid at or below it. */
   followed(index: number): void {
     if (this.#batch === null || this.#batch.index > index) return;
     this.#batch = null;
@@ -96,7 +96,7 @@ export class Candidacy {
         this.#ports.log.warn("the journal does not take the election", { why: result.why });
         if (this.#batch === batch && !this.#unsure) this.#batch = null;
       }
-      // Whatever stands there is followed; if nothing does, it goes on (C2).
+      // Follow the batch at that index. If there is none, retry.
       this.#onItsWay = true;
       this.#ports.look(() => {
         const waitMs = Math.min(againMs.max, againMs.first * 2 ** Math.min(this.#tries, 7));

@@ -1,12 +1,13 @@
-// L8: many workers fell silent at once. If a standby hears them, it is this leader that is cut off: it hands over.
+// If many workers go silent at once but a standby still hears them, the leader is cut off and hands over
+// (L8).
 
 import type { Wired } from "../wired.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /**
- * Hands over to a standby that hears at least half of the silent workers, and more workers in all than this leader
- * does. Once for each brake, and only in the term that it was put on in: two leaders of which each hears its own half
- * must not pass the lead to and fro.
+ * Hands over to a standby that hears at least half of the silent workers, and more workers in total than this
+ * leader. This happens once per brake, and only in the term in which the brake began. Otherwise two masters
+ * that each hear half of the workers would pass the lead back and forth.
  */
 export function handOverIfCutOff(
   { loop, peers, leadership, sessions }: Pick<Wired, "loop" | "peers" | "leadership" | "sessions">,

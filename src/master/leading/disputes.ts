@@ -1,17 +1,17 @@
-// A standby says that this leader's digest is not its own, although it has folded all anew (L10). Who is right?
+// Settles who is right when a standby's digest differs from the leader's even after a rebuild (L10).
 //
-//   Q1. The journal is the truth: the state is what folding it gives. A digest in it is no more than what its writer
-//       had in memory; so the writer is asked to fold too, from its own disk, and to compare with what it wrote.
-//   Q2. A leader that cannot give its own digest again has a corrupt memory: it stops, and another one leads.
-//   Q3. One that can goes on: the other folds differently, by its version or by what is on its disk. But when most of
-//       the masters (this one counts too) say so, their disks against its one, it stops.
-//   Q4. Only digests of this term are this leader's own; what is said of earlier ones is not said of it.
+// - The true state is the fold of the journal. A recorded digest only reflects its writer's memory, so the
+//   leader folds again from its own disk and compares the result with the digest it wrote.
+// - A leader that cannot reproduce its digest has corrupt memory. It halts, and another master takes over.
+// - A leader that can reproduce it continues: the standby's version or disk is at fault. But the leader halts
+//   if a majority of the masters, counted with itself, disputes the digest.
+// - Only the digests of the current term are this leader's. It ignores doubts about earlier ones.
 
 import type { Log } from "../../lib/log.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";
 
-/** The state before a batch: its digest, folded anew from this master's disk, and the one in that batch. */
+/** Two digests of the state before a batch: one recomputed from disk, and one recorded in the batch. */
 export interface Refolded {
   readonly own: string;
   readonly recorded: string;
@@ -21,7 +21,7 @@ export interface DisputesPorts {
   readonly log: Log;
   loop(): Pick<Loop, "leads" | "electedIndex">;
   live(): readonly Pick<Standby, "id" | "doubts">[];
-  /** Folds up to a batch that has a digest in it, from the disk. */
+  /** Folds from disk up to a batch that contains a digest. */
   refold(index: number, done: (found: Refolded | Error) => void): void;
   readonly halt: (why: Error) => void;
 }
@@ -29,20 +29,20 @@ export interface DisputesPorts {
 export class Disputes {
   readonly #ports: DisputesPorts;
   #folding = false;
-  /** This leader has given its digest of this batch again. */
+  /** Index of the last batch whose digest this leader has reproduced. */
   #upheld = 0;
 
   constructor(ports: DisputesPorts) {
     this.#ports = ports;
   }
 
-  /** A standby said what it has. */
+  /** Called when a standby reports its progress. */
   heard(): void {
     const { halt } = this.#ports;
     const loop = this.#ports.loop();
     if (!loop.leads) return;
     const live = this.#ports.live();
-    const doubting = live.filter(({ doubts }) => doubts >= loop.electedIndex); // Q4
+    const doubting = live.filter(({ doubts }) => doubts >= loop.electedIndex);
     if (doubting.length === 0) return;
     const who = doubting.map(({ id }) => id).join(", ");
     if (doubting.length * 2 > live.length + 1) {

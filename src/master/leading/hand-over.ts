@@ -1,13 +1,13 @@
-// The end of a leader that is told to stop: it hands over first, so that nobody has to find out (L6).
+// A leader that is told to stop hands over first, so that the standbys need not detect its exit (L6).
 
 import { delay } from "../../lib/abort.ts";
 import type { Wired } from "../wired.ts";
 
-/** Whoever is asked to lead needs one append; without an answer in this time the others find out by themselves. */
+/** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;
 const lookMs = 10;
 
-/** Resolves when another leads, or nobody can: what this master held has its answer then. */
+/** Resolves once another master leads or none can. By then, held requests have been answered. */
 export async function handOver({
   loop,
   leadership,

@@ -1,21 +1,23 @@
-// When this master stands for election, and when it hands over: the rules L3, L4 and L6 of a follower, and
-// what the others are told of it. docs/protocol-of-masters.md has the whole story.
+// Decides when this master stands for election and when it hands over (L3, L4, L6). See
+// docs/protocol-of-masters.md.
 //
-// Owns: the follower's clock, the evidence it has, candidacies and their end. Does not own: whether it leads (the
-// journal says so, loop.ts), how masters reach each other (peers.ts).
+// Owns: a standby's election timeout, its evidence that the leader is gone, and the start and end of
+// candidacies.
+// Does not own: whether this master leads (the journal decides, see loop.ts), connections between masters
+// (peers.ts).
 //
-//   D1. News is a batch that was applied, and nothing else: what a leader says without appending proves nothing.
-//   D2. A stall of this process is no silence of the leader: it is added to every deadline (L7), and before a
-//       candidacy out of silence the journal is looked at once more.
-//   D3. The evidence that a leader's process has ended counts once a term, and not in a term that has only just
-//       begun: listeners that flap must not make the cluster elect in a loop. One batch of the old term may still
-//       land after it, since one append was on its way (J4); a second one proves that the leader lives.
-//   D4. What is to be done follows from the state, not from having seen it change: a master that starts, or whose
-//       state was built anew, comes to the same.
-//   D5. A master that doubts (L10: twice folded, its state is not what the leader said) may be right or wrong. It stands
-//       out of silence alone, and later than anybody who does not doubt.
-//   D6. No name, process id, boot, host or address proves that another process lives. Only the process itself does: it
-//       answers, or it has appended what it could not have known before this process began.
+// - Only an applied batch counts as news. A message from a leader that appends nothing proves nothing.
+// - A stall of this process is not silence of the leader, so it extends every deadline (L7). Before standing
+//   because of silence, a standby reads the journal once more.
+// - Evidence that the leader has exited counts once per term, and not at the very start of a term. Otherwise
+//   a flapping listener would cause endless elections. One batch may still land after the evidence, because
+//   one append was in flight. A second batch proves that the leader is alive.
+// - Actions follow from the state, not from having seen it change. A master that starts or rebuilds its state
+//   reaches the same conclusion.
+// - A master that doubts the leader's digest may be right or wrong. It stands only because of silence, and
+//   later than any master without doubts.
+// - No name, process id, boot id, host or address proves that another process is alive. The process must
+//   answer, or append something that it could not have known before this process started.
 
 import type { Effect } from "../../core/effect.ts";
 import { refuse } from "../../core/refusal.ts";
@@ -33,27 +35,24 @@ export interface LeadershipPorts {
   readonly log: Log;
   readonly loop: Loop;
   readonly identity: LoopIdentity;
-  /** Has the tail look; `done(false)` when the journal did not answer. */
+  /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
   look(done: (answered: boolean) => void): void;
   /** When the tail last found nothing more in the journal. */
   headAt(): number;
-  /** Ms since the connection to the leader was cut; Infinity while it stands, or never did. */
+  /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
   leaderCutMs(): number;
   /** Live standbys of this leader. */
   live(): readonly Standby[];
-  /**
-   * Asks at the addresses of this leader, which has this master's id, whether another process answers there by that id;
-   * this process itself does not count.
-   */
+  /** Asks whether another process with this master's id answers at the leader's addresses. */
   readonly askNamesake: (leader: Leader, done: (answers: boolean) => void) => void;
   readonly halt: (why: Error) => void;
-  /** It stands: what keeps it from the journal is looked for. */
+  /** Called when this master stands, to start looking for a process that blocks the journal. */
   standing(): void;
   /** Whether the others could take over from this process if it were stopped, but not dead. */
   survivesStopped(): boolean;
 }
 
-/** Why a master stands for election. Out of silence it gives up as soon as there is news. */
+/** The reason for a candidacy. One caused by silence is withdrawn as soon as there is news. */
 type Cause = "silence" | "gone" | "resigned" | "own" | "nobody";
 
 const tickMs = 50;
@@ -63,23 +62,23 @@ export class Leadership {
   #newsAt: number;
   #tickAt: number;
   #cause: Cause | null = null;
-  /** Term whose leader was found gone, and its batches that came after that (D3). */
+  /** The term whose leader was found gone, and how many of its batches have arrived since. */
   #goneIn = 0;
   #afterGone = 0;
   /** When the term began, by this process's clock. */
   #termAt: number;
-  /** Somebody resigned: when, and how long this master waits. */
+  /** When the leader resigned, and how long this master waits before it stands. */
   #resigned: { readonly at: number; readonly waitMs: number } | null = null;
   #looking = false;
-  /** Before it is, nothing makes it stand: what is to be done then follows from the state (D4). */
+  /** This master never stands before `start`, which derives from the state what to do. */
   #started = false;
   #stopped = false;
   #refused = false;
-  /** It hands over and ends: it does not stand again. */
+  /** This master is shutting down and will not stand again. */
   #leaving = false;
-  /** This very process was elected once. */
+  /** This process has been elected at least once. */
   #wasElected = false;
-  /** Incarnation of the leader with this master's id that is being asked whether it lives. */
+  /** The incarnation that `askNamesake` is currently checking. */
   #asking = "";
 
   constructor(ports: LeadershipPorts) {
@@ -89,7 +88,7 @@ export class Leadership {
     this.#termAt = ports.clock.now();
   }
 
-  /** The state stands at the head of the journal: from here on this master may stand. */
+  /** Allows this master to stand. The state must be at the journal's head. */
   start(): void {
     const { loop, identity } = this.#ports;
     this.#started = true;
@@ -104,9 +103,9 @@ export class Leadership {
     this.#stopped = true;
   }
 
-  // ── what happens ───────────────────────────────────────────────────────────────────────
+  // ── events ─────────────────────────────────────────────────────────────────────────────
 
-  /** A batch was applied, this leader's own or another's (D1). */
+  /** Called for every applied batch, whichever master appended it. */
   applied(state: State, effects: readonly Effect[]): void {
     this.#newsAt = this.#ports.clock.now();
     if (this.#cause === "silence") this.#giveUp("there is news");
@@ -117,7 +116,7 @@ export class Leadership {
     }
   }
 
-  /** The state stands at the journal's head of now, however it came to (D4). */
+  /** Called with a state that was loaded up to the journal's head. */
   rebuilt(state: State): void {
     const { identity, clock } = this.#ports;
     this.#newsAt = clock.now();
@@ -127,16 +126,16 @@ export class Leadership {
     else if (state.leader.id === identity.id) this.#electedAsThis(state.leader);
   }
 
-  /** The process that leads in this term has ended, or leads no more (L4). */
+  /** The leader of this term has exited or no longer leads. */
   gone(term: number): void {
     const { loop, log } = this.#ports;
     if (loop.leads || this.#goneIn >= term) return;
     if (loop.peek((state) => state.term) !== term) return;
     if (this.#ports.clock.now() - this.#termAt < limits.termMinMs) return;
     this.#goneIn = term;
-    // Up to here batches prove nothing: they were in the journal when it went.
+    // Catch up first: batches that the leader appended before it went do not prove that it is alive.
     this.#ports.look((answered) => {
-      // One that has resigned has named its successor: the rule of that goes first.
+      // If the leader resigned, the successor that it named goes first.
       const leads = loop.peek((state) => state.term === term && state.leader !== null);
       if (!answered || !leads) return;
       log.warn("the leader is gone", { term });
@@ -154,9 +153,10 @@ export class Leadership {
   }
 
   /**
-   * Elected under this master's id, and not this process. As a rule that was an earlier life of it, which has ended: the
-   * lock of this master's folder says so. But another process, with another folder, may have been given the same id, and
-   * the two would depose each other for ever. So this one gives way to it, on its own word alone (D6).
+   * Handles a leader with this master's id. If it is not this process, it is usually an earlier incarnation,
+   * which has exited because this process holds the folder's lock. But a process with another folder may have
+   * been given the same id, and the two would depose each other forever. This one gives way if the other
+   * proves to be alive.
    */
   #electedAsThis(leader: Leader): void {
     const { identity, loop, askNamesake } = this.#ports;
@@ -164,7 +164,7 @@ export class Leadership {
       this.#wasElected = true;
       return;
     }
-    // Who stands builds on all that the journal has: that process has read of this one's election, and deposed it.
+    // A candidate has read the whole journal, so that process saw this one's election and deposed it.
     if (this.#wasElected) return this.#giveWay(leader, "was elected after this one");
     if (!this.#started || this.#asking === leader.incarnation) return;
     this.#asking = leader.incarnation;
@@ -189,7 +189,7 @@ export class Leadership {
     log.info("the leader has resigned", { from, to });
     if (to === identity.id) this.#stand("resigned");
     else if (from !== identity.id) this.#wait(state, from);
-    // Who has resigned leads again only if nobody else would: out of silence.
+    // The master that resigned stands again only after silence, that is, if no other master does.
   }
 
   #wait(state: State, from: string): void {
@@ -201,7 +201,7 @@ export class Leadership {
     const { loop, log } = this.#ports;
     if (!this.#started || this.#cause !== null || this.#leaving || loop.leads) return;
     if (!this.#mayLead()) return;
-    // D5: it comes back to that by silence.
+    // A master with doubts waits for the silence timeout.
     if (loop.doubts > 0 && cause !== "silence") return;
     this.#cause = cause;
     log.info("this master stands for election", { why: cause });
@@ -209,7 +209,7 @@ export class Leadership {
     this.#ports.standing();
   }
 
-  /** L11: a master that cannot read what may be written, or whom the leader refused, must not lead. */
+  /** A master must not lead if the leader refused it or it does not support the feature level (L11). */
   #mayLead(): boolean {
     if (this.#refused) return false;
     const [min, max] = this.#ports.identity.levels;
@@ -217,7 +217,7 @@ export class Leadership {
     return min <= level && level <= max;
   }
 
-  /** The leader will not have this master, by its version or its journal. */
+  /** The leader has refused this master, for example because of its version or its journal. */
   refused(): void {
     this.#refused = true;
   }
@@ -237,7 +237,7 @@ export class Leadership {
     const now = clock.now();
     const stall = now - this.#tickAt - tickMs;
     this.#tickAt = now;
-    if (stall > tickMs) this.#stalled(stall); // D2
+    if (stall > tickMs) this.#stalled(stall);
     if (!loop.leads && !loop.rebuilding && this.#cause === null) this.#look(now);
     clock.after(tickMs, () => this.#tick());
   }
@@ -256,7 +256,7 @@ export class Leadership {
     const turnMs = loop.peek(
       (state) => limits.standAfterMs + limits.rankMs * this.#rank(state, state.leader?.id ?? ""),
     );
-    const waitMs = loop.doubts > 0 ? turnMs + limits.doubtMs : turnMs; // D5
+    const waitMs = loop.doubts > 0 ? turnMs + limits.doubtMs : turnMs;
     if (now - this.#newsAt < waitMs || this.#looking) return;
     this.#looking = true;
     const newsAt = this.#newsAt;
@@ -266,7 +266,7 @@ export class Leadership {
     });
   }
 
-  /** Place among the known masters, the one that led left out. */
+  /** This master's position among the known masters, not counting the last leader. */
   #rank(state: State, led: string): number {
     const { id } = this.#ports.identity;
     const ids = [...state.masters.keys()].filter((other) => other !== led && other !== id);
@@ -275,7 +275,7 @@ export class Leadership {
 
   // ── handing over ───────────────────────────────────────────────────────────────────────
 
-  /** Hands over to a live standby: the one named, or the one that is furthest (L6). */
+  /** Hands over to a live standby: the named one, or the one that has applied the most. */
   stepDown(to: string | null, done: (answer: { readonly ok: true } | Refusal) => void): void {
     const { loop } = this.#ports;
     if (!loop.leads) return done(refuse("not_leading", "This master does not lead."));
@@ -292,23 +292,23 @@ export class Leadership {
     });
   }
 
-  /** Before this process ends: it hands over if there is somebody, and does not stand again. */
+  /** Prepares for shutdown: hands over if there is a standby, and never stands again. */
   leave(done: () => void): void {
     this.#leaving = true;
     this.#ports.loop.withdraw();
     this.stepDown(null, () => done());
   }
 
-  // ── what others are told ───────────────────────────────────────────────────────────────
+  // ── queries ────────────────────────────────────────────────────────────────────────────
 
-  /** How old this master's state may be, in ms: since a read that found nothing more, or a good append (L5). */
+  /** How old the state may be: the time since a read reached the head, or since a successful append. */
   newsAgeMs(): number {
     const { clock, loop } = this.#ports;
     const asOf = loop.leads ? loop.goodAt : this.#ports.headAt();
     return Math.max(0, Math.floor(clock.now() - asOf));
   }
 
-  /** Since the last batch, by this process's clock, its stalls left out (L7). */
+  /** The time since the last batch, not counting stalls of this process. */
   silentMs(): number {
     return this.#ports.clock.now() - this.#newsAt;
   }
@@ -317,18 +317,18 @@ export class Leadership {
     return this.#ports.survivesStopped();
   }
 
-  /** Address of the leader, if there is one and its news are fresh; else nobody knows who leads. */
+  /** The leader's address, or undefined unless another master leads and there is fresh news of it. */
   leaderElsewhere(): string | undefined {
     const { loop, clock } = this.#ports;
     if (loop.leads || loop.rebuilding || this.#cause !== null) return undefined;
     if (clock.now() - this.#newsAt > limits.leaseMs) return undefined;
-    // It may have died this moment: whoever asks is held for the little while until that is known (L9).
+    // The leader may have just died. Requests are held for the moment it takes to find out.
     if (this.#ports.leaderCutMs() < limits.peerDialMs) return undefined;
     return loop.peek(({ leader }) => leader?.addresses[0]);
   }
 }
 
-/** The process id too: two containers may have the same address, each its own. */
+/** Includes the process id, because two containers may have the same address. */
 function placeOf({ addresses, process }: Pick<Leader, "addresses"> & Partial<Leader>): string {
   const where = addresses.join(", ") || "an unknown address";
   return process ? `${where} (process ${process.pid})` : where;

@@ -1,4 +1,4 @@
-// What a master that stands by says to whoever wants the leader: who that is, while it knows.
+// A standby's response to a request that needs the leader. It names the leader, if known.
 
 import type { Leader } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";

@@ -1,12 +1,14 @@
-// SQLite only: a file's lock cannot fence a process that is stopped inside its transaction. Nobody could append until
-// it goes on; so who stands for election kills it. docs/protocol-of-masters.md says who kills whom, and what can go
-// wrong with it.
+// SQLite only: kills a master that is stopped inside a transaction. Such a process keeps the file lock, and
+// no candidate can append until it resumes. docs/protocol-of-masters.md explains the risks. The conditions
+// are:
 //
-//   K1. It must be beyond doubt who that is: named in the journal by pid, start time and boot, and by the kernel as
-//       the one that holds the lock.
-//   K2. It must be stopped, not busy: at two looks in succession, by one and the same stop.
-//   K3. A lease has passed without a batch, and what the journal has was read between the looks (D2, L7).
-//   K4. Where the kernel does not tell who holds a lock, another lease without an answer stands for that.
+// - The process is identified beyond doubt: the journal names its pid, start time and boot, and the kernel
+//   names it as the lock's holder.
+// - It is stopped, not busy: two checks in a row find it in the same stop.
+// - A lease has passed without a batch, and the journal was read between the two checks.
+//
+// Where the kernel does not report lock holders, a further lease without a response from the journal is the
+// proof.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -16,19 +18,19 @@ import { limits } from "../../protocol/limits.ts";
 export interface StoppedWriterPorts {
   readonly clock: Clock;
   readonly log: Log;
-  /** An `elected` of this master is wanted. */
+  /** Whether this master is standing for election. */
   stands(): boolean;
-  /** It may be appended as things are: this master has a sound state (L10). */
+  /** Whether this master could lead now: its state is loaded and not in doubt. */
   ready(): boolean;
-  /** Since the last batch, by this process's clock. */
+  /** The time since the last batch, by this process's clock. */
   silentMs(): number;
-  /** Has the tail look; `done(false)` when the journal did not answer. */
+  /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
   look(done: (answered: boolean) => void): void;
-  /** The other masters that the journal names, where they told their process. */
+  /** The other masters whose process the journal names. */
   others(): readonly { readonly id: string; readonly process: ProcessName }[];
-  /** Pids of who keeps others from appending; undefined where the kernel does not tell. */
+  /** The pids that hold the write lock, or undefined if the kernel does not report them. */
   lockedBy(): readonly number[] | undefined;
-  /** The stop that this process is in, if it is in one: equal at two looks, it has not run in between. */
+  /** Identifies a process's current stop, if any. Two equal values mean that it has not run in between. */
   stopOf(process: ProcessName): string | undefined;
   kill(pid: number): void;
 }
@@ -36,14 +38,14 @@ export interface StoppedWriterPorts {
 interface Stopped {
   readonly id: string;
   readonly pid: number;
-  /** Of this process, and of no other one or later one. */
+  /** Unique to this process and this stop. */
   readonly stop: string;
 }
 
 export class StoppedWriters {
   readonly #ports: StoppedWriterPorts;
   #looks = false;
-  /** The stop that was found at the last look. */
+  /** The stop that the last check found. */
   #seen = "";
   #signalled = new Set<string>();
   #told = "";
@@ -52,7 +54,7 @@ export class StoppedWriters {
     this.#ports = ports;
   }
 
-  /** This master stands: it looks until it does not any more. */
+  /** Starts checking, for as long as this master stands for election. */
   standing(): void {
     if (this.#looks) return;
     this.#looks = true;
@@ -60,11 +62,11 @@ export class StoppedWriters {
     this.#later();
   }
 
-  /** Its `elected` has had no answer for a lease. */
+  /** The append of this master's `elected` has had no response for a lease. */
   stuck(): void {
     const holders = this.#ports.lockedBy();
     if (holders === undefined) {
-      for (const found of this.#stopped()) this.#kill(found); // K4
+      for (const found of this.#stopped()) this.#kill(found);
     } else if (holders.join() !== this.#told) {
       this.#told = holders.join();
       this.#ports.log.warn("the journal is locked", { pids: holders });
@@ -104,7 +106,7 @@ export class StoppedWriters {
     });
   }
 
-  /** Once for each stop: one that cannot be killed is not told of again and again. */
+  /** Tries once per stop, so that a process that cannot be killed does not flood the log. */
   #kill({ id, pid, stop }: Stopped): void {
     const { log } = this.#ports;
     if (this.#signalled.has(stop)) return;

@@ -1,5 +1,5 @@
-// What a decision must not take for granted: that the payloads it names are on this master's disk (A1). Asked
-// in the loop, right before the decision, because a payload may have been freed since the edge looked.
+// Checks that the payloads a request names are on this master's disk (A1). The check runs in the loop, right
+// before the decision, because a payload may have been freed since the API checked it.
 
 import type { Request } from "../../core/machine.ts";
 import { refuse } from "../../core/refusal.ts";
@@ -8,8 +8,8 @@ import type { Turn } from "../../core/turn.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 
 /**
- * The request as it may be decided. A submit or a part that names a payload which is not stored, or is being freed
- * in this very turn, is refused; a result without its bytes is marked, and its task runs again.
+ * Returns the request to decide. A submit or a part is refused if it names a payload that is not stored or is
+ * being freed in this turn. A result without its payload is marked, so that its task runs again.
  */
 export function admit(
   request: Request,

@@ -1,22 +1,23 @@
-// One batch of a leader on its way into the journal, until it is known what became of it (J3). Synchronous, with
-// ports. A candidate's batch goes its own way: candidacy.ts.
+// Appends one batch of a leader and finds out what became of it (J3). After `conflict` or `unknown`, the
+// appender reads the contested index: our batch means appended, no batch means send the identical one again,
+// and a batch of a higher term means deposed. A candidate's batch is handled by candidacy.ts.
 
 import type { EncodedBatch } from "../../journal/journal.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import type { LoopPorts } from "./loop-ports.ts";
 
-/** What became of it; called once, unless the loop lets go of it first. */
+/** The result of an append. One event other than `unknown` ends it, unless the loop lets go first. */
 export interface AppendEvents {
   durable(): void;
-  /** Nothing was stored, nor will be. */
+  /** The batch was not stored and never will be. */
   refused(code: string, why: string): void;
-  /** Its place is taken: another leads in this term. */
+  /** The leader of this higher term has taken the index. */
   deposed(term: number): void;
-  /** Its place is trimmed: others have long gone on, and what stood there nobody can say. */
+  /** The index has been trimmed, so other masters are far ahead and the result cannot be known. */
   overrun(): void;
-  /** Another's batch of no higher term stands there, which cannot be. */
+  /** The index holds another batch of the same or a lower term, which should be impossible. */
   forked(found: StoredBatch): void;
-  /** It is still not known; may come again. */
+  /** The result is still unknown. May be called several times. */
   unknown(): void;
 }
 
@@ -33,14 +34,14 @@ export class Appender {
       batch,
       events,
       tries: 0,
-      /** The answer to an append of it was lost: it may be stored, or come to be so. */
+      /** The response to an append was lost, so the batch may be stored now or later. */
       unsure: false,
     };
     this.#current = flight;
     this.#append(flight);
   }
 
-  /** Whatever becomes of it, nobody wants to know any more. */
+  /** Abandons the current batch. No more events are reported for it. */
   letGo(): void {
     this.#current = null;
   }
@@ -52,7 +53,7 @@ export class Appender {
       if (this.#current !== flight) return;
       if (result.kind === "appended") this.#end(() => events.durable());
       else if (result.kind !== "refused" || flight.unsure) {
-        // What is refused now stored nothing, but the one whose answer was lost still may: the batch stays the same.
+        // A refused retry proves nothing: the append whose response was lost may still land.
         flight.unsure ||= result.kind === "unknown";
         this.#resolve(flight);
       } else this.#end(() => events.refused(result.code, result.why));
@@ -71,7 +72,7 @@ export class Appender {
     });
   }
 
-  /** The place is empty: the identical batch again; or nobody could say: the question again. */
+  /** Retries the identical batch if the index is empty, or the read if it failed. */
   #again(flight: Flight, found: Error | undefined): void {
     flight.events.unknown();
     const waitMs = Math.min(againMsMax, 10 * 2 ** Math.min(flight.tries, 7));

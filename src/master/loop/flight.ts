@@ -1,4 +1,4 @@
-// The one batch on its way, and who waits for it (M1, M2 of loop.ts).
+// The batch in flight, and the callers that wait for it.
 
 import type { Recall } from "../../core/placement/recall.ts";
 import type { Turn } from "../../core/turn.ts";
@@ -7,7 +7,7 @@ import type { Waiting } from "./inbox.ts";
 
 export type Settle = () => void;
 
-/** A look at the state that waits for the batch in flight; if that is lost it looks again (M2). */
+/** A read that waits for the batch in flight. It is repeated if the batch is lost. */
 export interface HeldRead {
   readonly durable: Settle;
   readonly lost: Settle;
@@ -20,7 +20,7 @@ export interface Flight {
   readonly answers: Settle[];
   readonly reads: HeldRead[];
   readonly waiting: Waiting[];
-  /** The last batch of this leadership, and who asked for it (L6). */
+  /** Set on the last batch of a term: the callback of the hand-over. */
   readonly resigns: ((done: boolean) => void) | null;
   readonly since: number;
 }

@@ -1,4 +1,4 @@
-// Requests that wait for a turn of the loop, in the order they came.
+// Requests that wait for a turn of the loop, in order of arrival.
 
 import type { Request } from "../../core/machine.ts";
 import type { Refusal } from "../../core/refusal.ts";
@@ -8,14 +8,14 @@ import { nobodyLeads, notLeading } from "./loop-refusals.ts";
 
 export interface Waiting {
   readonly request: Request;
-  /** What it weighs in a batch, estimated. */
+  /** The request's estimated size in a batch. */
   readonly bytes: number;
-  /** When it came, by this process's clock. */
+  /** When the request arrived, by this process's clock. */
   readonly since: number;
   readonly done: (answer: object) => void;
 }
 
-/** What this leadership's own parts ask for: it means nothing in another term, and nobody holds it (L9). */
+/** Requests from the leader's own parts. They mean nothing in another term, so they are never held. */
 const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "register",
   "report",
@@ -33,20 +33,20 @@ function isOfTerm({ kind }: Request): boolean {
   return kindsOfTerm.has(kind);
 }
 
-/** A batch that was too large is halved at most so often. */
+/** The most times that the batch size is halved. */
 const shrinkMax = 16;
 
 export class Inbox {
   #waiting: Waiting[] = [];
   #bytes = 0;
-  /** After a batch that was too large the next ones are smaller by so many halvings. */
+  /** How many times the batch size is currently halved, after batches that were too large. */
   #shrink = 0;
   #expelling = false;
   readonly #clock: Clock;
   readonly #holds: () => boolean;
   readonly #leader: () => string | undefined;
 
-  /** `holds`: nothing is decided now, because nobody leads. `leader`: who is known to, by now. */
+  /** `holds` is true while this master decides nothing. `leader` returns the leader's address, if known. */
   constructor(clock: Clock, holds: () => boolean, leader: () => string | undefined) {
     this.#clock = clock;
     this.#holds = holds;
@@ -61,7 +61,7 @@ export class Inbox {
     return this.#bytes;
   }
 
-  /** Why a request cannot wait here until somebody leads (L9); undefined when it can. */
+  /** Returns why a request cannot wait here for an election (L9), or undefined if it can. */
   whyNotHeld(request: Request, bytes: number, leader: string | undefined): Refusal | undefined {
     if (leader !== undefined || isOfTerm(request)) return notLeading(leader);
     return this.#bytes + bytes <= limits.heldBytesMax ? undefined : nobodyLeads();
@@ -72,7 +72,7 @@ export class Inbox {
     this.#bytes += waiting.bytes;
   }
 
-  /** For one turn: at least one if there is one, at most a batch full. */
+  /** Takes the requests for one turn: up to a full batch, but at least one if any are waiting. */
   take(): Waiting[] {
     const bytesMax = this.share(limits.batchBytesMax);
     let bytes = 0;
@@ -86,15 +86,15 @@ export class Inbox {
     return this.#waiting.splice(0, count);
   }
 
-  /** In front of all others again. */
+  /** Returns requests to the front of the queue. */
   putBack(waiting: readonly Waiting[]): void {
     this.#waiting = [...waiting, ...this.#waiting];
     for (const one of waiting) this.#bytes += one.bytes;
   }
 
   /**
-   * As long as nothing is decided here, what has waited for `heldMs` is answered that nobody leads (L9); and all of it
-   * who does, when that is known again.
+   * While this master decides nothing, refuses requests that have waited for `heldMs`. Once another leader is
+   * known, redirects all of them to it.
    */
   expelOld(): void {
     if (this.#expelling || this.length === 0) return;
@@ -116,7 +116,7 @@ export class Inbox {
     });
   }
 
-  /** Takes out what belongs to the term that ends. */
+  /** Removes and returns the requests that belong to the ending term. */
   dropOfTerm(): Waiting[] {
     const all = this.drain();
     this.putBack(all.filter(({ request }) => !isOfTerm(request)));
@@ -128,7 +128,7 @@ export class Inbox {
     return this.#waiting.splice(0);
   }
 
-  /** How much of a full turn's share a turn may take now. */
+  /** Scales a per-turn limit down to the current batch size. */
   share(whole: number): number {
     return Math.ceil(whole / 2 ** this.#shrink);
   }

@@ -1,4 +1,4 @@
-// What the loop needs from outside, and what it hands out.
+// The loop's contract: the ports it calls and the values it hands out.
 
 import type { Effect } from "../../core/effect.ts";
 import type { ProcessId } from "../../core/entry.ts";
@@ -16,18 +16,18 @@ export interface LoopIdentity {
   readonly id: string;
   readonly incarnation: string;
   readonly addresses: readonly string[];
-  /** Feature levels it can read and write (L11). */
+  /** The feature levels that this master can read and write. */
   readonly levels: readonly [min: number, max: number];
   readonly process?: ProcessId;
 }
 
-/** What is durable and must be done about it, in order; the same on every master. */
+/** A durable batch and its effects, in order. The effects are the same on every master. */
 export interface Durable {
   readonly index: number;
   readonly wall: number;
   readonly effects: readonly Effect[];
   readonly recalls: readonly Recall[];
-  /** The encoded batch; empty when nothing was appended: recalls only. */
+  /** The encoded batch. Empty if nothing was appended, as in a turn that only recalls. */
   readonly bytes: Uint8Array;
   /** This batch made this master the leader. */
   readonly elected: boolean;
@@ -37,42 +37,42 @@ export interface LoopPorts {
   readonly clock: Clock;
   readonly log: Log;
   append(expected: number, batch: EncodedBatch, done: (result: AppendResult) => void): void;
-  /** Reads one index, for M3; undefined above the head. An error is tried again. */
+  /** Reads a contested index; undefined above the head. The appender retries after an error. */
   read(index: number, done: (batch: StoredBatch | undefined | "trimmed" | Error) => void): void;
-  /** Lets the tail read what the journal has beyond this state; `done` when it has been followed. */
+  /** Makes the tail read the journal, and calls `done` once the new batches are folded in. */
   look(done: () => void): void;
-  /** Calls back once, soon, after what waits now. */
+  /** Calls `fire` once, after the events that are already pending. */
   defer(fire: () => void): void;
   newBatchId(): string;
   perform(durable: Durable): void;
-  /** Rebuilds the state from snapshot and journal, then calls `adopt` (M4). */
+  /** Rebuilds the state from snapshot and journal, then calls `adopt`. */
   rebuild(why: string): void;
-  /** A candidate has got no answer from the journal for a lease; said with each of its appends from then on. */
+  /** Called after each unanswered append of a candidate once it has waited for a whole lease. */
   stuck(): void;
-  /** This master led, and another does now: it follows from here on. */
+  /** This master has stopped leading and follows from now on. */
   deposed(): void;
-  /** The journal is broken, or this master is: it stops. */
+  /** Stops this master, because it or the journal is broken. */
   halt(why: Error): void;
-  /** What only this process knows, asked right before a decision: the request, or a refusal (A1). */
+  /** Checks a request against facts outside the state, right before it is decided. */
   admit(request: Request, turn: Turn): Request | Refusal;
-  /** Tasks that may be assigned in the next turn (J7). */
+  /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;
-  /** Workers that placement passes over for a while: they gave work back unasked. */
+  /** Workers that placement skips for now, because they are ailing or returned work unasked. */
   resting(): ReadonlySet<number>;
-  /** Address of the master that leads as far as is known; undefined while nobody does: requests wait (L9). */
+  /** The leader's address. Undefined while no leader is known, in which case requests wait. */
   leaderElsewhere(): string | undefined;
 }
 
-/** State that stands exactly at a durable batch. */
+/** The state exactly as of a durable batch. */
 export interface Grounded {
   readonly state: State;
   readonly hash: string;
-  /** The journal's digest in this batch is not this state's, although all was folded anew (L10); 0: none. */
+  /** Index of a batch whose digest differs from that of the rebuilt state, or 0. */
   readonly doubts: number;
 }
 
-/** A batch that is none. */
+/** The defaults for performing when nothing was appended. */
 export const noBatch: Durable = {
   index: 0,
   wall: 0,

@@ -1,4 +1,4 @@
-// What the loop answers to requests that it does not decide.
+// The loop's refusals for requests that it does not decide.
 
 import { refuse } from "../../core/refusal.ts";
 import type { Refusal } from "../../core/refusal.ts";

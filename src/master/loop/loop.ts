@@ -1,22 +1,21 @@
-// The master's loop. While it leads: decide and apply, append, and only then perform (L1). While another
-// leads: fold what that one appended. Synchronous, with callbacks and without promises, so that the
-// simulator drives this very code.
+// The master's loop. A leader decides and applies, appends, and only then performs (L1). A standby folds the
+// batches that the leader appended. The loop uses callbacks instead of promises, so the simulator runs this
+// same code.
 //
-// Owns: the state, the order of requests, the one batch in flight, what is held until it is durable.
-// Does not own: the state's rules (core/), when to stand for election (leadership.ts), how the journal is
-// read (tail.ts), sockets (sessions.ts, api/), files.
+// Owns: the state, the order of requests, the batch in flight, and everything that waits for that batch.
+// Does not own: the rules of the state (core/), when to stand for election (leadership.ts), reading the
+// journal (tail.ts), sockets (sessions.ts, api/), files.
 //
-//   M1. One append is in flight at a time; what arrives meanwhile makes the next batch (J4).
-//   M2. The state is ahead of the journal by that one batch at most. Answers, effects, reads and digests
-//       that saw it are held until it is durable.
-//   M3. After `conflict` or `unknown` the contested index is read: our batch id → appended; absent → the
-//       identical batch again; another's with a higher term → deposed (J3). Nobody is told "failed".
-//   M4. A batch that is lost, or a decision that threw, makes the state worthless: it is rebuilt from
-//       snapshot and journal before anything else. The request that threw is not decided again.
-//   M5. This master leads iff its own `elected` is the last one applied (L2), however that came to be
-//       applied. Before that nothing is decided: requests wait for a bounded time, or are sent to who leads.
-//   M6. A candidate's `elected` is not applied before the journal has it (candidacy.ts): who loses an
-//       election has lost nothing.
+// - One append is in flight at a time. Requests that arrive meanwhile form the next batch.
+// - The state is at most that one batch ahead of the journal. Answers, effects, reads and digests that saw
+//   the batch are held until it is durable.
+// - No caller is told "failed" while the result of an append is unknown (appender.ts).
+// - A lost batch or a decision that threw invalidates the state. The loop rebuilds it from snapshot and
+//   journal before doing anything else. The request that threw is not decided again.
+// - This master leads if and only if the last applied `elected` is its own, however that entry arrived (L2).
+//   Until then it decides nothing: requests wait for a bounded time or are redirected to the leader.
+// - A candidate does not apply its `elected` before the journal has it (candidacy.ts), so losing an election
+//   needs no rebuild.
 
 import type { Effect } from "../../core/effect.ts";
 import { decide, openTurn } from "../../core/machine.ts";
@@ -59,11 +58,11 @@ export class Loop {
   #electedIndex = 0;
   #halted = false;
   #rebuilding = false;
-  /** The wish to hand over, until its batch is made. */
+  /** A requested hand-over whose batch has not been made yet. */
   #resigning: Resigning | null = null;
-  /** The journal's head is not its own: an append will tell (J3). */
+  /** The journal's head is beyond this leader's last batch. The next append will show why. */
   #suspects = false;
-  /** When the last append began, and the last one that was good (L3). */
+  /** When the last append began, and when the last successful one began. */
   #appendAt = 0;
   #goodAt = 0;
   readonly #candidacy: Candidacy;
@@ -115,22 +114,21 @@ export class Loop {
     return this.#halted;
   }
 
-  /** Bytes of requests that wait, for back-pressure. */
+  /** The total size of the waiting requests, for back-pressure. */
   get inboxBytes(): number {
     return this.#inbox.bytes;
   }
 
-  /** Index of the last batch in the state; of a leader it may not be durable yet. */
+  /** Index of the last batch in the state. On a leader, that batch may not be durable yet. */
   get appliedIndex(): number {
     return this.#state.index;
   }
 
-  /** Index of the last durable batch. */
   get durableIndex(): number {
     return this.#flight === null ? this.#state.index : this.#flight.batch.index - 1;
   }
 
-  /** When the last good append of this leader began; now, if no other master is there to lead (L3). */
+  /** When this leader's last successful append began, or now if no other master is known. */
   get goodAt(): number {
     return this.#renews ? this.#goodAt : this.#ports.clock.now();
   }
@@ -140,7 +138,7 @@ export class Loop {
     return this.#replica.time();
   }
 
-  /** An `elected` of this master is wanted or on its way. */
+  /** Whether this master is standing for election. */
   get stands(): boolean {
     return this.#candidacy.stands;
   }
@@ -149,17 +147,17 @@ export class Loop {
     return this.#rebuilding;
   }
 
-  /** Index of its last `elected`: digests from there on are its own, while it leads. */
+  /** Index of this master's last `elected`. While it leads, all digests from there on are its own. */
   get electedIndex(): number {
     return this.#electedIndex;
   }
 
-  /** In this batch the journal's digest is not this master's, twice computed (L10); 0: no doubt. */
+  /** Index of a batch whose digest differs from this master's even after a rebuild, or 0. */
   get doubts(): number {
     return this.#replica.doubts;
   }
 
-  /** Stands for election: appends `elected` with the next term (L2), until it leads or `withdraw`s. */
+  /** Stands for election: appends `elected` with the next term until this master leads or withdraws. */
   campaign(): void {
     this.#candidacy.stand();
   }
@@ -168,14 +166,14 @@ export class Loop {
     this.#candidacy.withdraw();
   }
 
-  /** Hands over as soon as what is in flight is durable (L6). `done(false)`: it does not lead, or could not. */
+  /** Hands over once the batch in flight is durable. Calls `done(false)` if this master cannot resign. */
   resign(to: string | null, done: (done: boolean) => void): void {
     if (!this.#leads || this.#resigning !== null) return done(false);
     this.#resigning = { to, done };
     this.#pump.soon();
   }
 
-  /** `done` is called once the decision is durable, or refused; `bytes` is what it weighs. */
+  /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */
   request<R extends Request>(request: R, bytes: number, done: (answer: AnswerOf<R>) => void): void {
     if (this.#halted) return done(stopped() as AnswerOf<R>);
     if (!this.#leads) {
@@ -189,8 +187,8 @@ export class Loop {
   }
 
   /**
-   * Looks at the state; what was seen is handed over once all of it is durable (M2). `look` must not keep
-   * anything of the state, and may be called again if a batch was lost.
+   * Reads the state and calls `done` once everything that was read is durable. `look` must not keep
+   * references into the state. It is called again if a batch is lost.
    */
   read<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
     if (this.#rebuilding) {
@@ -202,12 +200,12 @@ export class Loop {
     else this.#flight.reads.push({ durable: () => done(seen), lost: () => this.read(look, done) });
   }
 
-  /** Only for what is performed right after a batch: the state is durable then, up to this turn. */
+  /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
   peek<T>(look: (state: State) => T): T {
     return look(this.#state);
   }
 
-  /** Something outside changed (a timer, a worker): look whether there is anything to do. */
+  /** Schedules a turn, because something outside the state changed (a timer, a worker). */
   poke(): void {
     this.#pump.soon();
   }
@@ -218,7 +216,7 @@ export class Loop {
     this.#pump.stop();
   }
 
-  /** The rebuilt state takes the place of the lost one; what waited goes on. */
+  /** Replaces the lost state with the rebuilt one, and resumes everything that waited for it. */
   adopt(grounded: Grounded): void {
     if (this.#halted) return;
     this.#replica.adopt(grounded);
@@ -235,7 +233,7 @@ export class Loop {
 
   // ── following ──────────────────────────────────────────────────────────────────────────
 
-  /** The next batch of the journal, from the tail; a leader is deaf to it (J4). */
+  /** Folds in the journal's next batch. A leader ignores it (J4). */
   follow(batch: StoredBatch): void {
     if (this.#halted || this.#rebuilding || this.#leads) return;
     if (batch.index <= this.#state.index) return;
@@ -254,7 +252,7 @@ export class Loop {
     if (this.#replica.differs) this.#lose("the journal's digest is not this state's");
   }
 
-  /** All that was in the journal is followed: if an `elected` of its own is the last one, it leads (M5). */
+  /** Called at the journal's head. This master starts to lead if the last `elected` is its own. */
   caughtUp(): void {
     if (this.#halted || this.#rebuilding || this.#leads) return;
     if (!this.#replica.isLedBy(this.#identity)) return;
@@ -267,21 +265,21 @@ export class Loop {
     this.#pump.soon();
   }
 
-  /** What the journal's head is, for a leader that hears nothing from it: another may have led long since. */
+  /** Reports the journal's head to an idle leader, which may have been deposed without noticing. */
   headSeen(index: number): void {
     if (!this.#leads || this.#flight !== null || index <= this.#state.index) return;
     this.#suspects = true;
     this.#pump.soon();
   }
 
-  /** Another master leads: what waits here is sent there. */
+  /** Redirects the waiting requests if another master leads. */
   #sendElsewhere(): void {
     if (this.#replica.isLedBy(this.#identity)) return;
     const { leader } = this.#state;
     for (const { done } of this.#inbox.drain()) done(notLeading(leader?.addresses[0]));
   }
 
-  /** What comes next was trimmed away: the state is built again from a snapshot. */
+  /** Rebuilds the state from a snapshot, because the next batch has been trimmed. */
   overtaken(why: string): void {
     if (!this.#rebuilding && !this.#leads && !this.#halted) this.#lose(why);
   }
@@ -335,14 +333,14 @@ export class Loop {
     this.#ports.perform({ ...noBatch, index, wall, recalls });
   }
 
-  /** The last batch of this leadership; what waits is held for the next leader (L6). */
+  /** Appends the last batch of this term. Waiting requests are held for the next leader. */
   #resign(turn: Turn, { to, done }: Resigning): void {
     this.#resigning = null;
     emit(turn, { kind: "resigned", v: 1, to, digest: this.#replica.digest() });
     this.#launch(turn, [], [], [], done);
   }
 
-  /** Other masters are known: a sign of life is due this often (L3). */
+  /** A leader renews its lease only if it knows of other masters (L3). */
   get #renews(): boolean {
     return this.#state.masters.size > 1;
   }
@@ -352,7 +350,7 @@ export class Loop {
     return this.#appendAt + limits.renewMs - this.#ports.clock.now();
   }
 
-  /** L3: without news from the journal for a lease another may lead by now; nothing is dispatched. */
+  /** Whether the lease has run out. Another master may lead by now, so nothing is dispatched. */
   #lapsed(): boolean {
     return this.#renews && this.#ports.clock.now() - this.#goodAt > limits.leaseMs;
   }
@@ -367,7 +365,7 @@ export class Loop {
     return Math.floor(this.#ports.clock.wall());
   }
 
-  /** M4: a decision threw. Its request is answered, everything else is decided again after the rebuild. */
+  /** Fails the request whose decision threw. The rest of the turn is decided again after the rebuild. */
   #stumbled(error: unknown, at: Waiting | undefined, taken: readonly Waiting[]): void {
     this.#ports.log.error("a decision failed", { error, request: at?.request.kind });
     if (at === undefined) {
@@ -381,7 +379,7 @@ export class Loop {
     this.#lose("a decision failed");
   }
 
-  /** The state is worth nothing: it is built again, then this master goes on. */
+  /** Discards the state and has it rebuilt. */
   #lose(why: string): void {
     for (const read of this.#flight?.reads ?? []) this.#afterRebuild.push(read.lost);
     this.#flight = null;
@@ -419,7 +417,7 @@ export class Loop {
     });
   }
 
-  /** J3: another leads. With this batch the state is lost; clients ask the other master. */
+  /** Another master leads. The batch is lost, and so is the state that contains it. */
   #lostTerm(flight: Flight, why: string, answer: Refusal): void {
     this.#ports.log.warn("this master leads no more, it follows", { why });
     this.#deposed();
@@ -437,14 +435,14 @@ export class Loop {
     this.#ports.deposed();
   }
 
-  /** J3: callers that have waited long are told that it is not known yet; the batch goes on. */
+  /** Tells callers that have waited too long that the outcome is unknown. The append continues. */
   #giveUpWaiting(flight: Flight): void {
     if (this.#ports.clock.now() - flight.since < limits.outcomeUnknownMs) return;
     flight.answers.length = 0;
     for (const { done } of flight.waiting.splice(0)) done(unknownOutcome());
   }
 
-  /** Nothing was stored: what is asked is answered so, and the state goes back (M4). */
+  /** The journal stored nothing: refuses the batch's requests and rolls the state back. */
   #refused(flight: Flight, code: string, why: string): void {
     const answer = refusalOf(code, why);
     if (code === "too_large") this.#inbox.tooLarge();
@@ -452,7 +450,7 @@ export class Loop {
     const results = flight.waiting.filter(({ request }) => request.kind === "report");
     const rest = flight.waiting.filter(({ request }) => request.kind !== "report");
     this.#lose(`the journal refused batch ${flight.batch.index}: ${why}`);
-    // Results are never refused (J7): they wait and are tried again.
+    // Results are never refused (J7). They wait and are retried.
     this.#inbox.putBack(results);
     for (const { done } of rest) done(answer);
     this.#pump.rest();
@@ -469,7 +467,7 @@ export class Loop {
     if (resigns !== null) {
       this.#leads = false;
       this.#pump.wake();
-      // Only what clients asked is for whoever leads next: news of this term's sessions are not.
+      // Only what clients requested is held for the next leader. This term's own requests end with it.
       for (const { done } of this.#inbox.dropOfTerm()) done(notLeading(undefined));
       this.#inbox.expelOld();
     }

@@ -1,5 +1,5 @@
-// What becomes of a batch once it is durable: orders, workers, other masters, archive, readers, files, in this order
-// (L1). The same on a leader and on a standby, but that only a leader has orders to give.
+// Performs a durable batch: it goes to workers, other masters, the archive, readers and files, in that order.
+// A standby does the same, except that it sends no orders.
 
 import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
@@ -11,7 +11,7 @@ import { addressesOf } from "../workers/greeting.ts";
 import type { Durable } from "./loop-ports.ts";
 import type { Kept, Wired } from "../wired.ts";
 
-/** What of a master performs. */
+/** The parts of a master that perform a batch. */
 export interface Performer {
   readonly kept: {
     readonly journal: Pick<Kept["journal"], "trim" | "notes">;
@@ -28,7 +28,7 @@ export interface Performer {
   readonly log: Log;
 }
 
-/** What batches would have told, had they not been folded apart: all of it follows from the state. */
+/** Updates the parts from a loaded state, because the batches in it were never performed. */
 export function adopted({ leadership, peers, sessions, hub }: Performer, state: State): void {
   leadership.rebuilt(state);
   peers.followed(state.leader);
@@ -38,7 +38,7 @@ export function adopted({ leadership, peers, sessions, hub }: Performer, state: 
 
 export function perform(wired: Performer, durable: Durable, halt: (why: Error) => void): void {
   const { kept, loop, leadership, peers, copies, sessions } = wired;
-  // Gone through once for all that is rare: this is every batch's way.
+  // This is the hot path, so a single pass finds all rare effects.
   const rare = durable.effects.filter(isRare);
   loop.peek((state) => {
     leadership.applied(state, rare);
@@ -48,7 +48,7 @@ export function perform(wired: Performer, durable: Durable, halt: (why: Error) =
     if (durable.elected) {
       copies.elected();
       sessions.elected(state.term, state);
-      // The leader before may have died between the entry and the deed.
+      // The previous leader may have died between appending a trim and carrying it out.
       if (state.trimIndex > 0) trim(wired, state.trimIndex, halt);
     }
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
@@ -63,7 +63,7 @@ export function perform(wired: Performer, durable: Durable, halt: (why: Error) =
   for (const effect of rare) housekeep(effect, durable, wired, halt);
 }
 
-/** What concerns masters and their files: a batch may hold many effects, and hardly ever one of these. */
+/** Effects on masters and their files. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
   { readonly kind: "elected" | "resigned" | "masters" | "payloadsFreed" | "trim" }
@@ -82,7 +82,7 @@ function isRare(effect: Effect): effect is Rare {
   }
 }
 
-/** Files that an entry says are needed no more (A1, A5). */
+/** Deletes the payloads or batches that an entry has released. */
 function housekeep(
   effect: Rare,
   { index }: Durable,
@@ -94,7 +94,7 @@ function housekeep(
   else if (effect.kind === "trim" && loop.leads) trim(wired, effect.below, halt);
 }
 
-/** An engine that is away now trims with the next trim. What it says after this one only is news to who runs it. */
+/** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */
 function trim({ kept, log }: Performer, below: number, halt: (why: Error) => void): void {
   const { journal } = kept;
   const known = journal.notes ?? [];

@@ -1,4 +1,4 @@
-// The loop's ports in a real process: the journal's promises become callbacks, chance and time come in.
+// The loop's ports in a real process: adapts the journal's promises to callbacks.
 
 import { connect } from "node:net";
 import { newBatchId } from "../../journal/batch.ts";
@@ -8,7 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { LoopPorts } from "./loop-ports.ts";
 import type { SessionsPorts } from "../workers/session-ports.ts";
 
-/** What of the loop's ports the journal gives. A halt of the journal is a halt of the master (J5). */
+/** The ports that the journal provides. If the journal halts, so does the master (J5). */
 export function journalPorts(
   journal: Journal,
   halt: (why: Error) => void,
@@ -25,7 +25,7 @@ export function journalPorts(
   };
 }
 
-/** What a strong read asks of the journal. */
+/** Fetches the term of the journal's last batch, for a strong read. */
 export function headTerm(journal: Journal, done: (term: number | Error) => void): void {
   void journal.head().then(
     ({ term }) => done(term),
@@ -43,9 +43,9 @@ async function readOrTrimmed(
 }
 
 /**
- * Asks the port of a worker whether its process lives (W5). Only a worker of this very network is asked, as
- * `own` says: behind a tunnel or in a container its address means another place, where a refusal says nothing,
- * and a living worker would be taken for dead. Of all others only their silence tells.
+ * Dials a worker's port to learn whether its process is alive (W5). Only workers on the master's `own`
+ * network are dialed. Behind a tunnel or in a container the address means another place, and a refusal there
+ * would make a live worker look dead. Those workers are judged by silence alone.
  */
 export function exitDial(own: string): SessionsPorts["dial"] {
   return ({ address, network }, done) => {
@@ -55,9 +55,8 @@ export function exitDial(own: string): SessionsPorts["dial"] {
 }
 
 /**
- * False once the port has refused twice in succession. Anything but a refusal counts as an answer, but not
- * the first one: a process that dies closes its sockets one after the other, and its port may answer when its
- * session is cut already.
+ * Reports false once the port has refused twice in a row. Anything else counts as an answer, but one answer
+ * is not enough: a dying process closes its sockets one by one, so its port may outlive its session.
  */
 export function dialTwice(address: string, done: (answers: boolean) => void): void {
   const at = address.lastIndexOf(":");
@@ -76,7 +75,7 @@ export function dialTwice(address: string, done: (answers: boolean) => void): vo
   dial();
 }
 
-/** Within a second: longer no process takes to die. */
+/** This many dials take about a second, which is longer than a process takes to die. */
 const answersMax = 8;
 
 function refuses(host: string, port: number, done: (refused: boolean) => void): void {

@@ -1,10 +1,10 @@
-// When the loop takes its next turn: soon, at a time, or after a rest.
+// Schedules the loop's next turn: soon, after a delay, or after a back-off.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 
-/** A journal that is full is looked at this often. */
+/** The longest back-off. A full journal is retried this often. */
 const restMsMax = 2_000;
-/** At least once a minute: retirement and retention have no timers of their own. */
+/** The loop turns at least once a minute, because retirement and retention have no timers. */
 const sleepMsMax = 60_000;
 
 export class Pump {
@@ -14,7 +14,7 @@ export class Pump {
   #primed = false;
   #stopped = false;
   #resting = false;
-  /** Rests in a row: what is tried again is tried ever more slowly. */
+  /** The number of back-offs in a row. Each one doubles the delay. */
   #rests = 0;
   #cancelSleep: CancelTimer = () => {};
 
@@ -24,7 +24,7 @@ export class Pump {
     this.#turn = turn;
   }
 
-  /** A turn after what waits now; one at a time. */
+  /** Schedules one turn after the pending events. */
   soon(): void {
     if (this.#primed || this.#stopped) return;
     this.#primed = true;
@@ -34,19 +34,19 @@ export class Pump {
     });
   }
 
-  /** A turn after `ms`, unless one comes before. */
+  /** Schedules a turn in `ms`, replacing the previous timer. */
   sleep(ms: number): void {
     this.wake();
     const delay = Math.min(Math.max(1, ms), sleepMsMax);
     this.#cancelSleep = this.#clock.after(delay, () => this.soon());
   }
 
-  /** Nothing is waited for any more. */
+  /** Cancels the timer. */
   wake(): void {
     this.#cancelSleep();
   }
 
-  /** No turn for a while. */
+  /** Suspends turns for a while. */
   rest(): void {
     this.#resting = true;
     const restMs = Math.min(restMsMax, 10 * 2 ** this.#rests++);
@@ -56,7 +56,7 @@ export class Pump {
     });
   }
 
-  /** The last one went well. */
+  /** Resets the back-off after a successful append. */
   rested(): void {
     this.#rests = 0;
   }

@@ -1,21 +1,21 @@
-// When a read may be answered here (L5): at once, when a batch is applied, or after the journal has said that this
-// master still leads. Synchronous, with ports, so that the simulator drives this very code.
+// Decides when this master may answer a read (L5): at once, after a given batch is applied, or after the
+// journal confirms that this master still leads. The simulator runs this same code.
 //
-//   R1. Nothing here rests on the lease. A question to the journal that was asked before a read came proves
-//       nothing for it: the read waits for the next one, which all that wait share.
+// No read relies on the lease. A journal query that began before a read arrived proves nothing for that read.
+// The read waits for the next query, which all waiting reads share.
 
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Loop } from "./loop.ts";
 
 export interface ReadWish {
-  /** Only when that batch is applied here. */
+  /** Answer only after this master has applied the batch with this index. */
   readonly atLeast?: number | undefined;
-  /** Only by the leader, with all that was acknowledged before. */
+  /** Answer only on the leader, and include everything acknowledged before the read. */
   readonly strong?: boolean | undefined;
 }
 
-/** Why it may not be answered here. */
+/** The reason why this master cannot answer a read. */
 export type NotReady =
   | { readonly kind: "not leading" }
   | { readonly kind: "behind"; readonly index: number; readonly applied: number }
@@ -42,7 +42,7 @@ export class ReadGate {
   readonly #ports: ReadGatePorts;
   #waiting: Waiting[] = [];
   #looking = false;
-  /** Who waits for the question that is on its way, and for the one that is asked after it. */
+  /** The reads that wait for the query in flight, and those that wait for the next one. */
   #asking: Done[] | null = null;
   #next: Done[] = [];
 
@@ -98,7 +98,7 @@ export class ReadGate {
     });
   }
 
-  /** The journal's last batch is of this master's term: so nobody had been elected after it when it was asked. */
+  /** If the journal's last batch has this master's term, no later election preceded the query. */
   #judge(term: number | Error): NotReady | undefined {
     if (term instanceof Error) return { kind: "no journal", cause: term };
     const { loop } = this.#ports;

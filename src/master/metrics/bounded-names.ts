@@ -1,5 +1,5 @@
-// Names that people choose, as labels: as many as fit, and one word for all others. A label of many values costs
-// whoever stores it, and a queue is made by naming it.
+// Limits how many user-chosen names become label values. A label with many values is expensive to store, and
+// anyone can create a queue just by naming it.
 
 export class BoundedNames {
   readonly #max: number;
@@ -9,7 +9,7 @@ export class BoundedNames {
     this.#max = max;
   }
 
-  /** The name itself if it was among the first; else "other". What is once shown by its name stays so. */
+  /** Returns the name if it is among the first `max` seen, otherwise "other". */
   of(name: string): string {
     if (this.#names.has(name)) return name;
     if (this.#names.size >= this.#max) return other;

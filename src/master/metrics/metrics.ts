@@ -1,11 +1,11 @@
-// What a master counts as it happens. Read next: state-gauges.ts, what it reads when somebody asks.
+// The metrics that a master counts as events happen. state-gauges.ts has those that are read at scrape time.
 //
-// The hot path must not feel it: at 200,000 tasks a second nothing here is done per task. All is counted once per
-// batch, per range of tasks that start together, or per block that ends. Counts are exact. Run times are, too, but
-// for blocks of many that all succeeded: of those sixteen, read from the bytes, stand for all.
+// To keep the hot path fast at 200,000 tasks a second, nothing is done per task: only per batch, per range of
+// tasks that start together, or per block of outcomes. Counts are exact. So are run times, except in large
+// blocks of successes, where a sample of sixteen stands for all.
 //
-// Tasks, waits and retries are counted by whoever leads when they are durable: so the sum over all masters is the
-// cluster's. (A leader that dies between the append and the count takes that batch's with it.)
+// Only the leader counts tasks, waits and retries, so the sum over all masters is the cluster's total. If a
+// leader dies between an append and the count, that batch is not counted.
 
 import { partOf } from "../../core/tasks.ts";
 import type { Effect } from "../../core/effect.ts";
@@ -19,9 +19,9 @@ import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
 import type { Tally } from "./tally.ts";
 
-/** Seconds: from a millisecond to an hour. */
+/** Bucket bounds in seconds, from a millisecond to an hour. */
 const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 600, 1800, 3600];
-/** Seconds: what a disk, a loop or an answer takes. */
+/** Bucket bounds in seconds, for disk, event loop and request latencies. */
 const shortBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
 const lagMs = 100;
 
@@ -102,7 +102,7 @@ export class Metrics {
   readonly #lagTimer: NodeJS.Timeout;
   #appendAt = 0;
   #snapshotIndex = 0;
-  /** When this master saw the newest snapshot named in the journal; else when it started. */
+  /** When this master saw the newest snapshot in the journal, or when it started. */
   snapshotSeenAt = performance.now();
 
   constructor() {
@@ -119,7 +119,7 @@ export class Metrics {
     clearInterval(this.#lagTimer);
   }
 
-  /** The loop's way into the journal, timed. */
+  /** Wraps the loop's `append` to measure it. */
   timed(append: LoopPorts["append"]): LoopPorts["append"] {
     const took = this.#append.at();
     return (expected, batch, done) => {
@@ -132,7 +132,7 @@ export class Metrics {
     };
   }
 
-  /** A batch is durable, and was performed. */
+  /** Counts a batch after it has been performed. */
   performed(state: State, durable: Durable, leads: boolean): void {
     if (durable.bytes.length === 0) return;
     this.#batches.add(1);
@@ -161,7 +161,7 @@ export class Metrics {
     this.#refused.add(1, reason);
   }
 
-  /** Tasks of a range became ready together, and wait equally long. */
+  /** The tasks of a range became ready together, so they waited equally long. */
   #assigned(state: State, { job: number, first, count, attempt }: Of<"start">): void {
     const job = state.jobs.get(number);
     if (!job || attempt !== 1 || job.pairedWith.length > 0 || job.spec.after.length > 0) return;

@@ -1,6 +1,5 @@
-// The metrics of one master, and the only file that knows the library behind them (prom-client): what counts, what
-// is read when somebody asks, and all of it as Prometheus text. One registry per master, none is global: a process
-// may hold several.
+// A master's metrics registry, and the only file that uses prom-client. The registry is not global, because
+// one process may run several masters.
 
 import { Counter, Gauge, Registry as Backend } from "prom-client";
 import type { Metric } from "prom-client";
@@ -20,7 +19,7 @@ export type LabelValues = readonly string[];
 export type Sample = readonly [value: number, ...labels: string[]];
 
 export interface Counted {
-  /** A label of few values: never a job's or a task's. */
+  /** Labels must have few values. Never label by job or task. */
   add(count: number, ...labels: LabelValues): void;
 }
 
@@ -29,12 +28,12 @@ export class Registry {
   readonly #backend = new Backend();
   readonly #all: MetricInfo[] = [];
 
-  /** Every metric there is, also those that nothing has happened to yet. */
+  /** All metrics, including those without samples. */
   get all(): readonly MetricInfo[] {
     return this.#all;
   }
 
-  /** Counts what this process was told of: in rows of our own, since the library makes objects and texts to count. */
+  /** Counts in its own rows, because the library allocates objects and strings on every increment. */
   counter(named: Named): Counted {
     const { labels } = this.#note("counter", named);
     const rows = new Map<string, { readonly values: LabelValues; count: number }>();
@@ -59,7 +58,7 @@ export class Registry {
     };
   }
 
-  /** Read when somebody asks. */
+  /** A gauge that is read at scrape time. */
   gauge(named: Named, read: () => Iterable<Sample>): void {
     const { labels } = this.#note("gauge", named);
     const gauge: Gauge = new Gauge({
@@ -73,7 +72,7 @@ export class Registry {
     });
   }
 
-  /** A total that is kept elsewhere; read when somebody asks. */
+  /** A counter that is kept elsewhere and read at scrape time. */
   total(named: Named, read: () => number): void {
     this.#note("counter", named);
     const counter: Counter = new Counter({
@@ -86,18 +85,18 @@ export class Registry {
     });
   }
 
-  /** `bounds` rise; what is above the last one is counted too. */
+  /** `bounds` must ascend. Values above the last bound are counted too. */
   histogram(named: Named, bounds: readonly number[]): Tally {
     const { labels } = this.#note("histogram", named);
     const tally = new Tally(bounds, labels);
     const { name, help } = named;
     const get = async () => ({ name, help, type: "histogram", values: tally.values(name) });
-    // The library's own histogram takes one value at a time; its registry asks no more of a metric than this.
+    // The library's histogram takes one value at a time. Its registry needs only `name` and `get`.
     this.#backend.registerMetric({ name, get } as unknown as Metric);
     return tally;
   }
 
-  /** In the text format of Prometheus. */
+  /** Renders all metrics in the Prometheus text format. */
   text(): Promise<string> {
     return this.#backend.metrics();
   }

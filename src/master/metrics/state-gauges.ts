@@ -1,8 +1,8 @@
-// What a master reads when somebody asks for its metrics: from its state and its parts. Cheap, however many tasks
-// there are: it goes over queues, classes, workers and masters, never over jobs or tasks.
+// The gauges that a master reads from its state and its parts at scrape time. They iterate over queues,
+// classes, workers and masters, never over jobs or tasks, so a scrape is always cheap.
 //
-// The state may be ahead of the journal by one batch (M2 of loop.ts): a gauge promises nothing to anybody, and must
-// answer when the journal does not.
+// They may see a batch that is not durable yet. A gauge promises nothing, and must work when the journal does
+// not.
 
 import { shownState } from "../../core/commands/worker.ts";
 import { workerStates } from "../../protocol/model.ts";
@@ -12,7 +12,7 @@ import type { Master } from "../context.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Sample } from "./registry.ts";
 
-/** What of a master is read. */
+/** The parts of a master that the gauges read. */
 export type Watched = Pick<
   Master,
   | "archive"
@@ -272,7 +272,7 @@ function addFiles({ registry }: Metrics, { payloads, keptLogs }: Watched): void 
   );
 }
 
-/** By the names that every Prometheus dashboard knows. */
+/** Adds process metrics under their standard Prometheus names. */
 function addProcess({ registry }: Metrics, master: Watched): void {
   const { version, journal, startedWall } = master;
   registry.gauge(

@@ -1,5 +1,5 @@
-// A histogram made for the hot path: plain arrays, no object and no text per value, and a value may stand for many
-// (all tasks of a range waited equally long). To count a value is to walk over a few bounds and add.
+// A histogram for the hot path. It allocates nothing per value, and one observation can count many times, as
+// for a range of tasks that waited equally long.
 
 export interface TallyValue {
   readonly metricName: string;
@@ -7,10 +7,10 @@ export interface TallyValue {
   readonly value: number;
 }
 
-/** One row of buckets: a place to count at, for who counts often under the same labels. */
+/** The buckets for one set of labels. Callers on the hot path keep a reference to them. */
 export class Buckets {
   readonly #bounds: readonly number[];
-  /** One for each bound and one for what is above; not cumulative. */
+  /** One count per bound, plus one for larger values. The counts are not cumulative. */
   readonly counts: Float64Array;
   sum = 0;
 
@@ -48,7 +48,7 @@ export class Tally {
     return row;
   }
 
-  /** As Prometheus has them: each bucket with all that is below it. */
+  /** Returns cumulative buckets, as Prometheus expects. */
   values(name: string): TallyValue[] {
     return [...this.#rows.values()].flatMap(({ labels, row }) => {
       const own = Object.fromEntries(this.#names.map((label, i) => [label, labels[i] ?? ""]));

@@ -1,5 +1,5 @@
-// Payloads as a cluster has them: on this master's disk, or on another's (A1). What the API, the sessions and the
-// peers ask; the work is done by payload-spread.ts (the leader's part) and payload-pull.ts (whoever lacks one).
+// Access to payloads on any master's disk (A1), for the API, the sessions and the peers. payload-spread.ts
+// replicates the leader's payloads, and payload-pull.ts fetches missing ones.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -20,7 +20,7 @@ export interface PayloadCopiesOptions {
   readonly others: () => readonly string[];
   /** Index of the last durable batch. */
   readonly index: () => number;
-  /** Hashes that the durable state names. May change while they are looked at. */
+  /** The hashes that the state names. They may change during iteration. */
   readonly named: () => Iterable<string>;
 }
 
@@ -28,7 +28,7 @@ export class PayloadCopies {
   readonly #options: PayloadCopiesOptions;
   readonly #spread: PayloadSpread;
   readonly #pull: PayloadPull;
-  /** When somebody who may be about to name it asked for it last. */
+  /** When each payload was last requested by a caller that may be about to name it in an entry. */
   readonly #wanted = new Map<string, number>();
   #cancelLook: CancelTimer;
   #missing = 0;
@@ -49,8 +49,9 @@ export class PayloadCopies {
   // ── the leader ─────────────────────────────────────────────────────────────────────────
 
   /**
-   * Before these are named in an entry: what is missing here is copied from whoever has it, and what is here is made
-   * to be on min(2, live masters). What nobody has stays missing, for the decision to find. Rejects with `stalled`.
+   * Prepares payloads to be named in an entry: fetches the missing ones, then waits until min(2, live
+   * masters) have each. A payload that no master has stays missing, and the decision deals with it. Rejects
+   * with `stalled`.
    */
   async secure(hashes: readonly string[]): Promise<void> {
     const { payloads, clock } = this.#options;
@@ -60,12 +61,12 @@ export class PayloadCopies {
     await this.#spread.spread(hashes.filter((hash) => payloads.has(hash)));
   }
 
-  /** Payloads that wait for a second master, and get none. */
+  /** The number of payloads that recently timed out waiting for a second copy. */
   get waitingInVain(): number {
     return this.#spread.waitingInVain;
   }
 
-  /** They need not be secured. */
+  /** Whether `secure` would have nothing to do. */
   areSecure(hashes: readonly string[]): boolean {
     const { payloads } = this.#options;
     return hashes.every((hash) => payloads.has(hash)) && this.#spread.areSpread(hashes);
@@ -76,28 +77,28 @@ export class PayloadCopies {
     this.#spread.had(standby, hashes, applied);
   }
 
-  /** This master comes to lead. */
+  /** Called when this master starts to lead. */
   elected(): void {
     this.#spread.reset();
   }
 
   // ── every master ───────────────────────────────────────────────────────────────────────
 
-  /** From this master's disk; else copied from another one first. Undefined when nobody has it. */
+  /** Reads a payload, fetching it from another master if needed. Undefined if no master has it. */
   async read(hash: string, range?: Partial<PayloadRange>): Promise<PayloadRead | undefined> {
     const here = await this.#options.payloads.read(hash, range);
     if (here) return here;
     return (await this.#pull.pull(hash)) ? this.#options.payloads.read(hash, range) : undefined;
   }
 
-  /** Its size, once it is here. */
+  /** Returns a payload's size, fetching it if needed. */
   async size(hash: string): Promise<number | undefined> {
     this.#wanted.set(hash, this.#options.clock.now());
     await this.#pull.pull(hash);
     return this.#options.payloads.size(hash);
   }
 
-  /** Whether somebody has asked for it since: a result may wait long for the entry that names it. */
+  /** Whether the payload was requested since `at`. A result may wait long for the entry that names it. */
   wantedSince(hash: string, at: number): boolean {
     return (this.#wanted.get(hash) ?? -Infinity) >= at;
   }
@@ -108,18 +109,18 @@ export class PayloadCopies {
 
   /** `PeersPorts.fetch`. */
   fetch(hash: string, from: string, done: (ok: boolean) => void): void {
-    // Looked at again at that very moment: it may have been freed while it was copied.
+    // Check again at the end, because the payload may have been freed during the copy.
     const tell = () => done(this.#options.payloads.has(hash));
     void this.#pull.pull(hash, from).then(tell);
   }
 
-  /** Effect `payloadsFreed` of a durable batch. */
+  /** Performs the `payloadsFreed` effect. */
   async freed(index: number, hashes: readonly string[]): Promise<void> {
     this.#spread.freed(index, hashes);
     await this.#options.payloads.delete(hashes);
   }
 
-  /** What the state names and this master lacks, from whoever has it. */
+  /** Fetches the payloads that the state names and this master lacks. */
   #look(): void {
     const { clock, log, named, others } = this.#options;
     const again = (delayMs: number) => {
@@ -131,7 +132,7 @@ export class PayloadCopies {
         const before = this.#missing;
         this.#missing = missing;
         if (missing > 0 && missing !== before) log.warn("payloads are missing here", { missing });
-        // What nobody has is not asked for all the time.
+        // Back off if no master has them.
         again(missing > 0 && missing === before ? 12 * limits.payloadLookMs : limits.payloadLookMs);
       },
       (error: unknown) => {

@@ -1,5 +1,5 @@
-// Messages of one session, in their order: one that names stored payloads waits until enough masters have these
-// (A1), and whatever came behind it waits too.
+// Holds back a session's message until enough masters have the payloads that it names (A1). Later messages
+// wait behind it, to keep their order.
 
 import type { PayloadCopies } from "./payload-copies.ts";
 
@@ -8,7 +8,7 @@ export interface PayloadGateOptions<Message> {
   /** Stored payloads that a message names. */
   readonly named: (message: Message) => readonly string[];
   readonly pass: (message: Message) => void;
-  /** `pass` threw when nobody was there to catch it. */
+  /** Receives an error that `pass` threw after a wait. */
   readonly failed: (error: unknown) => void;
 }
 
@@ -47,7 +47,10 @@ export class PayloadGate<Message> {
     this.#queue.splice(0, passed);
   }
 
-  /** A result is never refused: it waits for as long as its session lives. What nobody has goes on too. */
+  /**
+   * A result is never refused: it waits as long as the session lives. If no master has its payload, it
+   * passes.
+   */
   #wait(named: readonly string[]): void {
     this.#isWaiting = true;
     const secured = () => {

@@ -1,5 +1,5 @@
-// Payloads that this master lacks, copied from another one: when it is asked to, when a reader wants one, and in
-// the background whatever the state names (A1). What is copied is checked against its hash, and fsynced.
+// Fetches missing payloads from other masters: at the leader's request, for a reader, or in the background.
+// Each copy is checked against its hash and fsynced.
 
 import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
@@ -12,11 +12,11 @@ export interface PayloadPullOptions {
   readonly payloads: PayloadStore;
   readonly token: string;
   readonly log: Log;
-  /** Where other masters listen, the most likely to have it first. */
+  /** The addresses of other masters, the most likely source first. */
   readonly others: () => readonly string[];
 }
 
-/** Hashes looked at in one go: a millisecond. */
+/** Checking this many hashes takes about a millisecond. */
 const sliceHashes = 5_000;
 
 export class PayloadPull {
@@ -31,7 +31,7 @@ export class PayloadPull {
     this.#options = options;
   }
 
-  /** True once it is fsynced here; false when no other master gave it. One copy at a time of each. */
+  /** Resolves true once the payload is fsynced, false if no master supplied it. Concurrent calls share a copy. */
   pull(hash: string, first?: string): Promise<boolean> {
     if (this.#options.payloads.has(hash)) return Promise.resolve(true);
     if (!hashPattern.test(hash) || this.#stop.signal.aborted) return Promise.resolve(false);
@@ -42,7 +42,7 @@ export class PayloadPull {
     return pulling;
   }
 
-  /** Copies what is named and not here; resolves with how many are missing still. */
+  /** Fetches the missing ones among these payloads, and resolves with the number still missing. */
   pullNamed(named: Iterable<string>): Promise<number> {
     this.#looking ??= this.#pullAll(named).finally(() => (this.#looking = undefined));
     return this.#looking;
@@ -96,7 +96,7 @@ export class PayloadPull {
       await payloads.put(hash, body, { maxBytes: limits.payloadBytesMax });
       return true;
     } catch (error) {
-      // The next master is asked, or this one again later: whoever needs it says what follows from that.
+      // The caller tries the next master, and reports the failure if none has the payload.
       const isMissing = error instanceof SkeinError && error.code === "not_found";
       const why = error instanceof Error ? error.message : String(error);
       if (!isMissing) log.info("a payload could not be copied", { hash, from: address, why });

@@ -1,9 +1,9 @@
-// Which standby has which payload, and copies until min(2, live masters) have each (A1). The leader's part: before
-// a PUT is answered, and before anything that names a payload is decided.
+// Tracks which standby has which payload, and requests copies until min(2, live masters) have each (A1). The
+// leader does this before it answers a PUT or decides a request that names a payload.
 //
-//   C1. What a standby said it has counts until an entry frees the hash: a `have` of a state before that entry is of
-//       bytes that are deleted with it.
-//   C2. A standby that ceases to live is asked no more and counts no more; the last one's end makes one copy enough.
+// - A standby's `have` counts until an entry frees the hash. A `have` sent before the standby applied that
+//   entry is ignored, because the entry will delete the bytes.
+// - Only live standbys are asked and counted. Without any, one copy is enough.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -26,20 +26,20 @@ interface Waiting {
 
 const lookMs = 100;
 const askAgainMs = 1_000;
-/** Whoever waits in vain tries again at once: a longer silence means that nobody waits any more. */
+/** A caller that times out retries at once, so no timeout for this long means that nobody is waiting. */
 const vainMs = 3 * limits.payloadSpreadMs;
 
 export class PayloadSpread {
   readonly #options: PayloadSpreadOptions;
-  /** Incarnation of a standby → what it has. */
+  /** The hashes that each standby has, by incarnation. */
   readonly #known = new Map<string, Set<string>>();
   readonly #waiting = new Set<Waiting>();
-  /** When a standby was last asked for a hash that somebody waits for. */
+  /** When each standby was last asked for each pending hash. */
   readonly #asked = new Map<string, number>();
-  /** What was freed up to here may be on a standby still (C1). */
+  /** A standby that has not applied this index may still hold freed payloads. */
   #freedIndex: number;
   #cancelLook: CancelTimer | null = null;
-  /** When somebody last gave up waiting, and for how many. */
+  /** When the last wait timed out, and for how many payloads. */
   #vain = { at: -Infinity, hashes: 0 };
 
   constructor(options: PayloadSpreadOptions) {
@@ -59,12 +59,12 @@ export class PayloadSpread {
     });
   }
 
-  /** Payloads that somebody waits for in vain, since no standby takes them; 0 where all is well. */
+  /** The number of payloads that recently timed out because no standby took them. Normally 0. */
   get waitingInVain(): number {
     return this.#options.clock.now() - this.#vain.at < vainMs ? this.#vain.hashes : 0;
   }
 
-  /** Beside this master's own copies. */
+  /** Checks only the standbys' copies, not this master's. */
   areSpread(hashes: readonly string[]): boolean {
     return this.#notSpread(hashes).length === 0;
   }
@@ -72,7 +72,7 @@ export class PayloadSpread {
   /** `PeersPorts.onHave`. */
   had({ incarnation }: Standby, hashes: readonly string[], applied: number): void {
     if (applied < this.#freedIndex) {
-      for (const hash of hashes) this.#asked.delete(`${incarnation} ${hash}`); // asked anew
+      for (const hash of hashes) this.#asked.delete(`${incarnation} ${hash}`); // ask again
       return this.#soon();
     }
     const known = this.#known.get(incarnation) ?? new Set();
@@ -81,13 +81,13 @@ export class PayloadSpread {
     this.#soon();
   }
 
-  /** An entry of this batch freed them: every master deletes them (C1). */
+  /** The batch at `index` freed these payloads, so every master deletes them. */
   freed(index: number, hashes: readonly string[]): void {
     this.#freedIndex = Math.max(this.#freedIndex, index);
     for (const known of this.#known.values()) for (const hash of hashes) known.delete(hash);
   }
 
-  /** This master comes to lead: what it knew of others may be freed by now. */
+  /** A new leader forgets what the standbys had, because it may have been freed since. */
   reset(): void {
     this.#known.clear();
     this.#asked.clear();
@@ -100,7 +100,7 @@ export class PayloadSpread {
     this.#waiting.clear();
   }
 
-  /** Those that no live standby has; none when there is none. */
+  /** The hashes that no live standby has. Empty if there is no live standby. */
   #notSpread(hashes: readonly string[]): readonly string[] {
     if (hashes.length === 0) return hashes;
     const live = this.#options.peers.live();
@@ -112,7 +112,7 @@ export class PayloadSpread {
     return this.#known.get(incarnation)?.has(hash) ?? false;
   }
 
-  /** After all that has just come in was taken. */
+  /** Checks again after the messages that have just arrived are handled. */
   #soon(): void {
     if (this.#waiting.size > 0) this.#lookIn(0);
   }
@@ -137,7 +137,7 @@ export class PayloadSpread {
     this.#lookIn(lookMs);
   }
 
-  /** All of them: each will need it, and the first one that has it is enough. */
+  /** Asks every standby. All will need the payload, and the first copy ends the wait. */
   #ask(now: number): void {
     const { peers } = this.#options;
     const wanted = new Set([...this.#waiting].flatMap(({ hashes }) => hashes));
@@ -152,7 +152,7 @@ export class PayloadSpread {
     }
   }
 
-  /** Nobody waits: what is kept for asking goes, and what is known of masters that have gone. */
+  /** With no waits left, drops the request times and the records of departed standbys. */
   #forget(): void {
     this.#asked.clear();
     const live = new Set(this.#options.peers.live().map(({ incarnation }) => incarnation));

@@ -1,10 +1,10 @@
-// A new master's ground (A6): when the journal begins after its own newest snapshot, it copies snapshot, archive and
-// history from another master, before it opens any of them. What it cannot get it names.
+// Bootstraps a new master (A6). If the journal begins after its newest snapshot, it copies the snapshot,
+// archive and history from another master before opening any of them. It logs whatever it cannot get.
 //
-//   U1. A file has its final name only once it is whole, verified and fsynced: a crash leaves what was there before.
-//   U2. A snapshot is verified by loading it; an archive by opening it; a history cuts what is torn when it is opened.
-//   U3. Only what is not here is copied: an archive or a history with something in it stays as it is, and says itself
-//       what it lacks.
+// - A file gets its final name only when it is complete, verified and fsynced, so a crash changes nothing.
+// - A snapshot is verified by loading it, and an archive by opening it. The history drops torn records when
+//   it opens.
+// - Only missing files are copied. An existing archive or history stays, and reports its own gaps.
 
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -26,25 +26,25 @@ export interface CatchUpOptions {
   /** The master's own directory; nothing in it is open but the journal. */
   readonly dir: string;
   readonly journal: Pick<Journal, "journalId" | "trimmed">;
-  /** Other masters; asked for anew in every round, since they may be starting too. */
+  /** The addresses of other masters. Called in every round, because they may be starting too. */
   readonly addresses: () => readonly string[];
   readonly token: string;
   readonly log: Log;
-  /** How long others are looked for. */
+  /** How long to keep trying. */
   readonly tryMs?: number | undefined;
 }
 
 export interface CaughtUp {
   /** Whether anything had to be copied. */
   readonly needed: boolean;
-  /** What this master has not got, in words; also in its log. */
+  /** Descriptions of what could not be copied. */
   readonly lacks: readonly string[];
 }
 
 const nothing: CaughtUp = { needed: false, lacks: [] };
 const retryMs = 300;
 
-/** Never rejects for want of another master: what follows from a lack is for ground.ts to say. */
+/** Does not reject if no master answers. Loading the state decides whether what is missing is fatal. */
 export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
   const { journal, log, dir } = options;
   const trimmed = await journal.trimmed();
@@ -69,7 +69,7 @@ export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
   return lacking(options, trimmed, lacks);
 }
 
-/** For a master that runs, and whose own snapshot is before the journal's beginning. Rejects when nobody has one. */
+/** Copies a snapshot for a running master that a trim has overtaken. Rejects if no master has one. */
 export async function copySnapshot(options: CatchUpOptions): Promise<void> {
   const trimmed = await options.journal.trimmed();
   const download = await PeerDownload.open(join(options.dir, "incoming"));
@@ -95,7 +95,7 @@ async function newestSnapshot({ dir, journal }: CatchUpOptions): Promise<number>
   return found?.file.index ?? 0;
 }
 
-/** One master after the other, round after round. */
+/** Tries each master in turn until one succeeds or the time is up. */
 async function fromAny(
   { addresses, log, tryMs = limits.catchUpMs }: CatchUpOptions,
   what: string,
@@ -129,7 +129,7 @@ async function takeSnapshot(
 ): Promise<void> {
   const file = await download.get(address, peerFilePaths.snapshot, { token, resume: true });
   const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
-    await download.discard(file); // or it would be gone on with
+    await download.discard(file); // otherwise the next try would resume it
     throw error;
   });
   if (snapshot.journalId !== journal.journalId) {
@@ -138,7 +138,7 @@ async function takeSnapshot(
   if (snapshot.index < trimmed) {
     throw new Error(`its snapshot is at ${snapshot.index}, the journal begins after ${trimmed}`);
   }
-  decodeSnapshot(snapshot); // U2
+  decodeSnapshot(snapshot); // throws if it is damaged
   await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));
 }
 
@@ -148,7 +148,7 @@ function archiveFile(dir: string): string {
   return join(dir, "archive.db");
 }
 
-/** Making its copy may take the other master as long as writing it does. */
+/** The other master copies its whole archive before it sends the first byte. */
 const archiveBeginMs = 10 * 60_000;
 
 async function takeArchive(
@@ -158,7 +158,7 @@ async function takeArchive(
 ): Promise<void> {
   const get = { token, resume: false, beginMs: archiveBeginMs };
   const path = await download.get(address, peerFilePaths.archive, get);
-  // Says whether it is an archive, whole enough to be opened, and of this journal.
+  // Opening verifies that the file is an intact archive of this journal.
   const archive = await openArchive({ path, journalId: journal.journalId });
   await archive[Symbol.asyncDispose]();
   await keep(path, dir, "archive.db");
@@ -174,7 +174,7 @@ async function takeHistory(
   const folder = join(dir, "history");
   const own = await listSegments(folder);
   for (const { name, first, last } of await historyOf(address, token)) {
-    if (own.some((segment) => segment.first <= last && segment.last >= first)) continue; // U3
+    if (own.some((segment) => segment.first <= last && segment.last >= first)) continue;
     const path = `${peerFilePaths.history}/${name}`;
     const file = await download.get(address, path, { token, resume: true });
     await keep(file, folder, name);
@@ -192,14 +192,14 @@ async function historyOf(address: string, token: string): Promise<readonly Histo
   return files;
 }
 
-/** The names are used as names of files here: nothing but what a segment is called. */
+/** The names become local file names, so only segment names are accepted. */
 function isHistoryFile(file: unknown): file is HistoryFile {
   if (typeof file !== "object" || file === null || !("name" in file)) return false;
   const { name, first, last } = file as Partial<HistoryFile>;
   return /^[\d-]+\.(gz|plain)$/.test(String(name)) && Number(first) <= Number(last);
 }
 
-/** U1. */
+/** Gives a verified file its final name. */
 async function keep(file: string, folder: string, name: string): Promise<void> {
   await mkdir(folder, { recursive: true });
   const to = join(folder, name);

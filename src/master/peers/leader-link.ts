@@ -1,11 +1,12 @@
-// A standby's connection to the leader of the last applied `elected` (L4): dialled again for as long as that
-// one is the leader of the state, and the source of evidence that it is gone (rule 2 of the protocol of masters).
+// A standby's connection to the leader of the last applied `elected`. It redials as long as the state names
+// that leader, and collects evidence that the leader is gone (L4).
 //
-//   K1. Evidence is only: after a connection to this very process was cut, every address of it refuses, or another
-//       process answers there; or it says itself that it has applied its term and does not lead in it. A dial
-//       that gets no answer is none: the process may be stopped, or the network slow.
-//   K2. Evidence is told once a term. Dialling goes on, since the one who judges it may know better.
-//   K3. Silence cuts the connection like a reset, and is no evidence by itself.
+// - There are two kinds of evidence. After a connection to that process was cut, all its addresses refuse or
+//   another process answers there. Or the process itself reports that it has applied its term and does not
+//   lead.
+// - An unanswered dial is not evidence: the process may be stopped, or the network slow.
+// - Evidence is reported once per term. Dialing continues, because leadership.ts may dismiss the evidence.
+// - Silence closes the connection like a reset, but is not evidence.
 
 import type { Leader } from "../../core/state.ts";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -21,11 +22,11 @@ import { peerProtocol } from "../../protocol/peer-messages.ts";
 import { compareClocks, identityOf } from "./peer-ports.ts";
 import type { DialEnd, PeerConnection, PeersPorts } from "./peer-ports.ts";
 
-/** One dial, and what came of it. */
+/** One connection attempt and its state. */
 interface Call {
   readonly address: string;
   connection: PeerConnection<FromStandby> | null;
-  /** The other side's first word; null before it. */
+  /** Null until the other side's first message arrives. */
   welcome: PeerWelcome | null;
   heardAt: number;
   saidAt: number;
@@ -36,7 +37,7 @@ interface Call {
 const delayMsMin = 25;
 const delayMsMax = 500;
 const lookAgainMs = 10;
-/** Refused in words: they will be the same for a while. */
+/** An explicit refusal is unlikely to change soon. */
 const refusedDelayMs = 5_000;
 
 export class LeaderLink {
@@ -44,11 +45,11 @@ export class LeaderLink {
   #leader: Leader | null = null;
   #call: Call | null = null;
   #cancelRetry: CancelTimer = () => {};
-  /** A connection to this very process was open once. */
+  /** A connection to this leader's process has been open before. */
   #stood = false;
-  /** Dials in a row that led nowhere. */
+  /** The number of failed dials in a row. */
   #failures = 0;
-  /** Addresses that refused, one after the other. */
+  /** The addresses that have refused since the last connection. */
   readonly #refusing = new Set<string>();
   #goneTerm = 0;
   #cutAt = -Infinity;
@@ -69,7 +70,7 @@ export class LeaderLink {
     if (this.#leader) this.#dial();
   }
 
-  /** Ms since the connection to the leader was cut, and has not been made anew; Infinity otherwise. */
+  /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
   cutMs(): number {
     return this.#ports.clock.now() - this.#cutAt;
   }
@@ -107,7 +108,7 @@ export class LeaderLink {
     call?.connection?.close(reason);
   }
 
-  // ── dialling ───────────────────────────────────────────────────────────────────────────
+  // ── dialing ────────────────────────────────────────────────────────────────────────────
 
   #dial(): void {
     const addresses = this.#leader?.addresses ?? [];
@@ -129,7 +130,7 @@ export class LeaderLink {
       received: (messages) => this.#received(call, messages),
       ended: (end) => this.#ended(call, end),
     });
-    // A leader under load may need longer than what tells most about one that has died.
+    // A short timeout finds a dead leader quickly. Later dials allow for a leader under load.
     const waitMs = this.#failures < 2 ? limits.peerDialMs : limits.suspectAfterMs;
     call.cancelDeadline = clock.after(waitMs, () => {
       const reason = "no welcome came";
@@ -163,14 +164,14 @@ export class LeaderLink {
   }
 
   #retry(delayMs: number): void {
-    if (!this.#leader) return; // it was let go while evidence was told
+    if (!this.#leader) return; // reporting the evidence may have ended the link
     this.#cancelRetry();
     this.#cancelRetry = this.#ports.clock.after(delayMs, () => {
       if (this.#call === null) this.#dial();
     });
   }
 
-  // ── evidence (K1) ──────────────────────────────────────────────────────────────────────
+  // ── evidence ───────────────────────────────────────────────────────────────────────────
 
   #refused(address: string): void {
     this.#refusing.add(address);
@@ -181,25 +182,25 @@ export class LeaderLink {
 
   #judge(welcome: PeerWelcome | null): void {
     if (!welcome || !this.#leader || welcome.leads) return;
-    // Before its term is applied it cannot know that it leads; and what is past it stands in the journal.
+    // In an earlier term it cannot know yet that it leads. A later term will show in the journal.
     if (welcome.term === this.#leader.term) this.#gone("it does not lead");
   }
 
   #gone(why: string): void {
     const term = this.#leader?.term ?? 0;
-    if (term <= this.#goneTerm) return; // K2
+    if (term <= this.#goneTerm) return;
     this.#goneTerm = term;
     this.#ports.log.info("the leader is gone", { leader: this.#leader?.id, term, why });
     this.#ports.onLeaderGone(term);
   }
 
-  // ── what the leader says ───────────────────────────────────────────────────────────────
+  // ── messages from the leader ───────────────────────────────────────────────────────────
 
   #received(call: Call, messages: readonly ToStandby[]): void {
     if (this.#call !== call) return;
     call.heardAt = this.#ports.clock.now();
     for (const message of messages) {
-      if (this.#call !== call) return; // a message before it ended this
+      if (this.#call !== call) return; // an earlier message ended the call
       this.#take(call, message);
     }
   }
@@ -251,8 +252,8 @@ export class LeaderLink {
 
   #answeredByAnother(call: Call, welcome: PeerWelcome): void {
     const reason = `another process answers: ${welcome.id} ${welcome.incarnation}`;
-    // A later life of the leader proves that the one before has ended; any other process may just be behind an
-    // address that means something else from here.
+    // A later incarnation of the leader proves that the earlier one has exited. Any other process may only
+    // mean that the address leads elsewhere from this machine.
     const isProof = this.#stood || welcome.id === this.#leader?.id;
     call.connection?.close(reason);
     this.#ended(call, { how: "failed", reason });
@@ -271,7 +272,7 @@ export class LeaderLink {
   #fetch(call: Call, message: PeerFetch): void {
     if (this.#call !== call) return;
     if (this.#ports.standing().applied < message.after) {
-      // Soon: the bell of that batch has rung, or will.
+      // The batch is already in the journal, so the wait is short.
       this.#ports.clock.after(lookAgainMs, () => this.#fetch(call, message));
       return;
     }
@@ -284,7 +285,7 @@ export class LeaderLink {
     }
   }
 
-  /** Says what this master has: when it has changed, and as a sign of life. */
+  /** Reports this master's progress when it changes, and periodically as a heartbeat. */
   #stand(call: Call): void {
     const now = this.#ports.clock.now();
     const standing: PeerStanding = { kind: "standing", ...this.#ports.standing() };

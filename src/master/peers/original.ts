@@ -1,10 +1,11 @@
-// A master that starts looks whether others go on with its journal elsewhere. A data directory may be a copy, or an old
-// backup, while the cluster that it came from still runs: two leaders would then decide under one journal id.
+// Checks at startup that no other master continues this journal elsewhere. The data directory may be a copy
+// or an old backup of a cluster that is still running, and two leaders would then decide under one journal
+// id.
 //
-//   O1. Only an answer counts. Where nobody answers, this master starts, whatever names and addresses it finds.
-//   O2. Whoever answers shares this journal if the newest batch that it names is in it. The journal is read first: it may
-//       have grown since this master read it.
-//   O3. Another process with this master's id that shares the journal is one too many: this one gives way.
+// - Only a response counts. If nobody responds, this master starts, whatever names and addresses it finds.
+// - A responding master shares this journal if its newest batch is in it. The journal is read again first,
+//   because it may have grown.
+// - If another process shares the journal and has this master's id, this one refuses to start.
 
 import { containsPosition } from "../../core/elections.ts";
 import type { State } from "../../core/state.ts";
@@ -19,9 +20,9 @@ import type { Answering, Asks } from "./who-answers.ts";
 export interface OriginalOptions extends Asks {
   readonly journal: Pick<Journal, "head">;
   readonly loop: Pick<Loop, "appliedIndex" | "peek">;
-  /** Has the tail look. */
+  /** Makes the tail read the journal. */
   readonly look: () => void;
-  /** Addresses beside those that the state names. */
+  /** Addresses to check in addition to those in the state. */
   readonly others: readonly string[];
 }
 
@@ -41,14 +42,14 @@ export async function checkNobodyElse(options: OriginalOptions): Promise<void> {
   }
 }
 
-/** Masters of 0.1.0 name no incarnation: the one that led in this term here stands for it. */
+/** Masters of version 0.1.0 report no incarnation, so assume the one that led that term in this journal. */
 function positionOfOlder({ journal, master }: Answering, loop: OriginalOptions["loop"]) {
   const { term } = master;
   const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));
   return { term, incarnation: here?.incarnation ?? "", index: journal.index };
 }
 
-/** O2. */
+/** Whether this journal contains the position. */
 async function isOurs(position: JournalPosition, options: OriginalOptions): Promise<boolean> {
   const { journal, loop, look } = options;
   if ((await journal.head()).index < position.index) return false;

@@ -1,6 +1,5 @@
-// What another master may say, checked once at the edge: behind it every message has its shape. Kinds that this
-// version does not know are left out, since a newer one may say more (L11); a known one of another shape is an
-// error of the other side and ends the connection.
+// Validates messages from other masters at the edge. Unknown kinds are dropped, because a newer version may
+// send more (L11). A malformed message of a known kind ends the connection.
 
 import { hashPattern, namePattern } from "../../protocol/ids.ts";
 import type { FromStandby, PeerMessage, ToStandby } from "../../protocol/peer-messages.ts";
@@ -12,7 +11,7 @@ type Checks<Message extends { readonly kind: string }> = {
   readonly [K in Message["kind"]]: (message: Fields) => void;
 };
 
-/** More than a cluster has; one message may not hold this process up. */
+/** Larger than any cluster needs, but small enough that one message cannot stall this process. */
 const namesMax = 100_000;
 const addressesMax = 16;
 

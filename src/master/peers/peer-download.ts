@@ -1,5 +1,5 @@
-// Files copied from other masters into a folder of their own, until they are whole and fsynced. A copy that was cut
-// goes on where it ended, if the next answer is of the same file.
+// Downloads files from other masters into a staging folder. An interrupted download resumes if the next
+// response is for the same file.
 
 import { mkdir, open, rm, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
@@ -9,7 +9,7 @@ import type { PeerAnswer } from "./peer-http.ts";
 
 export interface DownloadGet {
   readonly token: string;
-  /** The file of a name never changes. */
+  /** Set only if a file with a given name never changes. */
   readonly resume: boolean;
   readonly beginMs?: number;
 }
@@ -21,7 +21,7 @@ interface Part {
 
 export class PeerDownload {
   readonly #dir: string;
-  /** Path on the other master → what is here of it. */
+  /** Partial downloads, by their path on the other master. */
   readonly #partials = new Map<string, Part>();
   #count = 0;
 
@@ -35,7 +35,7 @@ export class PeerDownload {
     return new PeerDownload(dir);
   }
 
-  /** Resolves with a file here, whole and fsynced; it is the caller's. Rejects when it is cut, and may be asked again. */
+  /** Resolves with a complete, fsynced file that the caller owns. Rejects if interrupted, and can be retried. */
   async get(address: string, path: string, get: DownloadGet): Promise<string> {
     const before = get.resume ? this.#partials.get(path) : undefined;
     const have = before ? (await stat(before.file)).size : 0;
@@ -89,6 +89,6 @@ async function write(file: string, from: number, { body, headers }: PeerAnswer):
 }
 
 function drop({ body }: PeerAnswer): void {
-  body.on("error", () => {}); // what is left of it matters no more
+  body.on("error", () => {}); // the rest of the body is not needed
   body.destroy();
 }

@@ -1,5 +1,5 @@
-// What a new master copies from this one (A6): the newest snapshot that verifies, the archive as of one moment, and
-// the segments of the history. Files are handed out by names that this master gave them, never by a path.
+// The files that a new master copies from this one: the newest valid snapshot, a consistent copy of the
+// archive, and the history's segments. Callers ask by names that this master listed, never by path.
 
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -12,7 +12,7 @@ export interface PeerFile {
   readonly name: string;
   readonly file: string;
   readonly size: number;
-  /** When it has been sent, or not: a copy made for this one reader goes. */
+  /** Call after sending, successful or not. Deletes the file if it is a temporary copy. */
   readonly done: () => Promise<void>;
 }
 
@@ -24,7 +24,7 @@ export interface HistoryFile {
 }
 
 export interface PeerFilesOptions {
-  /** The master's own directory: the layout is that of master.ts. */
+  /** The master's own folder; see data-dir.ts for its layout. */
   readonly dir: string;
   readonly journalId: string;
   readonly archive: Archive;
@@ -47,7 +47,7 @@ export class PeerFiles {
     return found && fileAt(found.file.file);
   }
 
-  /** One at a time: each takes as much room as the archive itself, and holds its thread up while it is made. */
+  /** Makes one copy at a time, because each is as large as the archive and blocks the archive's thread. */
   async archive(): Promise<PeerFile> {
     const { archive } = this.#options;
     if (!archive.copyTo) throw new SkeinError("not_found", "This master's archive has no file.");
@@ -78,14 +78,14 @@ export class PeerFiles {
     });
   }
 
-  /** Undefined when it is not there (any more). */
+  /** Undefined if the segment does not exist or has been pruned. */
   async historyFile(name: string): Promise<PeerFile | undefined> {
     const dir = join(this.#options.dir, "history");
     const found = (await listSegments(dir)).find(({ file }) => basename(file) === name);
     return found && { ...(await fileAt(found.file)), size: found.bytes };
   }
 
-  /** What a crash left over. */
+  /** Removes copies that a crash left behind. */
   async #clear(): Promise<void> {
     await mkdir(this.#copies, { recursive: true });
     for (const name of await readdir(this.#copies)) {

@@ -1,4 +1,4 @@
-// What one master reads from another over HTTP: payloads, and what a new master starts from.
+// HTTP reads from one master to another: payloads, logs, and the files that a new master starts from.
 
 import type { Readable } from "node:stream";
 import { request } from "undici";
@@ -6,7 +6,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 
 /** With this header a master answers from its own disk only, and asks nobody else. */
 export const fromPeerHeader = "skein-from-master";
-/** No byte for so long: the other is stopped, or cut off. */
+/** After this long without a byte, the other master is taken to be stopped or cut off. */
 const idleMs = 5_000;
 
 export interface PeerAnswer {
@@ -20,11 +20,11 @@ export interface PeerGet {
   readonly token: string;
   readonly signal?: AbortSignal | undefined;
   readonly range?: { readonly start: number } | undefined;
-  /** What has to be made first may take longer to begin. */
+  /** The timeout for the headers, for a file that must be prepared first. */
   readonly beginMs?: number | undefined;
 }
 
-/** Rejects when nobody answers; a status is not an error. */
+/** Rejects if there is no response. An error status does not reject. */
 export async function getFromPeer(
   address: string,
   path: string,
@@ -43,30 +43,30 @@ export async function getFromPeer(
   return { status: statusCode, headers, body };
 }
 
-/** The body of a good answer; else an error that says what came instead. */
+/** Returns the body of a successful response, and throws on any other status. */
 export async function openFromPeer(address: string, path: string, get: PeerGet): Promise<Readable> {
   const { status, body } = await getFromPeer(address, path, get);
   if (status === 200 || status === 206) return body;
-  body.on("error", () => {}); // what is left of it matters no more
+  body.on("error", () => {}); // the rest of the body is not needed
   body.destroy();
   const code = status === 404 ? "not_found" : "unreachable";
   throw new SkeinError(code, `The master at ${address} answered ${path} with ${status}.`);
 }
 
-/** What a new master copies from another (A6); see api/peer-routes.ts. */
+/** The routes from which a new master copies its files. */
 export const peerFilePaths = {
   snapshot: "/v1/peer/snapshot",
   archive: "/v1/peer/archive",
   history: "/v1/peer/history",
 } as const;
 
-/** Which batch is the newest that a master has: `{position}`, null when its state knows no election yet. */
+/** Returns a master's newest batch as `{position}`, which is null before the first election. */
 export const peerPositionPath = "/v1/peer/position";
 
-/** The name of the file in an answer: what a copy that was cut may go on with. */
+/** Names the file in a response, so that an interrupted download resumes only the same file. */
 export const fileNameHeader = "skein-file";
 
-/** What a master keeps of logs, for another that is asked for them: `?ask=` a query of logs/log-calls.ts. */
+/** The routes for reading another master's stored logs. `?ask=` holds a query of the log store. */
 export const peerLogPaths = {
   bytes: "/v1/peer/logs",
   lines: "/v1/peer/log-lines",

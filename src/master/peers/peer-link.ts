@@ -1,5 +1,5 @@
-// Dialling another master: a WebSocket to its /v1/peer with the token of the cluster. What the network answers is
-// told apart here: a refused connection proves that nothing listens, and nothing else does (K1 of leader-link.ts).
+// Dials another master: a WebSocket to /v1/peer with the cluster's token. Failures are classified here,
+// because only a refused connection proves that nothing is listening (see leader-link.ts).
 
 import type { IncomingMessage } from "node:http";
 import { WebSocket } from "ws";
@@ -17,7 +17,7 @@ export interface PeerDialOptions {
   readonly log: Log;
 }
 
-/** `PeersPorts.dial` on real sockets. Its time is kept by who dials. */
+/** Implements `PeersPorts.dial` on real sockets. The caller enforces the timeout. */
 export function peerDial({ token, log }: PeerDialOptions): PeersPorts["dial"] {
   return (address, events) => {
     const target = urlOf(address);
@@ -50,7 +50,7 @@ class Dialled implements PeerConnection<FromStandby> {
     socket.on("unexpected-response", (_request, response) => {
       if (!this.#isClosed) this.#turnedAway(response, events);
     });
-    // Also what comes before it is open: `refused` is in the code of this error.
+    // This also catches errors before the socket opens, whose code shows a refusal.
     socket.on("error", (error) => this.#failed(error));
     listenTo(socket, this.#wire, {
       received: (messages) => events.received(messages),
@@ -81,7 +81,7 @@ class Dialled implements PeerConnection<FromStandby> {
     this.#end = { how: refused ? "refused" : how, reason: error.message };
   }
 
-  /** The door, or another kind of server: said in words, for people. */
+  /** Turns a rejected upgrade into a readable refusal. */
   #turnedAway(response: IncomingMessage, events: DialEvents): void {
     const { statusCode = 0 } = response;
     response.resume();
@@ -93,7 +93,7 @@ class Dialled implements PeerConnection<FromStandby> {
   }
 }
 
-/** Of several addresses of one name each must refuse. */
+/** If a name resolves to several addresses, all of them must refuse. */
 function isRefused(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.every(isRefused);
   return error instanceof Error && "code" in error && error.code === "ECONNREFUSED";

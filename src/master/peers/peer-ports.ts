@@ -1,5 +1,4 @@
-// What masters say of each other, and what their connections need of the world: the types of peers.ts and of its
-// two sides, and the few words both sides say.
+// The types, ports and helpers that both ends of a connection between masters share.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -8,14 +7,14 @@ import { peerProtocol } from "../../protocol/peer-messages.ts";
 import type { FromStandby, PeerIdentity, ToStandby } from "../../protocol/peer-messages.ts";
 import type { LoopIdentity } from "../loop/loop-ports.ts";
 
-/** What a standby has, true when said. */
+/** A standby's progress, as it last reported it. */
 export interface Standing {
   readonly applied: number;
-  /** Index up to which its archive is on disk (A2). */
+  /** The index up to which its archive is on disk. */
   readonly watermark: number;
-  /** Newest snapshot that was loaded again and compared; 0: none. */
+  /** Index of its newest verified snapshot, or 0. */
   readonly snapshot: number;
-  /** The journal's digest in this batch is not this master's, twice computed (L10); 0: no doubt. */
+  /** Index of a batch whose digest differs from the standby's even after a rebuild, or 0. */
   readonly doubts: number;
 }
 
@@ -24,38 +23,38 @@ export interface Standby extends Standing {
   readonly incarnation: string;
   readonly addresses: readonly string[];
   readonly version: string;
-  /** Feature levels it can write and read (L11). */
+  /** The feature levels that it can read and write. */
   readonly levels: readonly [min: number, max: number];
-  /** Its wall clock minus this one's, in ms (T1). */
+  /** Its wall clock minus this master's. */
   readonly clockMs: number;
 }
 
-/** Standby → workers that have a session with it. */
+/** The workers that each standby hears, by standby id. */
 export type WorkersHeard = ReadonlyMap<string, readonly number[]>;
 
-/** One end of a connection between masters. Frames, numbers and sockets are below it. */
+/** One end of a connection between masters. It hides frames, sequence numbers and sockets. */
 export interface PeerConnection<Message> {
   readonly remote: string;
-  /** No messages: a ping. What is sent after `close` is dropped. */
+  /** An empty list is a ping. Messages sent after `close` are dropped. */
   send(messages: readonly Message[]): void;
-  /** What was sent before still goes out. */
+  /** Flushes queued messages first. */
   close(reason: string): void;
 }
 
-/** How a connection that was dialled ended. */
+/** How an outgoing connection ended. */
 export interface DialEnd {
   /**
-   * `refused`: nothing listens at that address (ECONNREFUSED). `cut`: it had been open. `failed`: anything else, a
-   * handshake that got no answer among it.
+   * `refused`: nothing listens there (ECONNREFUSED). `cut`: the connection had been open. `failed`: anything
+   * else, including an unanswered handshake.
    */
   readonly how: "refused" | "cut" | "failed";
   readonly reason: string;
 }
 
-/** None is called from within `dial`; `ended` is the last, and comes once, except after `close`. */
+/** No event fires from within `dial`. `ended` fires last and once, but not after `close`. */
 export interface DialEvents {
   opened(): void;
-  /** A frame: a ping has no messages. */
+  /** Called once per frame. A ping has no messages. */
   received(messages: readonly ToStandby[]): void;
   ended(end: DialEnd): void;
 }
@@ -63,32 +62,32 @@ export interface DialEvents {
 export interface PeersPorts {
   readonly clock: Clock;
   readonly log: Log;
-  /** `addresses` may be filled in later: they are read when hello is said. */
+  /** `addresses` may be filled in later. They are read when hello is sent. */
   readonly identity: LoopIdentity;
   readonly version: string;
   readonly levels: readonly [min: number, max: number];
   readonly journalId: string;
-  /** The term that this master leads in; 0: it does not lead. */
+  /** The term in which this master leads, or 0. */
   leads(): number;
   /** The term of this master's state. */
   term(): number;
   standing(): Standing;
-  /** Those of these workers that have a session with this master now (L8). */
+  /** Returns those of the workers that this master currently hears. */
   heard(workers: readonly number[]): readonly number[];
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;
-  /** Rule 2 of the protocol: the process of the leader of this term does not lead (any more). Once a term. */
+  /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
   onLeaderGone(term: number): void;
   /** Standby: the journal has grown to this index. */
   onBell(index: number): void;
-  /** Leader: a standby said hello, or was here already when this master came to lead (L6). */
+  /** Leader: a standby sent hello, or was already connected when this master was elected. */
   onHello(standby: Standby): void;
-  /** Leader: a standby said what it has. */
+  /** Leader: a standby reported its progress. */
   onStanding(standby: Standby): void;
-  /** Leader: payloads are fsynced on this standby, whose state was at this index then (A1). */
+  /** Leader: a standby has fsynced these payloads. `applied` was its index at the time. */
   onHave(standby: Standby, hashes: readonly string[], applied: number): void;
-  /** Standby: copy a payload from the master at this address; `done(true)` if it is fsynced here at that moment. */
+  /** Standby: copies a payload from that address. `done(true)` means that it is fsynced here now. */
   fetch(hash: string, from: string, done: (ok: boolean) => void): void;
-  /** Standby: the leader will have nothing to do with this master, and says why. Once for the same words. */
+  /** Standby: the leader refused this master. A repeated message is reported once. */
   onRefused(code: string, message: string): void;
 }
 
@@ -98,7 +97,7 @@ export function identityOf(ports: PeersPorts): PeerIdentity {
   return { id, incarnation, version, levels, journalId, wall: Math.floor(clock.wall()) };
 }
 
-/** T1: its clock minus this one's; an alarm when they are apart. */
+/** Returns the other master's clock minus this one's, and warns if they differ too much (T1). */
 export function compareClocks(ports: PeersPorts, other: PeerIdentity): number {
   const clockMs = Math.round(other.wall - ports.clock.wall());
   if (Math.abs(clockMs) > limits.clockSkewMs) {
@@ -108,7 +107,7 @@ export function compareClocks(ports: PeersPorts, other: PeerIdentity): number {
   return clockMs;
 }
 
-/** The version that two masters speak; undefined when there is none. */
+/** The highest protocol version that both masters support, if any. */
 export function commonProtocol([min, max]: readonly [number, number]): number | undefined {
   const common = Math.min(max, peerProtocol.max);
   return common >= Math.max(min, peerProtocol.min) ? common : undefined;

@@ -1,5 +1,4 @@
-// Masters that dial in: a WebSocket at /v1/peer, behind the same door as everything else (D1). Pings and silence
-// are kept in peers.ts.
+// Accepts connections from other masters on the WebSocket at /v1/peer. peers.ts handles pings and timeouts.
 
 import type { Log } from "../../lib/log.ts";
 import type { FromStandby, ToStandby } from "../../protocol/peer-messages.ts";

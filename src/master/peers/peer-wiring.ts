@@ -1,4 +1,4 @@
-// The ports of a master towards the others: what it says of itself, and what it makes of what they say.
+// Connects `Peers` and `PayloadCopies` to the rest of the master.
 
 import type { State } from "../../core/state.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -70,7 +70,7 @@ export function wireCopies(options: WiringOptions, loop: Loop, peers: Peers): Pa
   });
 }
 
-/** Where other masters listen: the leader first, then those of the state, then those that were named at the start. */
+/** The addresses of other masters: the leader's, then those in the state, then those known at startup. */
 export function otherMasters(
   { leader, masters }: State,
   own: string,

@@ -1,14 +1,14 @@
-// The other masters, as this one sees them: a standby's connection to the leader, a leader's standbys.
-// Synchronous, with ports, so that the simulator drives this very code. docs/protocol-of-masters.md tells the story.
+// The connections between masters: a standby's link to the leader (leader-link.ts) and a leader's standbys
+// (standbys.ts). The simulator runs this same code. See docs/protocol-of-masters.md.
 //
-// Owns: who is connected, who lives, what each said it has. Does not own: when to stand (leadership.ts), sockets
-// (peer-server.ts, peer-link.ts), payload bytes (payload-spread.ts).
-// Read next: leader-link.ts (who dials), standbys.ts (who is dialled).
+// Owns: which masters are connected and live, and the progress that each reported.
+// Does not own: when to stand (leadership.ts), sockets (peer-server.ts, peer-link.ts), payloads
+// (payload-spread.ts).
 //
-//   P1. What passes here decides nothing: it rings, it is evidence, or it lets something go (a trim, a payload).
-//   P2. A standby dials the leader of the last applied `elected`, and nobody else (L4).
-//   P3. A standby is live while it has a session and was heard within `suspectAfterMs`.
-//   P4. A stall of this process is added to what it waits for (L7).
+// - No message here decides anything. It notifies, gives evidence, or unblocks a trim or a payload.
+// - A standby dials only the leader of the last applied `elected`.
+// - A standby is live while it has a session and was heard within `suspectAfterMs`.
+// - A stall of this process extends its timeouts (L7).
 
 import type { Leader } from "../../core/state.ts";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -20,13 +20,13 @@ import { Standbys } from "./standbys.ts";
 
 export type { Standby, Standing } from "./peer-ports.ts";
 
-/** What the rest of a master asks of its peers. */
+/** The part of `Peers` that the rest of the master uses. */
 export interface PeersView {
-  /** The state names this leader now, or none: the standby's connection follows it (P2). Also when it is this master. */
+  /** Points the link at the state's current leader, which may be this master or null. */
   followed(leader: Leader | null): void;
-  /** The journal has grown to this index: standbys are rung. */
+  /** Notifies the standbys that the journal has grown to this index. */
   appended(index: number): void;
-  /** Live standbys of this leader (P3), by id; empty on a standby. */
+  /** This leader's live standbys, sorted by id. Empty on a standby. */
   live(): readonly Standby[];
 }
 
@@ -59,35 +59,35 @@ export class Peers implements PeersView {
   }
 
   /**
-   * Asks a standby for copies, to be made when it has applied `after`; what it has it says by `onHave`. False when it
-   * has no session.
+   * Asks a standby to copy payloads once it has applied `after`. It confirms through `onHave`. Returns false
+   * if the standby has no session.
    */
   fetch(standby: string, hashes: readonly string[], after: number): boolean {
     return this.#standbys.fetch(standby, hashes, after);
   }
 
-  /** Leader: which standby hears which of these workers (L8). Within half a second, from whoever answers by then. */
+  /** Asks the standbys which of these workers they hear. Reports what arrives within half a second. */
   whoHears(workers: readonly number[], done: (heard: WorkersHeard) => void): void {
     this.#standbys.whoHears(workers, done);
   }
 
-  /** Ms since the connection to the leader was cut, and has not been made anew; Infinity otherwise. */
+  /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
   leaderCutMs(): number {
     return this.#link.cutMs();
   }
 
-  /** Ms since the leader that this standby follows was heard; Infinity without a connection to it. */
+  /** Time since the leader was last heard. Infinity without a connection. */
   leaderHeardMs(): number {
     return this.#link.heardMs();
   }
 
-  // ── who dials in ───────────────────────────────────────────────────────────────────────
+  // ── incoming connections ───────────────────────────────────────────────────────────────
 
   opened(connection: PeerConnection<ToStandby>): void {
     this.#standbys.opened(connection);
   }
 
-  /** A frame: a ping has no messages. */
+  /** Called once per frame. A ping has no messages. */
   received(connection: PeerConnection<ToStandby>, messages: readonly FromStandby[]): void {
     this.#standbys.received(connection, messages);
   }
@@ -96,7 +96,7 @@ export class Peers implements PeersView {
     this.#standbys.closed(connection);
   }
 
-  /** Says goodbye to all. */
+  /** Sends goodbye on every connection and closes it. */
   stop(reason: string): void {
     this.#cancelTick();
     this.#link.stop(reason);
@@ -107,12 +107,12 @@ export class Peers implements PeersView {
     const now = this.#ports.clock.now();
     const late = now - this.#lastTick - peerTickMs;
     this.#lastTick = now;
-    const stall = late > peerTickMs ? late : 0; // P4
+    const stall = late > peerTickMs ? late : 0;
     this.#cancelTick = this.#ports.clock.after(peerTickMs, () => this.#tick());
     this.#link.tick(stall);
     this.#standbys.tick(stall);
   }
 }
 
-/** How often silence and news are looked at. */
+/** How often timeouts and progress are checked. */
 const peerTickMs = limits.peerBeatMs / 2;

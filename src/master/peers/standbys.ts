@@ -1,8 +1,8 @@
-// The masters that have dialled this one: who they are, what they have, when they were heard.
+// The masters that have dialed this one: their identity, their progress, and when each was last heard.
 //
-//   Y1. A standby has one session: a newer one takes the place of the older.
-//   Y2. Whoever is connected hears of it when this master begins or ceases to lead.
-//   Y3. What a standby said is true when said; none of it is taken back but by an entry of the journal.
+// - A standby has one session. A newer one replaces the older.
+// - Every connected master is notified when this master starts or stops leading.
+// - A standby's report stays true until an entry of the journal invalidates it.
 
 import type { CancelTimer } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -31,9 +31,9 @@ interface Ask {
   readonly finish: () => void;
 }
 
-/** One bell for all batches within this time. */
+/** One notification covers all batches within this time. */
 const bellMs = 5;
-/** Hashes in one message: a frame holds many such. */
+/** The most hashes in one message, so that many messages fit in a frame. */
 const fetchMax = 1_024;
 
 export class Standbys {
@@ -42,7 +42,7 @@ export class Standbys {
   readonly #byId = new Map<string, Session>();
   readonly #asks = new Map<number, Ask>();
   #lastAsk = 0;
-  /** As the others were told. */
+  /** The value of `leads()` that the standbys were last sent. */
   #leads = 0;
   #index = 0;
   #rung = 0;
@@ -61,9 +61,9 @@ export class Standbys {
       .sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  // ── what this master says ──────────────────────────────────────────────────────────────
+  // ── outgoing messages ──────────────────────────────────────────────────────────────────
 
-  /** Y2. */
+  /** Notifies the connected masters if this master has started or stopped leading. */
   leadsAgain(): void {
     const leads = this.#ports.leads();
     if (leads === this.#leads) return;
@@ -145,7 +145,7 @@ export class Standbys {
     this.#ports.onHello(standby);
   }
 
-  // ── what standbys say ──────────────────────────────────────────────────────────────────
+  // ── messages from standbys ─────────────────────────────────────────────────────────────
 
   opened(connection: PeerConnection<ToStandby>): void {
     const heardAt = this.#ports.clock.now();
@@ -157,7 +157,7 @@ export class Standbys {
     if (!session) return;
     session.heardAt = this.#ports.clock.now();
     for (const message of messages) {
-      if (!this.#sessions.has(connection)) return; // a message before it ended this
+      if (!this.#sessions.has(connection)) return; // an earlier message ended the session
       this.#take(session, message);
     }
   }
@@ -193,7 +193,7 @@ export class Standbys {
     if (refusal) return this.#refuse(session, refusal);
     const { id, incarnation, addresses, version, levels } = hello;
     const older = this.#byId.get(id);
-    if (older && older !== session) this.#drop(older, "a newer session of this master came"); // Y1
+    if (older && older !== session) this.#drop(older, "a newer session of this master came");
     const clockMs = compareClocks(this.#ports, hello);
     const nothing = { applied: 0, watermark: 0, snapshot: 0, doubts: 0 };
     session.standby = { id, incarnation, addresses, version, levels, clockMs, ...nothing };
@@ -203,7 +203,7 @@ export class Standbys {
     this.#welcome(session);
   }
 
-  /** Why these two masters cannot be of one cluster; undefined when they can. */
+  /** Returns why the two masters cannot be in one cluster, or undefined if they can. */
   #refusalOf(hello: PeerHello): PeerRefuse | undefined {
     const { identity, journalId, version } = this.#ports;
     const refuse = (code: string, message: string) => ({ kind: "refuse", code, message }) as const;

@@ -1,5 +1,5 @@
-// Who answers at an address: the only proof, beside a lock that the kernel holds, that another master lives. Asked of
-// `/v1/status`, which every version answers.
+// Finds out which master answers at an address. Apart from a kernel lock, a response is the only proof that
+// another master is alive. The probe uses `/v1/status`, which every version serves.
 
 import { connect } from "node:net";
 import type { StatusView } from "../../protocol/views.ts";
@@ -10,23 +10,22 @@ import type { PeerGet } from "./peer-http.ts";
 
 export interface Asks {
   readonly token: string;
-  /** Masters of other journals are strangers. */
+  /** Masters of other journals are ignored. */
   readonly journalId: string;
-  /** Of the process that asks: an address may lead back to it, from a container or through a proxy. */
+  /** The asking process. An address may lead back to it, from a container or through a proxy. */
   readonly identity: Pick<LoopIdentity, "id" | "incarnation">;
 }
 
 export interface Answering extends Pick<StatusView, "journal" | "master"> {
-  /** Where it was found. */
   readonly address: string;
 }
 
-/** All are asked at once. Where nobody listens this is known after half a second at most … */
+/** Addresses are probed in parallel, so dead ones cost this long in total. */
 const connectMs = 500;
-/** … and whoever listens may be busy: it is waited for a little longer, and then does not count. */
+/** A master that listens may be busy, so it gets longer to respond. */
 const answerMs = 3_000;
 
-/** The other masters of this journal that answer at these addresses now, this process left out. */
+/** Returns the other masters of this journal that answer at these addresses. */
 export async function whoAnswers(
   addresses: readonly string[],
   { token, journalId, identity }: Asks,
@@ -48,7 +47,7 @@ export async function namesakeAnswers(addresses: readonly string[], asks: Asks):
   return found.some(({ master }) => master.id === asks.identity.id);
 }
 
-/** The newest batch that the master at this address has; undefined when it is too old to say. */
+/** Returns the newest batch of the master at this address, or undefined if its version is too old. */
 export async function positionAt(
   address: string,
   token: string,
@@ -60,7 +59,7 @@ export async function positionAt(
     };
     return position ?? undefined;
   } catch {
-    return undefined; // it has answered before: what it said then is good enough
+    return undefined; // the caller falls back on the status that it already has
   }
 }
 

@@ -1,13 +1,13 @@
-// Before a master reads its journal it sees to it that journal and folder agree. They do not after an ordinary nightly copy
-// of a running directory, which reads the one some time before the other; nor after the journal alone was put back from
-// an older copy, or has lost its newest part.
+// Reconciles a master's folder with the journal before the state is loaded. They disagree in a plain copy of
+// a running directory, whose files are read at different times. They also disagree if only the journal was
+// restored from an older copy, or if it has lost its newest batches.
 //
-//   G1. What the journal lacks and this master's history has goes back into the journal: it was acknowledged. Each batch
-//       names the hash of the one before it, so nothing is put where it does not belong.
-//   G2. Where the journal has gone another way since, or the history has a hole, the folder goes back to the last batch
-//       that both have. Else new jobs would get the outcomes of others, whose numbers are given out again.
-//   G3. Files are moved aside, not deleted. The history, by which a difference is noticed, goes last: after a crash all is
-//       done again.
+// - Batches that the history has and the journal lacks were acknowledged, so they are appended again. The
+//   hash chain ensures that none lands in the wrong place.
+// - If the journal has diverged, or the history has a gap, the folder is rolled back to the last common
+//   batch. Otherwise new jobs would reuse job numbers and get other jobs' outcomes.
+// - Files are moved aside, not deleted. The history reveals the difference, so it is cut last: after a crash,
+//   the whole rollback runs again.
 
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rename } from "node:fs/promises";
@@ -38,7 +38,7 @@ export interface AgreeOptions {
   readonly log: Log;
 }
 
-/** Gives the archive, opened, where there is one: it alone knows how far it goes. */
+/** Returns the archive, if there is one. It had to be opened to learn its last index. */
 export async function agree(options: AgreeOptions): Promise<Archive | undefined> {
   const { dir, journal } = options;
   const history = await OwnHistory.open(join(dir, "history"));
@@ -58,12 +58,12 @@ interface Parting {
   readonly history: OwnHistory;
   /** The last batch that journal and folder both have. */
   readonly common: number;
-  /** The last one that the folder has. */
+  /** The last batch that the folder has. */
   readonly had: number;
   readonly archived: number;
 }
 
-/** G2, G3. */
+/** Rolls the folder back to the last common batch. */
 async function goBack(
   options: AgreeOptions,
   { history, common, had, archived }: Parting,
@@ -102,7 +102,7 @@ function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
   return { index, wall, nextJob, jobs: known };
 }
 
-// ── G1 ───────────────────────────────────────────────────────────────────────────────────
+// ── restoring lost batches ───────────────────────────────────────────────────────────────
 
 async function giveBack({ journal, log }: AgreeOptions, history: OwnHistory): Promise<void> {
   const before = await journal.head();
@@ -114,7 +114,7 @@ async function giveBack({ journal, log }: AgreeOptions, history: OwnHistory): Pr
     if (result.kind === "unknown") throw new EngineUnavailable(result.cause.message);
     if (result.kind === "refused") throw notTaken(batch.index, history.last, result.why);
     if (result.kind === "conflict") {
-      // Another master may be giving back the same. A head that was not the newest is asked for again.
+      // Another master may be restoring the same batch. If the head was stale, the caller retries.
       const there = await journal.read(batch.index);
       if (!there)
         throw new EngineUnavailable(`the journal says two things of batch ${batch.index}`);
@@ -146,9 +146,9 @@ function notTaken(first: number, last: number, why: string): JournalHalt {
   });
 }
 
-// ── G2 ───────────────────────────────────────────────────────────────────────────────────
+// ── finding the last common batch ────────────────────────────────────────────────────────
 
-/** Up to here the folder may keep what it has; of what it knows nothing of, it has nothing wrong. */
+/** The index up to which the folder is valid. A batch that one side lacks is not a difference. */
 async function lastInBoth({ journal }: AgreeOptions, history: OwnHistory): Promise<number> {
   const head = await journal.head();
   const differs = async (index: number, of: "hash" | "previousHash") => {
@@ -168,7 +168,7 @@ async function lastInBoth({ journal }: AgreeOptions, history: OwnHistory): Promi
   return low;
 }
 
-/** Undefined when neither snapshots nor journal reach there. */
+/** Undefined if the snapshots and the journal do not reach back to that index. */
 async function stateAt({ dir, journal }: AgreeOptions, index: number): Promise<State | undefined> {
   const { journalId } = journal;
   const wanted = { journalId, indexMax: index };
@@ -189,7 +189,7 @@ async function moveAside(
   to: string,
   isMeant: (name: string) => boolean,
 ): Promise<void> {
-  const names = await readdir(from).catch(() => []); // a folder that is not there has none
+  const names = await readdir(from).catch(() => []); // a missing folder has no files
   for (const name of names.filter(isMeant)) {
     await mkdir(to, { recursive: true });
     await rename(join(from, name), join(to, basename(name)));

@@ -1,5 +1,5 @@
-// Entries as bytes: one MessagePack array a batch. Values that nobody looks into (inputs, outcome blocks) are
-// single runs of bytes inside it, so that its size hardly depends on the number of tasks.
+// Encodes a batch's entries as one MessagePack array. Opaque values (inputs, outcome blocks) are single byte
+// strings, so the overhead hardly depends on the number of tasks.
 
 import { decode, encode } from "@msgpack/msgpack";
 import type { Entry } from "../../core/entry.ts";
@@ -11,7 +11,7 @@ export function encodeEntries(entries: readonly Entry[]): Uint8Array {
   return encode(entries);
 }
 
-/** The entries, their bytes views of what was given. Throws on anything else. */
+/** Byte fields in the result are views of `bytes`. Throws on an unknown format. */
 export function decodeEntries(bytes: Uint8Array, format: number): readonly Entry[] {
   if (format !== entriesFormat) {
     throw new Error(

@@ -1,5 +1,5 @@
-// The ground a master starts from: the state at the journal's head. From the newest usable snapshot and every
-// batch after it, which also feeds the archive what it lacks (A2, A4).
+// Loads the state at the journal's head from a snapshot and the batches after it. On the way, it adds missing
+// batches to the archive and the history.
 
 import { createState } from "../../core/state.ts";
 import type { State } from "../../core/state.ts";
@@ -19,12 +19,12 @@ export interface GroundOptions {
   readonly journal: Journal;
   readonly archive: Archive;
   readonly history: History;
-  /** Of this master's disk: what was freed while it was away goes now. */
+  /** Used to delete the payloads that were freed while this master was away. */
   readonly payloads?: Pick<PayloadStore, "delete">;
   readonly log: Log;
   /** The newest usable snapshot up to an index, if there is one. */
   readonly snapshot: (indexMax: number) => Promise<State | undefined>;
-  /** Of the master that asks. A last digest that differs is no halt unless it is alone, or wrote it itself (L10). */
+  /** This master's incarnation. A wrong last digest halts it only if it is alone or wrote that digest (L10). */
   readonly incarnation: string;
 }
 
@@ -34,7 +34,7 @@ export async function ground(options: GroundOptions): Promise<Grounded> {
     try {
       return await groundOnce(options, before);
     } catch (error) {
-      // A trim under the reader is no halt: there is a newer snapshot then, here or with another master.
+      // A trim during the read is not fatal: this or another master then has a newer snapshot.
       const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
       if (!overtaken || (await options.journal.trimmed()) <= before) throw error;
       options.log.info("the journal was trimmed while it was read; starting over", { before });
@@ -44,7 +44,7 @@ export async function ground(options: GroundOptions): Promise<Grounded> {
 
 async function groundOnce(options: GroundOptions, trimmed: number): Promise<Grounded> {
   const { journal, archive, history, payloads, log } = options;
-  // From where the archive ends, so that it is fed all it lacks; else from the newest there is.
+  // Prefer a snapshot no later than the archive's end, so that the archive gets every missing batch.
   let loaded = await options.snapshot(archive.added);
   if ((loaded?.index ?? 0) < trimmed) loaded = await options.snapshot(Infinity);
   const state = loaded ?? createState(journal.journalId);
@@ -56,7 +56,7 @@ async function groundOnce(options: GroundOptions, trimmed: number): Promise<Grou
     });
   }
   const from = state.index;
-  // What is gone before the archive had it, it lacks for ever, and says so (A6).
+  // Batches that were trimmed before the archive got them are gone. The archive records the gap (A6).
   if (archive.added < from) {
     const [first, last] = [archive.added + 1, from];
     log.warn("the archive lacks what was recorded before the snapshot", { first, last });
@@ -68,8 +68,8 @@ async function groundOnce(options: GroundOptions, trimmed: number): Promise<Grou
   const freed: string[] = [];
   let hash = zeroHash;
   for (;;) {
-    // A leader whose batch was refused goes on from here: that must be its own last one, not what a reader behind
-    // the head would show. And the head's hash is this state's only if it is the head's.
+    // Ask for the head, because a read may lag behind it, and a leader whose batch was refused must continue
+    // from its own last batch. The head's hash applies only if the state is at the head.
     const head = await journal.head();
     checkHead(head.index, "snapshot is at", from);
     checkHead(head.index, "archive is at", archive.added);
@@ -93,8 +93,8 @@ async function groundOnce(options: GroundOptions, trimmed: number): Promise<Grou
     snapshot: from,
   });
   const { last } = witness;
-  // Others can say who is right; alone, nobody can, and nobody else wrote what a leader wrote. The last digest is of
-  // the term that is on, since an election carries one.
+  // Other masters can settle a dispute, unless there are none or this master wrote the digest. The last
+  // digest is always the current leader's, because every election carries one.
   const own = state.leader?.incarnation === options.incarnation;
   if (last && (own || state.masters.size < 2)) throw contradicted(last);
   return { state, hash, doubts: last?.index ?? 0 };
@@ -108,7 +108,7 @@ function contradicted({ index, own, recorded }: Difference): JournalHalt {
   });
 }
 
-/** What was durable once must be in the journal still, or under a snapshot of it (J5). */
+/** Halts if the journal ends before an index that was once durable (J5). */
 function checkHead(head: number, what: string, index: number): void {
   if (head >= index) return;
   throw new JournalHalt("head_went_back", {

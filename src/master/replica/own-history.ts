@@ -1,4 +1,4 @@
-// The history of a master as it lies on its disk, before it is opened for use: what this master knows of its journal.
+// Reads and truncates a master's history files at startup, before the history is opened for writing.
 
 import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -12,7 +12,7 @@ import type { HistoryRecord, Segment } from "../history/segment.ts";
 export class OwnHistory {
   readonly #dir: string;
   readonly #segments: readonly Segment[];
-  /** The segment read last: neighbours are asked for one after the other. */
+  /** Caches the last segment read, because callers ask for neighboring batches. */
   #read: { readonly file: string; readonly records: readonly HistoryRecord[] } | undefined;
 
   private constructor(dir: string, segments: readonly Segment[]) {
@@ -32,7 +32,7 @@ export class OwnHistory {
     return this.#segments.at(-1)?.last ?? 0;
   }
 
-  /** Undefined when it is not here, or cannot be read. */
+  /** Undefined if the batch is missing or unreadable. */
   async batch(index: number): Promise<StoredBatch | undefined> {
     const segment = this.#segments.findLast(({ first, last }) => first <= index && index <= last);
     if (!segment) return undefined;
@@ -44,12 +44,12 @@ export class OwnHistory {
     return record && decodeBatch(record.bytes, index);
   }
 
-  /** Segments with later batches are moved aside; what one of them has up to this index stays. */
+  /** Moves the batches after `index` aside, splitting a segment if needed. */
   async cutAfter(index: number, aside: string): Promise<void> {
     const later = this.#segments.filter(({ last }) => last > index);
     if (later.length === 0) return;
     await mkdir(aside, { recursive: true });
-    // The last one first: a crash leaves a history without a gap.
+    // Go from last to first, so that a crash leaves no gap.
     for (const segment of later.toReversed()) {
       const kept = join(aside, basename(segment.file));
       if (segment.first > index) await rename(segment.file, kept);

@@ -1,5 +1,5 @@
-// The state at the head of the journal: a snapshot, and every batch after it folded in (J5, A4). Any other
-// master's batches and our own are all the same here.
+// Folds stored batches into a state and checks their digests. It makes no difference which master wrote a
+// batch.
 
 import { apply } from "../../core/apply.ts";
 import { openBatch } from "../../core/turn.ts";
@@ -13,7 +13,7 @@ import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { decodeEntries } from "./codec.ts";
 
-/** Folds one batch in; what follows from it is given to `seen`. */
+/** Folds in one batch and passes its effects to `seen`. */
 export function foldBatch(
   state: State,
   batch: StoredBatch,
@@ -57,7 +57,7 @@ export function createDigestCheck(
   };
 }
 
-/** A digest that differed, and none after it that did not: who wrote it is contradicted by nobody yet. */
+/** A recorded digest that differs from the computed one. */
 export interface Difference {
   readonly index: number;
   readonly own: string;
@@ -65,8 +65,8 @@ export interface Difference {
 }
 
 /**
- * What the digests say of a state that is folded from the disk (L10). The last one counts: one before it was written
- * from a corrupt memory, which whoever led after that has contradicted.
+ * Tracks the digests while a state is folded from disk. Only the last one counts: a mismatch followed by a
+ * match came from a leader with corrupt memory, and a later leader has overruled it.
  */
 export class DigestWitness {
   #last: Difference | undefined;

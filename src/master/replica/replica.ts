@@ -1,5 +1,5 @@
-// The state as this master has it, with what ties it to the journal: the hash of its last batch, the memory of
-// its digest, the clock that goes on from its time. Leader and standby alike have one.
+// This master's copy of the state, along with the hash of its last batch, its digest cache and the cluster
+// clock. The leader and every standby each have one.
 
 import { dropStaleTimers } from "../../core/arm-timers.ts";
 import { digest, digestAhead, renewDigestMemory } from "../../core/digest.ts";
@@ -26,15 +26,15 @@ export class Replica {
   #check: DigestCheck;
   #doubts: number;
   #differs = false;
-  /** The term that a state in doubt was folded in: once a term is enough, its leader says the same again. */
+  /** The term of the last rebuild. One per term is enough, because the leader would repeat its digest. */
   #foldedIn = -1;
-  /** Of the batch that is being folded. */
+  /** The term of the batch being folded. */
   #term = 0;
   #digestIndex = 0;
   #digestTime = 0;
-  /** How many there were when they were made from the state. */
+  /** The number of timers when they were last rebuilt from the state. */
   #timers = 0;
-  /** Cluster time goes on from here by the monotonic clock (T1). */
+  /** Cluster time advances from this point by the monotonic clock (T1). */
   #timeBase: { readonly time: number; readonly at: number };
   readonly #clock: Clock;
   readonly #log: Log;
@@ -55,12 +55,12 @@ export class Replica {
     return this.#state;
   }
 
-  /** In this batch the journal's digest is not this state's, twice computed (L10); 0: no doubt. */
+  /** Index of a batch whose digest differs from this state's even after a rebuild, or 0. */
   get doubts(): number {
     return this.#doubts;
   }
 
-  /** A digest of the journal was not this state's: it should be folded anew (L10). */
+  /** A digest in the journal differed from this state's, so the state must be rebuilt (L10). */
   get differs(): boolean {
     return this.#differs;
   }
@@ -82,7 +82,7 @@ export class Replica {
     return Math.max(this.#state.time, this.#timeBase.time + passed);
   }
 
-  /** Time goes on from the last batch: what passed since does not count (T1). */
+  /** Restarts cluster time from the last batch. The time since that batch does not count. */
   goOn(): void {
     this.#timeBase = { time: this.#state.time, at: this.#clock.now() };
   }
@@ -103,7 +103,7 @@ export class Replica {
     return effects;
   }
 
-  /** The batch that the state has seen already is in the journal. */
+  /** Records that the batch, which the state already contains, is now durable. */
   appended(batch: EncodedBatch): void {
     this.#hash = batch.hash;
   }
@@ -115,7 +115,7 @@ export class Replica {
     return encodeBatch({ ...header, format: entriesFormat, bytes: encodeEntries(entries) });
   }
 
-  /** An `elected` of this master in the next term, on top of this state. */
+  /** Encodes this master's `elected` for the next term, as the next batch. */
   elected(identity: LoopIdentity, wall: number, batchId: string): EncodedBatch {
     const { index, time } = this.#state;
     const term = this.#state.term + 1;
@@ -141,7 +141,7 @@ export class Replica {
     return digest(this.#state, this.#memory);
   }
 
-  /** Whether a digest is to stand in this batch (L10); then it is taken to. */
+  /** Whether this batch should carry a digest. If so, the caller must emit one. */
   digestDue({ index, time }: Pick<BatchPosition, "index" | "time">): boolean {
     const batches = index - this.#digestIndex;
     const quiet = time - this.#digestTime < limits.digestMs;
@@ -151,7 +151,7 @@ export class Replica {
     return true;
   }
 
-  /** Some of the next digest's work, so that it is no stall. */
+  /** Computes part of the next digest early, so that it does not stall the loop. */
   digestAhead(): void {
     digestAhead(this.#state, this.#memory);
   }

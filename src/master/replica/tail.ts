@@ -1,11 +1,12 @@
-// The tail: what the journal has beyond this master's state, handed to the loop batch by batch.
+// Tails the journal: reads the batches beyond this master's state and hands them to the loop.
 //
-//   T1. It looks when it is rung (by the leader, by the engine, by who must know), and every `tailMs` by itself:
-//       a bell that is lost delays news, it does not hide them.
-//   T2. One read at a time; who asks while one is under way gets one more after it, so that what was in the
-//       journal when one asked has been followed when `done` is called.
-//   T3. A leader does not read (J4), it only looks where the head is. Trouble of the engine is no news: it is read again. What was trimmed under
-//       the reader makes it start over from a snapshot; any other break is a halt of this master (J5).
+// - It reads when notified (by the leader, the engine or a caller) and polls every `tailMs`, so a lost
+//   notification only causes a delay.
+// - One read runs at a time. A request during a read causes another one, so `done` always covers everything
+//   that was in the journal at the time of the request.
+// - A leader reads no batches (J4). It only checks the head.
+// - An engine error is retried. If the next batch was trimmed, the state is rebuilt from a snapshot. Any
+//   other break in the journal halts this master (J5).
 
 import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
@@ -21,7 +22,7 @@ export interface TailPorts {
   readAfter(index: number, done: (batches: readonly StoredBatch[] | Error) => void): void;
   /** Index of the journal's head. */
   head(done: (index: number | Error) => void): void;
-  /** The journal begins after what this state needs: it is built again. */
+  /** The next batch has been trimmed, so the state must be rebuilt. */
   overtaken(why: string): void;
   halt(why: Error): void;
 }
@@ -56,12 +57,12 @@ export class Tail {
     return this.#answeredAt;
   }
 
-  /** When the read began that found nothing more, by this process's clock: the state is as fresh as that. */
+  /** When the last read that reached the head began. The state is at least that fresh. */
   get headAt(): number {
     return this.#headAt;
   }
 
-  /** Looks soon; `done` once all that was in the journal now is followed, or could not be read. */
+  /** Calls `done` once everything now in the journal is folded in, or the read has failed. */
   look(done: () => void = () => {}): void {
     this.#again.push(done);
     this.#read();
@@ -90,7 +91,7 @@ export class Tail {
       else {
         this.#answered();
         for (const batch of batches) loop.follow(batch);
-        // A read has bounds: there may be more.
+        // A read is limited in size, so there may be more.
         if (batches.length > 0) return this.#read();
         this.#headAt = asked;
         loop.caughtUp();
@@ -99,7 +100,7 @@ export class Tail {
     });
   }
 
-  /** A leader asks for the head alone, and seldom: one that makes no renewals would never learn of another. */
+  /** A leader polls the head, because one that appends no renewals would never learn that it was deposed. */
   #watchHead(): void {
     const { clock, loop } = this.#ports;
     if (this.#reading || clock.now() - this.#headAskedAt < headMs) return;

@@ -1,12 +1,11 @@
-// Fields of messages from outside, looked at one by one: behind the edge every message has its shape, names are
-// names and numbers are whole. What worker-messages.ts and peer-checks.ts are made of.
+// Validators for the fields of incoming messages, used by worker-messages.ts and peer-checks.ts.
 
-/** What is wrong with a message, for whoever runs or writes the other side. */
+/** An invalid message. The text is meant for the operator or author of the sender. */
 export class MessageError extends Error {
   override readonly name = "MessageError";
   readonly code: "bad_request" | "protocol_version";
 
-  /** `protocol_version`: what a newer one may well say. */
+  /** Use `protocol_version` for a message that may be valid in a newer version. */
   constructor(message: string, code: MessageError["code"] = "bad_request") {
     super(message);
     this.code = code;

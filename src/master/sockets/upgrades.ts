@@ -1,4 +1,4 @@
-// WebSockets on the master's HTTP port: behind the doors of D1, one handler for each path.
+// Serves WebSockets on the master's HTTP port, with one handler per path.
 
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
@@ -12,7 +12,7 @@ export type ServeSocket = (socket: WebSocket, request: IncomingMessage) => void;
 
 export interface UpgradesOptions {
   readonly server: Server;
-  /** The doors of D1, for upgrades. */
+  /** The same token, Host and Origin checks as for any other request (D1). */
   readonly checkDoor: (request: IncomingMessage) => Problem | undefined;
   readonly paths: Readonly<Record<string, ServeSocket>>;
 }

@@ -1,5 +1,5 @@
-// A WebSocket as a session's connection: MessagePack frames [n, ack, messages] (W4), checked as they come, one
-// write per turn of the event loop. Used by worker sessions and between masters.
+// Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
+// messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
 
 import { decode, encode } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
@@ -8,13 +8,13 @@ import { limits } from "../../protocol/limits.ts";
 
 export interface WireOptions<Sent, Received> {
   readonly remote: string;
-  /** Messages as they came, as messages that have their shape; throws when they have not. */
+  /** Validates incoming messages, and throws if one is malformed. */
   readonly check: (messages: readonly unknown[]) => readonly Received[];
-  /** Bytes of a message, about; small ones need no exact one. */
+  /** Estimates a message's size in bytes. Only large messages need a good estimate. */
   readonly weight?: (message: Sent) => number;
 }
 
-/** More than this unsent: the other side does not read, and is cut off. */
+/** With more than this unsent, the other side is not reading and is disconnected. */
 const unsentBytesMax = 64 * 1024 * 1024;
 const weightDefault = 256;
 
@@ -34,7 +34,7 @@ export class Wire<Sent, Received> {
     this.remote = options.remote;
   }
 
-  /** No messages: a ping, unless something is on its way in any case. */
+  /** An empty list sends a ping, unless other messages are already queued. */
   send(messages: readonly Sent[]): void {
     if (messages.length === 0 && this.#queue.length === 0) return this.#write([]);
     for (const message of messages) this.#queue.push(message);
@@ -94,12 +94,12 @@ export class Wire<Sent, Received> {
 
 export interface WireEvents<Received> {
   received(messages: readonly Received[]): void;
-  /** A frame could not be taken; nothing behind it is. The caller closes the wire. */
+  /** A frame could not be handled. The caller must close the wire, which drops all later frames. */
   failed(error: unknown): void;
   closed(reason: string): void;
 }
 
-/** Hands over every frame of an open socket, in order, until one cannot be taken. */
+/** Delivers the socket's frames in order until one fails. */
 export function listenTo<Sent, Received>(
   socket: WebSocket,
   wire: Wire<Sent, Received>,
@@ -107,7 +107,7 @@ export function listenTo<Sent, Received>(
 ): void {
   let reason = "the connection was cut";
   socket.on("message", (data: Buffer) => {
-    // What stands behind a frame that was not taken is not taken either: it would count as received.
+    // Drop the frames after a failed one. Accepting them would acknowledge the failed one too.
     if (wire.closing) return;
     try {
       events.received(wire.read(data));
@@ -121,7 +121,7 @@ export function listenTo<Sent, Received>(
   socket.on("close", () => events.closed(reason));
 }
 
-/** A ping every second until the function that it returns is called. */
+/** Calls `beat` every `pingMs`, and returns a function that stops it. */
 export function keepAlive(clock: Clock, pingMs: number, beat: () => void): () => void {
   let cancel = clock.after(pingMs, function ping() {
     cancel = clock.after(pingMs, ping);

@@ -1,9 +1,9 @@
-// What workers say keeps their work from going on: that they can start nothing, or that their results cannot be stored.
-// Hints of the leader's own sessions, which nobody journals.
+// Problems that workers report: they cannot start tasks, or cannot store results. These reports are not
+// journaled.
 //
-//   C1. A word counts while it is repeated, as workers do every few seconds; so none outlives its worker, its session or
-//       this master's term by long.
-//   C2. A worker that can start nothing is given nothing. It would give it back at once.
+// - A report counts only while the worker repeats it, which it does every few seconds. It therefore cannot
+//   long outlive its worker, its session or the term.
+// - A worker that cannot start tasks gets none, because it would return them at once.
 
 import type { State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -20,7 +20,7 @@ export interface WaitingResult extends UnstoredResult {
   readonly worker: number;
 }
 
-/** Three times as long as workers take to repeat it. */
+/** Three times the interval at which workers repeat a report. */
 const wordMs = 15_000;
 
 export class Conditions {
@@ -31,7 +31,7 @@ export class Conditions {
     this.#clock = clock;
   }
 
-  /** True when it can take work again, which nothing else would tell placement. */
+  /** Returns true if the worker has recovered, so that the caller can wake placement. */
   take(worker: number, incarnation: string, { ailing, unstored = [] }: WorkerLoad): boolean {
     const wasAiling = this.#all.get(worker)?.ailing !== undefined;
     if (ailing === undefined && unstored.length === 0) this.#all.delete(worker);
@@ -39,7 +39,7 @@ export class Conditions {
     return wasAiling && ailing === undefined;
   }
 
-  /** With those that rest for another reason: workers that are given nothing now (C2). */
+  /** Adds the ailing workers to a set of workers that get no tasks for now. */
   resting(others: ReadonlySet<number>): ReadonlySet<number> {
     if (this.#all.size === 0) return others;
     const since = this.#clock.now() - wordMs;
@@ -62,7 +62,7 @@ export class Conditions {
     );
   }
 
-  /** Of the lives that workers lead now (C1). */
+  /** The fresh reports from each worker's current incarnation. */
   #current(state: State): [number, Condition][] {
     if (this.#all.size === 0) return [];
     const since = this.#clock.now() - wordMs;

@@ -1,4 +1,5 @@
-// The first words of a worker session: who may come in, and what is answered (D1 has let the socket in).
+// The handshake of a worker session: checks the hello and builds the welcome. The socket is already
+// authenticated.
 
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -6,7 +7,7 @@ import { protocolVersion, protocolVersionMin } from "../../protocol/messages.ts"
 import type { MasterRefuse, MasterWelcome, WorkerHello } from "../../protocol/messages.ts";
 import type { LoopIdentity } from "../loop/loop-ports.ts";
 
-/** Why this worker can never work here; undefined when it can. */
+/** Returns why this worker is incompatible, or undefined if it is not. */
 export function refusalOf(hello: WorkerHello, journalId: string): MasterRefuse | undefined {
   const [min, max] = hello.protocol;
   if (max < protocolVersionMin || min > protocolVersion) {
@@ -27,9 +28,9 @@ export interface Greeter {
   readonly identity: LoopIdentity;
   readonly version: string;
   readonly journalId: string;
-  /** Addresses of all masters that are known, this one's perhaps among them. */
+  /** The addresses of all known masters, possibly including this one. */
   readonly masters: readonly string[];
-  /** W4; the default unless set. */
+  /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
 }
 
@@ -47,7 +48,7 @@ export function welcome(hello: WorkerHello, greeter: Greeter): MasterWelcome {
   };
 }
 
-/** Where the masters of a cluster are, as far as the journal says. */
+/** The addresses of all masters in the state. */
 export function addressesOf(state: State): string[] {
   return [...state.masters.values()].flatMap(({ addresses }) => addresses);
 }

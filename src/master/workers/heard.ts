@@ -1,9 +1,9 @@
-// Which workers of the state are behind the sessions of a master.
+// Maps a master's sessions to the workers in the state.
 
 import type { State } from "../../core/state.ts";
 import type { Session } from "./session-ports.ts";
 
-/** Of these workers those that any session was heard of since then (L8). */
+/** Returns those of the workers that were heard on any session since that time. */
 export function heardSince(
   since: number,
   sessions: Iterable<Session>,
@@ -15,7 +15,7 @@ export function heardSince(
   return workers.filter((worker) => ids.has(state.workers.get(worker)?.info.id ?? ""));
 }
 
-/** The worker that this life is; 0 when another life of it is registered, or none. */
+/** The worker's number, or 0 if this incarnation is not the registered one. */
 export function numberOf(state: State, id: string, incarnation: string): number {
   const known = state.workers.get(state.workerNumbers.get(id) ?? 0);
   return known?.info.incarnation === incarnation ? known.number : 0;
@@ -29,12 +29,12 @@ export function workersBut(watched: ReadonlyMap<number, unknown>, { workers }: S
   return left.map(({ number }) => number);
 }
 
-/** A batch full of them are about 16,000 tasks, which take some 50 ms. */
+/** At this weight a full batch has about 16,000 tasks, which take about 50 ms. */
 const lostTaskBytes = 256;
 
 /**
- * What the loss of a worker weighs in a turn: turns are measured in bytes, and all its tasks become ready again (K7).
- * Nothing while it `livesOn` in this incarnation.
+ * The weight of a worker's loss in a turn. Turns are measured in bytes, and a loss makes all of the worker's
+ * tasks ready again. The weight is 0 if `livesOn` is the worker's current incarnation.
  */
 export function lossBytes({ workers }: State, worker: number, livesOn = ""): number {
   const lost = workers.get(worker);

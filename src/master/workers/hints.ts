@@ -1,8 +1,8 @@
-// What workers tell in passing and nobody journals: which attempts began to run, and how far they are. Lost
-// hints do no harm, so they are bounded by forgetting the oldest.
+// Hints from workers that are not journaled: which attempts have started, and their progress. Losing a hint
+// does no harm, so the oldest are dropped to bound memory.
 //
-//   N1. A hint is of one attempt, and goes with it: an attempt that ended says nothing of the next one (W9).
-//   N2. A hint that comes when its attempt or its job has ended is not kept.
+// - A hint belongs to one attempt and ends with it. It says nothing about the task's next attempt.
+// - A hint that arrives after its attempt or job has ended is ignored.
 
 import { attemptOf, stateOf } from "../../core/columns.ts";
 import type { StartedAttempt } from "../../core/commands/worker.ts";
@@ -12,10 +12,10 @@ import type { AttemptRange, TaskProgress, WorkerProgress } from "../../protocol/
 import { taskState } from "../../protocol/model.ts";
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";
 
-/** Of one worker. */
+/** The limit per worker. */
 const startedMax = 4_096;
 const progressMax = 100_000;
-/** Characters of all messages. */
+/** The limit on the total length of all progress messages. */
 const textMax = 16 * 1024 * 1024;
 
 interface Progress {
@@ -24,7 +24,7 @@ interface Progress {
   readonly message?: string;
 }
 
-/** What one attempt each task, by job; the oldest first. */
+/** One value per task, grouped by job, oldest first. */
 type ByTask<T> = Map<number, Map<number, T>>;
 
 export class Hints {
@@ -33,7 +33,7 @@ export class Hints {
   #progressCount = 0;
   #textLength = 0;
 
-  /** What a worker says of its attempts. */
+  /** Records a worker's hints. */
   take(state: State, worker: number, said: Pick<WorkerProgress, "started" | "tasks">): void {
     for (const range of said.started) this.#start(state, worker, range);
     for (const progress of said.tasks) this.#keep(state, progress);
@@ -59,7 +59,7 @@ export class Hints {
     return message === undefined ? { percent } : { percent, message };
   }
 
-  /** N1: what a durable batch ended. */
+  /** Drops the hints of the attempts that a durable batch ended. */
   follow(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === "attempt") this.#drop(effect.worker, effect.job, effect.task);
@@ -102,7 +102,7 @@ export class Hints {
     this.#textLength += by * (progress.message?.length ?? 0);
   }
 
-  /** Most blocks are of tasks so short that nobody told of them: those are not looked into. */
+  /** Most tasks are too short to have hints, so most blocks need not be decoded. */
   #dropOutcomes({ job, worker, block }: Extract<Effect, { kind: "outcomes" }>): void {
     if (!this.#progress.has(job) && !this.#started.get(worker)?.attempts.has(job)) return;
     const { count, tasks } = decodeOutcomes(block);
@@ -121,14 +121,13 @@ export class Hints {
   }
 }
 
-/** N2. */
 function isLive(state: State, number: number, task: number, attempt: number): boolean {
   const job = state.jobs.get(number);
   if (!job || job.ended !== "" || task >= job.tasks.count) return false;
   return stateOf(job.tasks, task) === taskState.assigned && attemptOf(job.tasks, task) === attempt;
 }
 
-/** Puts it last of its job; gives what was there before. */
+/** Stores the value as its job's newest, and returns the previous one. */
 function put<T>(all: ByTask<T>, job: number, task: number, value: T): T | undefined {
   const tasks = all.get(job) ?? new Map<number, T>();
   all.set(job, tasks);
@@ -146,7 +145,7 @@ function remove<T>(all: ByTask<T>, job: number, task: number): T | undefined {
   return found;
 }
 
-/** Of the job that was first heard of, the task that was not heard of for longest. */
+/** Removes the least recently updated task of the oldest job. */
 function takeOldest<T>(all: ByTask<T>): T | undefined {
   for (const [job, tasks] of all) {
     for (const task of tasks.keys()) return remove(all, job, task);

@@ -1,5 +1,5 @@
-// Logs of attempts, fetched from the worker that keeps them, over its session. One request is one follower;
-// chunks pass through, nothing is kept here.
+// Relays the logs of attempts from the worker that has them, over its session. Each request serves one
+// reader, and nothing is stored here.
 
 import type { LogChunk, LogRequest, MasterMessage } from "../../protocol/messages.ts";
 
@@ -16,7 +16,7 @@ export interface LogAsk {
 export interface LogListener {
   /** Bytes of log records (see protocol/log-record.ts) from `offset`. */
   readonly onChunk: (offset: number, bytes: Uint8Array) => void;
-  /** No more comes: all was sent, or `problem` says why not; `away`: that may change, the worker is not here. */
+  /** The log is complete, or `problem` explains why not. `away` means that the worker may reconnect. */
   readonly onEnd: (problem?: string, away?: boolean) => void;
 }
 
@@ -34,7 +34,7 @@ export class LogRelay {
     this.#send = send;
   }
 
-  /** Asks the worker; returns a function that ends it. */
+  /** Requests a log from the worker, and returns a function that cancels the request. */
   follow(ask: LogAsk, listener: LogListener): () => void {
     const request = this.#next++;
     const { worker, ...rest } = ask;
@@ -55,7 +55,7 @@ export class LogRelay {
     if (chunk.end) this.#end(chunk.request, chunk.problem);
   }
 
-  /** The worker's session is gone: its followers are told. */
+  /** Ends the requests to a worker whose session has closed. */
   gone(worker: number): void {
     for (const [request, following] of [...this.#following]) {
       if (following.worker === worker) this.#end(request, "the worker's session was cut", true);

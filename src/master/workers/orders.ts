@@ -1,4 +1,4 @@
-// Effects as messages: what a worker is told about its attempts. Pure: state in, messages out.
+// Pure functions that turn `start` effects into messages for a worker.
 
 import { partOf } from "../../core/tasks.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -32,8 +32,8 @@ export function describeJob(job: Job): JobDescriptor {
 }
 
 /**
- * Start messages for one worker, in the order given: each within about 1 MiB of inputs, each with what must be
- * known of the jobs that it names, so that neither side remembers what the other has forgotten.
+ * Builds the start messages for one worker, in order, each with up to about 1 MiB of inputs. Every message
+ * describes the jobs that it names, so neither side depends on what the other remembers.
  */
 export function startMessages(state: State, starts: readonly Started[]): MasterStart[] {
   const messages: MasterStart[] = [];
@@ -63,7 +63,7 @@ export function startMessages(state: State, starts: readonly Started[]): MasterS
   return messages;
 }
 
-/** A start, cut at the borders of parts, with the lines of its inputs. */
+/** Splits a start at part boundaries, and attaches the inputs to each range. */
 function rangesOf(job: Job, start: Started): StartRange[] {
   const ranges: StartRange[] = [];
   const over = start.first + start.count;

@@ -1,5 +1,6 @@
-// How long tasks of a traced job waited: a span for each range that is assigned together, not for each task. Made by
-// the leader, when the assignment is durable; only of first attempts, whose beginning the state knows.
+// Traces how long tasks waited, with one span per range that is assigned together. The leader emits the span
+// once the assignment is durable. Only first attempts are traced, because the state knows when their wait
+// began.
 
 import { partOf } from "../../core/tasks.ts";
 import type { State } from "../../core/state.ts";

@@ -1,15 +1,16 @@
-// What was asked back of workers, and what came back unasked. Hints of this leader: none outlives its term.
+// Tracks recalls, and work that workers returned without one. Nothing here outlives the leader's term.
 //
-//   R1. A worker with an unanswered recall gets no second one, until that is old.
-//   R2. Who gives work back unasked cannot take it now: it leaves and the news of that is late, its spool is full, its
-//       slots fail. Sent at once, the same work would come back at once, each time as two batches. So it rests.
+// - A worker with an unanswered recall gets no second one until the first expires.
+// - A worker that returns work unasked rests for a while. It may be leaving, its spool may be full, or its
+//   slots may be failing. If the work were resent at once it would bounce back, at the cost of two batches
+//   each time.
 
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /** An unanswered recall is forgotten after this. */
 const recallMs = 500;
-/** What comes back within this after a recall was asked for: slots drop it bit by bit. */
+/** Work returned this soon after a recall counts as recalled, because slots release it gradually. */
 const askedMs = 5_000;
 
 export class Recalls {
@@ -22,7 +23,7 @@ export class Recalls {
     this.#clock = clock;
   }
 
-  /** Workers with an unanswered recall (R1). */
+  /** The workers with an unanswered recall. */
   recalling(): ReadonlySet<number> {
     const now = this.#clock.now();
     for (const [worker, since] of this.#open) {
@@ -31,13 +32,13 @@ export class Recalls {
     return new Set(this.#open.keys());
   }
 
-  /** Workers that are given nothing now (R2). */
+  /** The workers that get no tasks for now. */
   resting(): ReadonlySet<number> {
     this.restIsOver();
     return new Set(this.#restsSince.keys());
   }
 
-  /** Whether a worker may be given work again that rested when this was last asked. */
+  /** Whether any worker's rest has ended since the last call. */
   restIsOver(): boolean {
     const { size } = this.#restsSince;
     const now = this.#clock.now();
@@ -59,7 +60,7 @@ export class Recalls {
     this.#restsSince.set(worker, now);
   }
 
-  /** It registers: what it did before says nothing of what it can do now. */
+  /** Gives a worker a fresh start when it registers. */
   forget(worker: number): void {
     this.#open.delete(worker);
     this.#restsSince.delete(worker);

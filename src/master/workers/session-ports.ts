@@ -1,4 +1,4 @@
-// What worker sessions need from outside, and what is known of each.
+// The ports of the worker sessions, and the state of one session.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -12,7 +12,7 @@ import type { WorkerInfo } from "../../protocol/model.ts";
 import type { LoopIdentity } from "../loop/loop-ports.ts";
 import type { Loop } from "../loop/loop.ts";
 
-/** One connection of a worker; frames, acks and pings are below it. */
+/** One connection of a worker. It hides frames, acks and pings. */
 export interface Connection {
   readonly remote: string;
   send(messages: readonly MasterMessage[]): void;
@@ -26,31 +26,31 @@ export interface SessionsPorts {
   readonly journalId: string;
   readonly version: string;
   readonly identity: LoopIdentity;
-  /** W4; the default unless set. */
+  /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
-  /** Dials the worker's own port (W5); false only if that proves that its process has ended. */
+  /** Dials the worker's own port. Reports false only if that proves that its process has exited. */
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
-  /** The brake was put on: these workers fell silent (L8). Once for each brake. */
+  /** Called once per brake (L8), with the workers that went silent. */
   onBraked?(silent: readonly number[]): void;
   onLogChunk(worker: number, chunk: LogChunk): void;
   onWorkerGone(worker: number): void;
 }
 
-/** A connection from its first message on. */
+/** The state of one connection. */
 export interface Session {
   readonly connection: Connection;
   hello: WorkerHello | null;
   worker: number;
   incarnation: string;
   phase: "dialled" | "greeted" | "registering" | "active" | "closed";
-  /** What came behind a registration that is not decided yet. */
+  /** Messages that arrived behind a registration that is not decided yet. */
   readonly early: WorkerMessage[];
   heardAt: number;
 }
 
-/** What is known of a worker beside the state: when it was heard. */
+/** The leader's record of whether a worker is alive. */
 export interface Watch {
   heardAt: number;
   silent: boolean;

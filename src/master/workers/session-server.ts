@@ -20,13 +20,13 @@ export interface SessionServerOptions {
   readonly sessions: Sessions;
   readonly clock: Clock;
   readonly log: Log;
-  /** Results that are stored payloads wait until enough masters have these (A1). */
+  /** A result that is a stored payload waits until enough masters have it. */
   readonly copies: Pick<PayloadCopies, "areSecure" | "secure">;
 }
 
-/** Both sides say something at least this often. */
+/** Both sides send a frame at least this often. */
 const pingMs = 1_000;
-/** Pings without a word from the other side: it is no worker, or gone. A stall here is one ping only. */
+/** The socket is closed after this many unanswered pings. A stall of this process counts as only one. */
 const quietMax = limits.lostAfterMs / pingMs;
 
 export function serveSessions(options: SessionServerOptions): ServeSocket {
@@ -73,7 +73,7 @@ function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: L
   const why = error instanceof Error ? error.message : String(error);
   log.warn("a worker sent what is no frame", { remote: wire.remote, why });
   log.debug("where it failed", { error });
-  // A worker that says what no master takes would say it again.
+  // Refuse explicitly, or the worker would reconnect and send the same message again.
   if (error instanceof MessageError) {
     const message = `This master cannot take what the worker says: ${why}.`;
     wire.send([{ kind: "refuse", code: error.code, message }]);

@@ -1,15 +1,14 @@
-// Worker sessions, as the leader sees them: who is connected, registered, heard, silent, lost.
-// Synchronous, with ports, so that the simulator drives this very code.
+// A master's sessions with workers: hello, registration, orders and reports. The simulator runs this same
+// code.
 //
-// Owns: sessions and their deadlines, orders on their way, hints (started, progress, load).
+// Owns: sessions and their deadlines, the sending of orders, and hints (started, progress, load).
 // Does not own: task state (core/), sockets and frames (session-server.ts).
 //
-//   S1. Orders go only to a session whose registration in this term is complete; what was decided before is
-//       sent again by its reconciliation (W3). So no order is lost, and none depends on luck.
-//   S2. At most one session is bound to a worker: a newer registration of it takes the place of the older.
-//   S3. A worker is lost by a goodbye or a confirmed exit at once (W5), by silence after lostAfter (W4), and
-//       in no other way; a reset alone is not a loss.
-//   S4. After an election every deadline starts anew; a stall of this process is added to all (L7).
+// - Orders go only to a session that has completed its registration in this term. The verdict resends
+//   whatever was decided earlier (W3), so no order is lost.
+// - At most one session is bound to a worker. A newer registration replaces the older one.
+// - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
+// - An election restarts every deadline, and a stall of this process extends them all (L7).
 
 import type { StartedAttempt } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
@@ -36,7 +35,7 @@ import type { Connection, Session, SessionsPorts, Watch } from "./session-ports.
 import { Strangers } from "./strangers.ts";
 import { cancelMessage, drainMessage, registration, verdictMessages } from "./verdict.ts";
 
-/** How often deadlines are looked at; a longer gap than twice this is a stall (L7). */
+/** How often deadlines are checked. A gap of more than twice this is a stall. */
 const tickMs = 250;
 
 export class Sessions {
@@ -67,10 +66,10 @@ export class Sessions {
     for (const { connection } of [...this.#sessions.values()]) connection.close("the master stops");
   }
 
-  // ── what the API asks ──────────────────────────────────────────────────────────────────
+  // ── queries from the API ───────────────────────────────────────────────────────────────
 
   isConnected(state: State, worker: number): boolean {
-    // A standby's sessions are idle (W1): that they stand is all it knows.
+    // A standby's sessions are idle, so it knows only whether it hears the worker.
     if (!this.#ports.loop.leads) return this.hears(state, [worker]).length > 0;
     return this.#bound.get(worker)?.phase === "active";
   }
@@ -91,9 +90,9 @@ export class Sessions {
     return true;
   }
 
-  // ── what masters say ───────────────────────────────────────────────────────────────────
+  // ── events from the loop ───────────────────────────────────────────────────────────────
 
-  /** This master leads from here on: all deadlines start anew, and every worker must register (W1, S4). */
+  /** This master now leads: all deadlines restart, and every worker must register (W1). */
   elected(term: number, state: State): void {
     this.#term = term;
     this.#ports.log.info("this master leads: workers are told", { term });
@@ -111,7 +110,7 @@ export class Sessions {
     }
   }
 
-  /** This master leads no more: its orders end, and the workers register with the next leader. */
+  /** This master no longer leads. It sends no more orders, and workers register with the next leader. */
   deposed(): void {
     for (const worker of this.#bound.keys()) this.#ports.onWorkerGone(worker);
     this.#watches.clear();
@@ -124,20 +123,20 @@ export class Sessions {
     }
   }
 
-  /** Workers keep a session with every master (W1): they are told when the list has changed. */
+  /** Sends workers the new list of masters, because they keep a session with each. */
   mastersChanged(masters: readonly string[]): void {
     for (const { hello, connection } of this.#sessions.values()) {
       if (hello !== null) connection.send([{ kind: "masters", masters }]);
     }
   }
 
-  /** Which of these workers were heard here a moment ago, by whatever session (L8). */
+  /** Returns those of the workers that were recently heard on any session. */
   hears(state: State, workers: readonly number[]): number[] {
     const since = this.#ports.clock.now() - limits.suspectAfterMs;
     return heardSince(since, this.#sessions.values(), state, workers);
   }
 
-  /** Orders of a durable batch, in its order (L1). */
+  /** Sends the orders of a durable batch, in order. */
   perform(state: State, effects: readonly Effect[], recalls: readonly Recall[]): void {
     const starts = new Map<Session, Started[]>();
     for (const effect of effects) {
@@ -166,8 +165,8 @@ export class Sessions {
     start: Started & { readonly worker: number },
   ): void {
     const session = this.#bound.get(start.worker);
-    if (session?.phase !== "active") return; // S1
-    // What is assigned to a worker's new life is not for the session of its old one.
+    if (session?.phase !== "active") return; // the verdict will resend it
+    // Tasks assigned to a new incarnation must not go to the old incarnation's session.
     if (session.incarnation !== state.workers.get(start.worker)?.info.incarnation) return;
     const list = starts.get(session) ?? [];
     list.push(start);
@@ -186,7 +185,7 @@ export class Sessions {
     if (worker) this.sendTo(number, drainMessage(state, worker));
   }
 
-  // ── what workers say ───────────────────────────────────────────────────────────────────
+  // ── messages from workers ──────────────────────────────────────────────────────────────
 
   opened(connection: Connection): void {
     this.#sessions.set(connection, {
@@ -200,7 +199,7 @@ export class Sessions {
     });
   }
 
-  /** Any frame, a ping included, is a sign of life (W4), also while its registration is on its way. */
+  /** Any frame, even a ping or one during registration, is a sign of life. */
   heard(connection: Connection): void {
     const session = this.#sessions.get(connection);
     if (!session) return;
@@ -218,8 +217,8 @@ export class Sessions {
     if (session.hello === null)
       return this.#refuse(session, "bad_request", "The first message must be hello.");
     if (message.kind === "register") return this.#register(session, message);
-    // Whatever else a session says counts only while it is the worker's own and of this term (S2). What comes
-    // behind a registration waits for it: a report that was dropped would be taken for recorded later.
+    // Other messages count only on the worker's bound session. Those that follow a registration wait for it,
+    // because a dropped report would later be mistaken for recorded.
     if (session.worker === 0 || this.#bound.get(session.worker) !== session) {
       if (session.phase === "registering") session.early.push(message);
       return;
@@ -263,7 +262,7 @@ export class Sessions {
 
   // ── registration ───────────────────────────────────────────────────────────────────────
 
-  /** Registration, then its reports, then the verdict: one after the other through the loop (W2). */
+  /** Passes the registration, its reports and the verdict through the loop, in that order (W2). */
   #register(session: Session, message: WorkerRegister): void {
     const { loop } = this.#ports;
     if (!loop.leads || message.term !== this.#term) return;
@@ -278,7 +277,7 @@ export class Sessions {
     const started = this.#hints.startedBy(known);
     const { info, reports } = message;
     const request = { ...registration(message), otherAnswers, started };
-    // Its life before may be lost with it.
+    // The registration may also declare the previous incarnation lost.
     const least = 1_024 + loop.peek((state) => lossBytes(state, known, info.incarnation));
     const bytes = request.ends.reduce((sum, block) => sum + block.bytes.length, least);
     loop.request(request, bytes, (answer) => {
@@ -296,7 +295,7 @@ export class Sessions {
     });
   }
 
-  /** A life that ended meanwhile was registered last, its word came late: the one that is here registers anew. */
+  /** A dead incarnation's late registration may have displaced the live one, which must register again. */
   #ousted({ id, incarnation }: WorkerRegister["info"]): void {
     const session = this.#bound.get(
       this.#ports.loop.peek((state) => numberOf(state, id, incarnation)),
@@ -324,7 +323,7 @@ export class Sessions {
     const { worker, incarnation } = session;
     const request = { kind: "settleHeld", worker, incarnation, held: message.held } as const;
     loop.request(request, 64, (answer) => {
-      // What could not be decided now is said anew by the next registration.
+      // After a refusal, the worker's next registration repeats the information.
       if (!answer.ok) {
         if (answer.code !== "not_leading") session.connection.close(answer.message);
         return;
@@ -350,12 +349,12 @@ export class Sessions {
   #report(session: Session, report: WorkerReport): void {
     const { worker, incarnation } = session;
     const { n, blocks, returned } = report;
-    // What comes with a registration an earlier leader may have asked for.
+    // Work that is returned with a registration may have been recalled by an earlier leader.
     if (returned.length > 0 && session.phase === "active") this.recalls.returned(worker);
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 64);
     const request = { kind: "report", worker, incarnation, n, blocks, returned } as const;
     this.#ports.loop.request(request, bytes, (answer) => {
-      // `recorded` follows from the entry; after a term the worker says it all again to who leads next.
+      // The entry's effect sends `recorded`. If the term has ended, the worker reports to the next leader.
       if (answer.ok || answer.code === "not_leading") return;
       this.#ports.log.warn("a report was not taken", { worker, n, why: answer.message });
       session.connection.close(answer.message);
@@ -367,7 +366,7 @@ export class Sessions {
     if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
   }
 
-  /** Its own wish: no leader takes it back, and its next life may be sent work. */
+  /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */
   #leaves({ worker, incarnation }: Session, deadlineMs: number): void {
     const wish = { deadlineMs, exit: true, undo: false };
     this.#ports.loop.request({ kind: "drain", worker, incarnation, ...wish }, 64, () => {});
@@ -428,7 +427,7 @@ export class Sessions {
       this.#confirmExit(worker, known.incarnation, "no session of it was left");
     }
     if (silence < limits.suspectAfterMs) {
-      // It was heard while the news of its silence was still on its way, or that of its return was lost.
+      // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.
       if (known.state === "suspect" && !watch.silent)
         this.#news(worker, known.incarnation, "heard");
     } else if (silence > (this.#ports.lostAfterMs ?? limits.lostAfterMs)) {
@@ -444,7 +443,7 @@ export class Sessions {
     this.#ports.loop.request({ kind: "workerNews", worker, incarnation, news }, 64, () => {});
   }
 
-  /** W5: the session is cut; if the worker's own port refuses too, its process has ended. */
+  /** If a worker has no session and its own port refuses too, its process has exited. */
   #confirmExit(worker: number, incarnation: string, reason: string): void {
     const info = this.#ports.loop.peek((state) => state.workers.get(worker)?.info);
     const watch = this.#watches.get(worker);

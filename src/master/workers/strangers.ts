@@ -1,10 +1,11 @@
-// Workers that have seen more of this cluster than its journal contains: an older copy of the data was put back. Under
-// the numbers that such a worker knows other jobs may run by now, so what it holds and reports is of no use here.
+// Turns away "strangers": workers that have seen more than the journal contains, because an older copy of the
+// data was restored. Their job numbers may now belong to other jobs, so their attempts and reports are
+// useless.
 //
-//   Q1. Nobody is turned away on the word of this master's memory alone: a leader that was deposed, and does not know it
-//       yet, lacks batches too. The journal is asked first whether this master still leads.
-//   Q2. A worker that is turned away begins anew by itself (src/worker/lives.ts). One of an older version cannot: it is
-//       told what ends it, and says so to whoever runs it.
+// - The journal must first confirm that this master still leads, because a leader that was deposed without
+//   noticing also lacks batches.
+// - A refused worker starts a new incarnation by itself. A worker of an older version cannot, so it gets a
+//   refusal that makes it exit with a message for its operator.
 
 import { containsPosition } from "../../core/elections.ts";
 import { isUnheardOf } from "../../core/unheard-of.ts";
@@ -21,7 +22,7 @@ export class Strangers {
     this.#gate = new ReadGate(ports);
   }
 
-  /** Tells a worker to register. A stranger may know a higher term than this one, and would not hear it. */
+  /** Tells a worker to register. A stranger is refused now, because it may ignore this term as too low. */
   lead(session: Session, term: number): void {
     const { position, term: taken = 0 } = session.hello ?? {};
     const { loop } = this.#ports;
@@ -30,7 +31,7 @@ export class Strangers {
     session.connection.send([{ kind: "lead", term }]);
   }
 
-  /** Asked before a registration is decided: nothing of a stranger's may be taken for this journal's. */
+  /** Refuses a stranger's registration before any of it is decided. Returns true if it did. */
   registers(session: Session, said: WorkerRegister): boolean {
     const { position } = said;
     const isStrange = this.#ports.loop.peek((state) =>
@@ -44,7 +45,7 @@ export class Strangers {
     const { connection, hello } = session;
     this.#gate.ready({ strong: true }, (not) => {
       if (session.phase === "closed") return;
-      // Whoever leads is asked by the worker's next session.
+      // The worker reconnects, and the actual leader decides.
       if (not) return connection.close("this master does not know whether it leads");
       const worker = hello?.id ?? "";
       const what = "An older copy of this cluster's data was put back";

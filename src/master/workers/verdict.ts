@@ -1,4 +1,4 @@
-// The full answer to a registration (W2), as messages. Pure: state in, messages out.
+// Pure functions that build the full answer to a registration (W2).
 
 import { positionOf } from "../../core/elections.ts";
 import { forgotten, reconcile } from "../../core/reconcile.ts";
@@ -26,20 +26,20 @@ export function verdictMessages(
   const from = position ? { position } : {};
   return [
     { kind: "verdict", term: state.term, kill, recorded: worker.reports, ...from },
-    // Whatever it is: a drain may have been taken back while nobody could tell the worker.
+    // Always sent, because a drain may have been undone while the worker was disconnected.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),
     ...startMessages(state, resend),
   ];
 }
 
-/** What of a registration is to be decided first; its reports come after it. */
+/** The request that is decided first for a registration. Its reports follow separately. */
 export function registration({ info, reports, recorded, leaving }: WorkerRegister) {
   const ends = firstBlocks(reports, limits.partBytesMax);
   return { kind: "register", info, ends, recorded, ...(leaving ? { leaving } : {}) } as const;
 }
 
-/** Blocks of the first reports, about so many bytes in all: what one decision can take beside others. */
+/** The first blocks of the reports, up to a size that fits in a batch beside other decisions. */
 function firstBlocks(reports: readonly WorkerReport[], bytesMax: number): OutcomeBlock[] {
   const blocks: OutcomeBlock[] = [];
   let bytes = 0;
@@ -66,8 +66,8 @@ export function cancelMessage(
 }
 
 /**
- * Attempts that hold amounts here for a task that has ended, and that the worker does not hold: they ended
- * between its registration and this answer. It is asked to end them, and its answer frees the amounts (K6).
+ * Cancels attempts that still hold resources for an ended task but that the worker did not list. Their task
+ * ended between the registration and this verdict. The worker's reply frees the resources (K6).
  */
 function cancelMessages(
   state: State,

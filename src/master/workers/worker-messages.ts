@@ -1,11 +1,11 @@
-// What a worker's session may say, checked once at the edge: behind it every message has its shape, names are
-// names and numbers are whole. What a broken worker sends never reaches a decision, nor the journal.
+// Validates a worker's messages at the edge, so that nothing from a broken worker reaches a decision or the
+// journal.
 //
-//   E1. One session is one life of one worker: what registers is what said hello.
-//   E2. A range is as large as a worker can hold, so that no loop over its tasks is a stall.
-//   E3. A block of outcomes decodes, and its reasons are known: the journal keeps it as it came (W11).
-//   E4. What is wrong is a refusal, since the worker would say it again; words for people that are merely too
-//       long are cut.
+// - A session belongs to one incarnation of one worker: the registration must match the hello.
+// - Ranges are limited to what a worker can hold, so that looping over their tasks cannot stall the master.
+// - A block of outcomes must decode and use known reasons, because the journal stores it verbatim (W11).
+// - An invalid message causes a refusal, because the worker would send it again. Human-readable text that is
+//   merely too long is truncated.
 
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
 import { hashPattern, namePattern } from "../../protocol/ids.ts";
@@ -45,7 +45,7 @@ const reasonCodes: ReadonlySet<number> = new Set(Object.values(endReasons).map((
 export class WorkerMessages {
   #life: Life | undefined;
 
-  /** The messages of a frame. @throws MessageError */
+  /** Validates the messages of one frame. @throws MessageError */
   check(messages: readonly unknown[]): readonly WorkerMessage[] {
     for (const message of messages) this.#message(fields(message, "a message"));
     return (messages as readonly WorkerMessage[]).map(shortened);
@@ -103,7 +103,7 @@ export class WorkerMessages {
   }
 }
 
-/** Older workers do not say it, new ones have none. */
+/** Older versions omit the position, and a fresh worker sends null. */
 function checkPosition({ position }: Fields): void {
   if (position === undefined || position === null) return;
   const said = fields(position, "position");
@@ -149,7 +149,6 @@ function checkReport(report: Fields): void {
   checkRanges(list(report, "returned"), "returned");
 }
 
-/** E3. */
 function checkBlock(block: Fields): void {
   whole(block, "job");
   if (block["payloads"] !== undefined) {
@@ -208,7 +207,6 @@ function checkLogChunk(chunk: Fields): void {
   if (problem !== undefined) text(chunk, "problem", Infinity);
 }
 
-/** E2. */
 function checkRanges(ranges: readonly unknown[], name: string): void {
   let tasks = 0;
   for (const range of ranges) {
@@ -221,7 +219,7 @@ function checkRanges(ranges: readonly unknown[], name: string): void {
   if (tasks > rangeTasksMax) throw new MessageError(`${name} names ${tasks} tasks`);
 }
 
-/** E4. */
+/** Truncates human-readable text. */
 function shortened(message: WorkerMessage): WorkerMessage {
   if (message.kind === "goodbye") return { ...message, reason: cut(message.reason, textMax) };
   if (message.kind === "logChunk" && message.problem !== undefined) {
@@ -236,7 +234,7 @@ function shortened(message: WorkerMessage): WorkerMessage {
   return { ...message, tasks, load: shortenedLoad(message.load) };
 }
 
-/** More than so many results that wait tell nobody more. */
+/** Listing more waiting results than this would add no information. */
 const unstoredMax = 20;
 
 function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLoad {
