@@ -3,18 +3,15 @@ import { expect, test } from "vitest";
 import type { AttemptRange } from "../protocol/messages.ts";
 import { endsIn, jobOf, namesIn, rangeOf, startOf, World } from "./agent.fixture.ts";
 
-// A leader that keeps the rules (W2–W4) and an agent over lossy sessions and moody slots. The
-// leader's books are the oracle: what it gave must start at most once, end exactly once, and be
-// named completely.
+// Runs an agent against a correct leader, with lossy sessions and unreliable slots. The leader's records are
+// the oracle: every assigned attempt must start at most once, end exactly once, and appear in registrations.
 
 const jobs = [jobOf(1), jobOf(2, { cpu: 2_000 }), jobOf(3, { cpu: 500, memory: 1_000 })];
 const capacity = { cpu: 3_000, memory: 2_000 };
 
 class Leader {
   readonly world = new World({ amounts: capacity, slotsMax: 8 });
-  /**
-   * Attempts assigned to this worker whose end is not recorded; true when a start was delivered.
-   */
+  /** Attempts assigned to this worker whose outcome is not recorded. */
   readonly open = new Map<string, AttemptRange>();
   readonly outcomes = new Map<string, number>();
   readonly returned = new Map<string, number>();
@@ -42,7 +39,7 @@ class Leader {
     return this.world.agent.leader === this.session && this.session > 0;
   }
 
-  /** Books the registration and re-sends, as the same attempts, what it does not name (W3). */
+  /** Processes the registration and resends the attempts it does not list, with the same numbers. */
   #judge(kills: boolean): void {
     const register = this.world.registrations().at(-1);
     if (!register) throw new Error("no registration");
@@ -88,7 +85,7 @@ class Leader {
     this.world.tell(this.session, { kind: "drain", term: this.term, ...order });
   }
 
-  /** Sends an open attempt again, as a leader may that is unsure. */
+  /** Resends an open attempt, as a leader may when it is unsure. */
   resend(pick: number): void {
     const range = [...this.open.values()][pick % Math.max(1, this.open.size)];
     if (range && this.connected) this.#sendStart(range);
@@ -104,7 +101,7 @@ class Leader {
     else world.tell(session, startOf(term - 1, jobs, rangeOf(1, 1_000_000 + pick, 1)));
   }
 
-  /** Reads what came and records some of it, or nothing when the journal is slow. */
+  /** Reads the received reports and records some of them, or none if the journal is slow. */
   record(some: boolean): void {
     if (!this.connected) return;
     const news = this.world.sent.slice(this.#read);

@@ -1,5 +1,4 @@
-// A clock, slots, a spool and a leader's pen, for tests of the agent. Nothing here knows a real
-// process.
+// A fake clock, slots, spool, and leader messages for testing the agent without real processes.
 
 import { HandClock } from "../lib/hand-clock.fixture.ts";
 import { silentLog } from "../lib/log.ts";
@@ -25,10 +24,7 @@ interface Queued extends SlotAttempt {
   cancelCode?: number;
 }
 
-/**
- * Does what it is told only when the test says so; asks are answered a moment later, as by a
- * process.
- */
+/** A slot that the test drives step by step. Like a real process, it responds to requests asynchronously. */
 export class FakeSlot implements ReusableSlot {
   readonly pid = undefined;
   readonly id: number;
@@ -87,7 +83,7 @@ export class FakeSlot implements ReusableSlot {
     if (items.length > 0) this.#handlers.onOutcomes(items);
   }
 
-  /** Ends what runs in just this way. */
+  /** Ends the running attempt with this outcome. */
   end(item: OutcomeItem): void {
     this.running = undefined;
     this.#handlers.onOutcomes([item]);
@@ -142,13 +138,13 @@ export class FakeSlot implements ReusableSlot {
   }
 }
 
-/** What the leader has is what the test says; it is asked at once and answers when told to. */
+/** The test decides which payloads the leader has and when uploads finish. */
 export class FakeResults implements ResultKeeper {
   bytes = 0;
   session: number | undefined;
   readonly had = new Set<string>();
   readonly forgotten: string[] = [];
-  /** Asked for on this session, in order. */
+  /** The hashes requested on this session, in order. */
   asked: string[] = [];
   #waiting: { hashes: readonly string[]; done: () => void }[] = [];
 
@@ -177,7 +173,7 @@ export class FakeResults implements ResultKeeper {
     this.forgotten.push(...hashes);
   }
 
-  /** The leader of this session has it now. */
+  /** Marks a payload as stored with this session's leader. */
   brought(hash: string): void {
     this.had.add(hash);
     const ready = this.#waiting.filter(({ hashes }) => this.areHad(hashes));
@@ -257,7 +253,7 @@ export class World {
     this.agent.receive(session, messages);
   }
 
-  /** Lets all that is due within a few milliseconds happen; slots become ready. */
+  /** Advances the clock a few milliseconds and makes slots ready. */
   turn(): void {
     for (let i = 0; i < 3; i++) {
       this.clock.pass(2);

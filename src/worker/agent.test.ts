@@ -639,7 +639,7 @@ test("a worker that can start nothing says so first, gives back what has not sta
   world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 5, 1)));
   world.turn();
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toContain("1/5#1");
-  // What runs there runs on.
+  // The running attempt continues.
   world.slots[0]?.finish();
   world.agent.ails(false);
   world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 7, 1)));

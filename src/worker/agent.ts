@@ -1,22 +1,14 @@
-// The worker's brain: a synchronous state machine that listens to masters and drives slots.
+// The worker's state machine. It takes orders from the leader, drives slots, and reports outcomes. It is
+// synchronous and has no clock of its own, so the simulator runs this same code.
 //
-// Owns: terms, which session is listened to, registration, orders, when to pump. Does not own:
-// sockets (session.ts), which slot runs what (lanes.ts), numbered reports (reports.ts), when they go
-// (outbox.ts), leaving (leaving.ts). It has no promises and no clock of its own, so that the simulator runs this very
-// code.
-//
-//   B1. Orders are taken from one session only: that of the leader with the highest term seen, and
-//       only stamped with exactly that term. When a term is taken, every other session stops being
-//       an order stream before the registration is composed (W2).
-//   B2. Known attempts = held (queued, or on a lane) + ended in a report that is not recorded. A
-//       registration names exactly these, so a leader re-sends exactly what never arrived (W3).
-//   B3. An attempt that is known is not taken again: it starts at most once here (jobs.ts says why
-//       a recorded one cannot come back).
-//   B4. Every attempt taken ends in exactly one place of one report: an outcome, or returned.
-//       Reports are numbered without gaps and kept until recorded (W6).
-//   B5. What is in use never exceeds the amounts; orders start strictly in the order sent
-//       (lanes.ts).
-//   B6. Nothing is killed or given back because masters are away.
+// - One order stream: the agent obeys only the session of the leader with the highest term, and only orders
+//   stamped with exactly that term (W2).
+// - An attempt is known while it is held (queued or on a lane) or is in an unrecorded report. A registration
+//   lists exactly the known attempts, so the leader resends exactly those that never arrived.
+// - A known attempt is never accepted again, so it starts at most once here. jobs.ts explains why a recorded
+//   attempt cannot come back.
+// - Every accepted attempt appears in exactly one report, either as an outcome or as returned.
+// - The agent never kills or returns work just because the masters are unreachable.
 
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
@@ -57,13 +49,13 @@ export interface AgentPorts {
   readonly resolveInput: ResolveInput;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
-  /** Ends a session whose master said what makes no sense: it is dialled again, and registers. */
+  /** Closes a session after an invalid order. The worker then reconnects and registers again. */
   readonly close: (session: SessionNumber, reason: string) => void;
-  /** Calls back once, soon, after what waits now: reports of one turn travel together. */
+  /** Calls `fire` after the pending events, so that the outcomes of one turn share a report. */
   readonly defer: (fire: () => void) => void;
   readonly position: () => JournalPosition | null;
   readonly machine: () => Omit<WorkerLoad, "slots" | "slotsBusy" | "spoolBytes">;
-  /** Nothing runs here any more and nothing will: the worker may end. */
+  /** Called when the agent has finished and the worker may exit. */
   readonly onExit: (reason: string) => void;
 }
 
@@ -150,7 +142,7 @@ export class Agent {
     });
   }
 
-  /** Whether an attempt is here and has not ended; it may wait for its turn, or for a slot that starts. */
+  /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */
   holds(job: JobId, task: number, attempt: number): boolean {
     const held = new RangeList();
     this.#orders.ranges(held);
@@ -164,7 +156,7 @@ export class Agent {
 
   // ── sessions and terms ─────────────────────────────────────────────────────────────────
 
-  /** The connection is gone. Work goes on (B6). */
+  /** Handles a lost connection. Running work continues. */
   closed(session: SessionNumber): void {
     if (session !== this.#leader) return;
     this.#leader = undefined;
@@ -173,7 +165,7 @@ export class Agent {
     this.#leaving.check();
   }
 
-  /** One frame's messages, in order. */
+  /** Handles the messages of one frame, in order. */
   receive(session: SessionNumber, messages: readonly MasterMessage[]): void {
     if (this.#ended) return;
     try {
@@ -220,8 +212,8 @@ export class Agent {
     // One term has one leader, so in the same term a higher number is that master's newer
     // connection.
     if (term === this.#term && this.#leader !== undefined && session <= this.#leader) return;
-    // The order matters (B1): after this line no other session's order is taken, so what the
-    // registration names stays true until the new leader's answer.
+    // Switch sessions before registering. From here on, orders from other sessions are ignored, so the
+    // registration stays accurate until the new leader responds.
     this.#leader = session;
     this.#term = term;
     this.#hints.end();
@@ -233,7 +225,7 @@ export class Agent {
     const started = new RangeList();
     this.#orders.ranges(held);
     this.#lanes.ranges(held, started);
-    // Named as held, or the leader would send them again; their ends follow.
+    // Attempts whose reports follow later are listed as held. Otherwise the leader would resend them.
     for (const n of behind) this.#reports.endsOf(n, held);
     return {
       kind: "register",
@@ -279,7 +271,7 @@ export class Agent {
     for (const descriptor of jobs) this.#jobs.describe(descriptor);
     for (const range of ranges) {
       const job = this.#jobs.get(range.job);
-      // On a new session the leader says again what a worker must know of a job.
+      // The leader describes each job again on every new session.
       if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
       const refusal = this.#refusal(job);
       const known = this.#jobs.known(job.number);
@@ -289,7 +281,7 @@ export class Agent {
     }
   }
 
-  /** Why nothing of this job is taken now. */
+  /** Why this job's attempts cannot be accepted now, or undefined if they can. */
   #refusal(job: Job): string | undefined {
     if (this.#leaving.rests) return "nothing is started here now";
     if (this.#reports.full) return "too many outcomes wait to be recorded";
@@ -316,9 +308,9 @@ export class Agent {
   }
 
   /**
-   * Ends what is held of a range. What has ended already is in a report on its way. What is not
-   * known never came and never will, which an order to cancel wants to hear (K6), but a verdict
-   * does not.
+   * Cancels the held attempts of a range. Attempts that have already ended are in a report. An unknown
+   * attempt never arrived and never will. A cancel order needs an outcome for it, to release its resources,
+   * but a verdict does not.
    */
   #cancel(range: AttemptRange, code: number, answerUnknown: boolean): void {
     const job = this.#jobs.get(range.job);
@@ -363,36 +355,34 @@ export class Agent {
 
   // ── leaving ────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * The worker's own wish to leave (a signal): like a leader's drain, and with masters away too.
-   */
+  /** Starts a drain at the worker's own request (a signal). This also works without a leader. */
   leave(reason: string, deadlineMs: number): void {
     this.#leaving.begin({ exit: true, own: true, deadlineMs, reason });
     this.#sayLeaving();
     this.#turnSoon();
   }
 
-  /** Before the report of what it gives back: decided later, that would be sent here again. */
+  /** Must precede the report of returned attempts. Otherwise the leader would assign them here again. */
   #sayLeaving(): void {
     const { own } = this.#leaving;
-    const session = this.#outbox.registered; // else the registration says it
+    const session = this.#outbox.registered; // if undefined, the registration carries this
     if (own && session !== undefined) this.#ports.send(session, [{ kind: "leaving", ...own }]);
   }
 
-  /** It can start nothing, or can again: its leader hears why before anything comes back. */
+  /** Sets whether the worker is unable to start slots. The leader learns why before work is returned. */
   ails(on: boolean): void {
     this.#hints.tell();
     this.#leaving.ails(on);
     this.#turnSoon();
   }
 
-  /** Ends everything soon: what runs is killed, reported as drained, and starts elsewhere. */
+  /** Kills running attempts and leaves. They are reported as drained and restart elsewhere. */
   stop(): void {
     this.leave("stopped", 0);
     this.#lanes.cancelAll(endReasons.drained.code, true);
   }
 
-  /** Ends now: reports are spooled and `onExit` is called, whatever still runs. */
+  /** Spools the reports and calls `onExit` immediately, even if attempts are still running. */
   end(): void {
     this.#leaving.end();
   }
@@ -401,7 +391,7 @@ export class Agent {
     if (on) this.#leaving.begin({ exit, own: false, deadlineMs, reason: "drained" });
     else {
       this.#leaving.off();
-      this.#sayLeaving(); // its own wish nobody takes back
+      this.#sayLeaving(); // the leader cannot cancel the worker's own drain
     }
     this.#turnSoon();
   }
@@ -422,7 +412,7 @@ export class Agent {
     this.#ports.onExit(reason);
   }
 
-  /** Tells the leader that nothing runs here any more: late, when slots had to be killed. */
+  /** Tells the leader that nothing runs here anymore. If slots must be killed, call this afterward. */
   goodbye(reason: string): void {
     if (this.#saidGoodbye || this.#leader === undefined) return;
     this.#saidGoodbye = true;
@@ -436,11 +426,11 @@ export class Agent {
   }
 
   /**
-   * What slots say is acted upon once a turn, not inside their callbacks: reports travel together,
-   * and a slot that dies has said so before it could be given more.
+   * Schedules a turn. The agent acts on slot events once per turn instead of inside their callbacks, so
+   * reports are batched and a dying slot is noticed before it gets more work.
    */
   #turnSoon(): void {
-    // What is killed at the end did not fail: the goodbye says that it is lost.
+    // Attempts killed during shutdown did not fail. The goodbye marks them as lost.
     if (this.#turning || this.#ended) return;
     this.#turning = true;
     this.#ports.defer(() => {
@@ -464,7 +454,7 @@ export class Agent {
     return this.#term;
   }
 
-  /** The session that is listened to. */
+  /** The session whose orders the agent obeys. */
   get leader(): SessionNumber | undefined {
     return this.#leader;
   }
@@ -473,17 +463,17 @@ export class Agent {
     return this.#leaving.draining;
   }
 
-  /** Attempts here that have not ended. */
+  /** The number of attempts here that have not ended. */
   get held(): number {
     return this.#orders.size + this.#lanes.count;
   }
 
-  /** Attempts held, or ended and not recorded (B2). */
+  /** The number of attempts that are held, or have ended but are not recorded. */
   get known(): number {
     return this.#jobs.count;
   }
 
-  /** Bundles that what is known may need. */
+  /** The bundles that known attempts may need. */
   get bundles(): ReadonlySet<string> {
     return this.#jobs.bundles();
   }

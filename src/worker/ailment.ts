@@ -1,8 +1,8 @@
-// Why a slot could not start, as people say it: alike for every slot, though each has a folder and a process of its own.
+// Explains why a slot could not start. The text omits the slot's folder, so it is the same for every slot.
 
 const textMax = 200;
 
-/** To follow "it can start nothing now: ". */
+/** Returns a phrase that can follow a colon in a message. */
 export function ailmentOf(reason: string): string {
   const [, node] = /spawn (\/.*) ENOENT/.exec(reason) ?? [];
   if (node !== undefined)

@@ -1,8 +1,8 @@
-// What this worker has and what is in use, in thousandths.
+// Tracks this worker's resources and how much of them is in use, in thousandths.
 //
-// `used` is held by slots with attempts; it never exceeds the capacity. `warm` is what idle slots
-// would need: it reserves nothing, but idle slots are stopped before used + warm grows past the
-// capacity, since an idle process keeps its memory.
+// `used` counts slots that have attempts and never exceeds the capacity. `warm` counts idle slots and
+// reserves nothing. An idle process still holds memory, so idle slots are stopped before used + warm exceeds
+// the capacity.
 
 import type { Amounts } from "../protocol/model.ts";
 
@@ -31,7 +31,7 @@ export class Room {
     return undefined;
   }
 
-  /** How many fit at once when nothing else runs, at most `max`. */
+  /** How many attempts with these needs fit on an empty worker, at most `max`. */
   copies(needs: NeedList, max: number): number {
     let copies = max;
     for (const [name, amount] of needs) {
@@ -46,7 +46,7 @@ export class Room {
     );
   }
 
-  /** Whether they fit without stopping an idle slot. */
+  /** Whether the needs fit without stopping an idle slot. */
   fitsBesideWarm(needs: NeedList): boolean {
     return needs.every(
       ([name, amount]) =>

@@ -1,14 +1,14 @@
-// An attempt on its way through a slot. Made once per attempt and in one shape: at 100,000 a second
-// a copy by spread costs more than all the rest of the agent.
+// An attempt assigned to a slot. It is created once and always has the same shape: at 100,000 attempts per
+// second, copying it with a spread would cost more than the rest of the agent.
 
 import type { SlotAttempt } from "./executor.ts";
 
 export interface Assigned extends SlotAttempt {
-  /** The slot said that it runs. */
+  /** The slot reported that the attempt is running. */
   started: boolean;
-  /** It was asked back by the leader: if the slot drops it, it is returned, not queued again. */
+  /** If the slot drops the attempt, it returns to the leader instead of the queue. */
   recalled: boolean;
-  /** The leader wants it ended, for this reason. */
+  /** The end reason, once the attempt has been cancelled. */
   cancelCode: number | undefined;
 }
 

@@ -1,5 +1,5 @@
-// Bundles of user code on this worker's disk, by hash. Fetched once, verified, then loaded by
-// slots. A file's time of change says when it was last asked for.
+// Caches bundles of user code on the worker's disk, by hash. Each is fetched and verified once. A file's
+// modification time records its last use.
 
 import { createHash } from "node:crypto";
 import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
@@ -19,14 +19,14 @@ export interface BundlesOptions {
 
 export class Bundles {
   readonly #o: BundlesOptions;
-  /** Ready or on their way. A failure is forgotten, so that the next slot tries again. */
+  /** Finished and pending fetches. A failed fetch is removed so that the next slot retries. */
   readonly #paths = new Map<PayloadHash, Promise<string>>();
 
   constructor(options: BundlesOptions) {
     this.#o = options;
   }
 
-  /** The path of a bundle's module, once it is there; rejects when the cluster does not have it. */
+  /** Resolves with the path of a bundle's module. Rejects if the cluster does not have the bundle. */
   path(hash: PayloadHash): Promise<string> {
     if (!hashPattern.test(hash)) {
       return Promise.reject(new SkeinError("bad_request", `${hash} is no hash`));
@@ -41,8 +41,8 @@ export class Bundles {
   }
 
   /**
-   * Removes what nobody has asked for in a long time, drafts of a crash included. At once, so that nobody is told a path
-   * whose file then goes.
+   * Removes bundles that have not been used for a long time, including drafts left by a crash. This is
+   * synchronous so that `path` cannot return a file that is about to be removed.
    */
   removeUnused(needed: ReadonlySet<PayloadHash>, wall: number): void {
     const { folder } = this.#o;
@@ -88,7 +88,7 @@ function touch(file: string): void {
   try {
     utimesSync(file, now, now);
   } catch {
-    // It is not there yet, or the disk is read-only: then nothing is removed either.
+    // The file does not exist yet, or the disk is read-only. Either way it cannot be removed.
   }
 }
 

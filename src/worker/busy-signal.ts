@@ -1,4 +1,4 @@
-// Signals that hundreds of requests listen to at once. Node takes more than ten listeners for a leak and warns.
+// Abort controllers shared by hundreds of requests. By default, Node warns of a leak above ten listeners.
 
 import { setMaxListeners } from "node:events";
 import { linkAbortController } from "../lib/abort.ts";

@@ -1,4 +1,4 @@
-// What a worker is told at its start, checked before anything is opened: a master would refuse it later, and for good.
+// Validates a worker's options before anything is opened. Otherwise masters would reject them later.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";

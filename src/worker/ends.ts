@@ -1,5 +1,4 @@
-// Outcomes that the worker itself makes: of attempts that never reached a slot, or whose slot is
-// gone.
+// Outcomes that the worker creates for attempts that never reached a slot, or whose slot is gone.
 
 import { endReason, type TaskError } from "../protocol/model.ts";
 import type { OutcomeItem } from "../protocol/outcome-block.ts";
@@ -9,7 +8,7 @@ export interface AttemptKey {
   readonly attempt: number;
 }
 
-/** The end of an attempt with no result: `message` says more than its reason's own text. */
+/** Creates an outcome without a result. `message` replaces the end reason's default text. */
 export function endItem(
   { task, attempt }: AttemptKey,
   code: number,

@@ -1,14 +1,13 @@
-// The contract between the agent (which decides what runs when) and a slot (which runs it).
+// The contract between the agent, which decides what runs when, and the slots, which run it.
 //
-// A slot is a child process that runs attempts one after the other. The agent gives it attempts, a few or
-// many ahead; the slot reports ends in batches. All of it is callbacks on the worker's one thread, without
-// promises, so that the agent can be driven by the simulator with slots of its own.
+// A slot is a child process that runs attempts one at a time. The agent queues attempts on it, and the slot
+// reports outcomes in batches. The contract uses callbacks instead of promises, so the simulator can drive
+// the agent with fake slots.
 //
-//   X1. Every attempt that was given ends in exactly one of: an outcome, or a drop.
-//   X2. A slot that died reports outcomes for what ran (crashed, out of memory …) and drops for the rest,
-//       and then `exit`, once. It is never given anything after that.
-//   X3. Nothing a slot started outlives it: its process group is killed when it ends, and when the worker
-//       dies (W7).
+// - Every attempt given to a slot ends in exactly one outcome or one drop.
+// - A slot that dies reports an outcome for the running attempt, drops the rest, and then calls `onExit`
+//   once. It is given nothing after that.
+// - No process outlives its slot. The process group is killed when the slot exits or the worker dies (W7).
 
 import type { OutcomeItem } from "../protocol/outcome-block.ts";
 import type { JobDescriptor } from "../protocol/messages.ts";
@@ -22,13 +21,13 @@ export interface SlotAttempt {
 }
 
 export interface SlotHandlers {
-  /** Ready for attempts; setup(ctx) runs with the first one. */
+  /** The slot can take attempts. `setup(ctx)` runs with the first one. */
   readonly onReady: () => void;
-  /** Ends, in the order they happened. A value is JSON, or a stored payload when `storedBit` is set. */
+  /** Outcomes, in order of completion. A value is JSON, or a stored payload if `storedBit` is set. */
   readonly onOutcomes: (items: readonly OutcomeItem[]) => void;
-  /** Attempts that were given, never started and never will here. */
+  /** Attempts that the slot gives back without starting them. */
   readonly onDropped: (attempts: readonly { task: number; attempt: number }[]) => void;
-  /** The attempt that runs now; at most one notice every 50 ms, so short tasks go by unseen. */
+  /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (task: number, attempt: number) => void;
   readonly onProgress: (task: number, attempt: number, percent: number, message?: string) => void;
   readonly onExit: (reason: string) => void;
@@ -39,14 +38,14 @@ export interface Slot {
   readonly pid: number | undefined;
   /** Queues attempts behind those already given. */
   give(attempts: readonly SlotAttempt[]): void;
-  /** Drops up to `count` attempts that have not started, the last given first; answers by onDropped. */
+  /** Drops up to `count` unstarted attempts, newest first. The response comes through `onDropped`. */
   drop(count: number): void;
   /**
-   * Ends one attempt: a waiting one is reported with `code` unstarted; a running one gets ctx.signal (a
-   * command gets SIGTERM), and after `graceMs` the group is killed.
+   * Cancels one attempt. A waiting attempt ends with `code`. For a running attempt, `ctx.signal` is aborted
+   * (a command gets SIGTERM), and the process group is killed after `graceMs`.
    */
   cancel(task: number, attempt: number, code: number, graceMs: number): void;
-  /** Ends when idle (`force`: now, killing what runs); onExit follows. */
+  /** Exits once idle, or immediately with `force`, which kills the running attempt. `onExit` follows. */
   stop(force: boolean): void;
 }
 

@@ -1,18 +1,18 @@
-// The worker's own port: it accepts and closes. When it refuses, this process is gone (W5).
+// A port that accepts connections and closes them. A refused connection proves that the worker exited (W5).
 
 import { createServer } from "node:net";
 import { once } from "node:events";
 
 export interface ExitPort extends AsyncDisposable {
-  /** host:port, as seen from this machine: masters ask only if it is theirs too (`WorkerInfo.network`). */
+  /** The local host:port. Only masters on the same network probe it (`WorkerInfo.network`). */
   readonly address: string;
 }
 
-/** Listens on `host` until it is disposed, the last thing of a worker to be. */
+/** Listens on `host` until disposed. The worker disposes it last. */
 export async function openExitPort(host: string): Promise<ExitPort> {
   const server = createServer((socket) => {
     socket.on("error", () => {
-      // The other side has what it wanted to know.
+      // The peer only needed to connect.
     });
     socket.destroy();
   });

@@ -1,5 +1,4 @@
-// What a command reads on stdin: stored payloads, written one after the other into a file. However much it is, little of
-// it is in memory at a time.
+// Builds a command's stdin file by streaming stored payloads into it, one after another.
 
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
@@ -16,7 +15,7 @@ export async function fetchPieces(
   await using handle = await open(file, "w");
   let start = 0;
   for (const { hash, size } of pieces) {
-    // A try that was cut off is written over by the next one.
+    // A retry overwrites the bytes of an interrupted download.
     const from = start;
     const path = `/v1/payloads/${hash}`;
     const answer = await http.request({ method: "GET", path, signal }, async (body) => {

@@ -1,7 +1,7 @@
-// Frames as bytes: MessagePack, checked once when they come in, trusted afterwards.
+// Encodes and decodes a session's MessagePack frames. Incoming frames are validated here and trusted later.
 //
-// A message of a kind that is not known is skipped: a newer master may say more than this worker
-// understands. One that is known and malformed condemns the connection.
+// A message of an unknown kind is skipped, because it may come from a newer master. A malformed message of a
+// known kind closes the connection.
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { hashPattern, jobIdPattern } from "../protocol/ids.ts";
@@ -15,7 +15,7 @@ import type {
   WorkerMessage,
 } from "../protocol/messages.ts";
 
-/** The bytes are no frame of this protocol. */
+/** The bytes are not a valid frame. */
 export class FrameError extends Error {
   override readonly name = "FrameError";
 }

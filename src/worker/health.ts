@@ -1,10 +1,8 @@
-// Whether this worker can start anything at all. Node may have been upgraded under it, its disk may be full, or its user
-// may have no process left: then every slot ends before it is ready, whatever the job.
+// Detects that this worker cannot start any slot, for example because Node was upgraded under it, its disk is
+// full, or its user has hit the process limit. The agent decides what to do about it.
 //
-// Owns: that judgement, and the trials that end it. Does not own: what follows from it (agent.ts).
-//
-//   H1. Slots that fail make a doubt only, since a job may be at fault. A trial decides: the smallest command there is.
-//   H2. While the worker ails, trials go on: it is well again by itself, without work to try it on.
+// - Failing slots prove nothing, because the job may be at fault. A trial with a minimal command decides.
+// - Trials repeat while the worker is ailing, so it recovers without needing real work.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
@@ -19,11 +17,11 @@ export interface HealthOptions {
   readonly onChange: (ails: boolean) => void;
 }
 
-/** Slots in a row that ended before they ran anything, until a trial is made. */
+/** A trial starts after this many consecutive slots exit without running anything. */
 const doubtsMax = 2;
 const trialMs = { first: 1_000, max: 5_000 };
 
-/** Of no cluster: jobs are numbered from 1. */
+/** This cannot collide with a real job, because those are numbered from 1. */
 const trialJob: JobDescriptor = {
   number: 0,
   id: "0".repeat(16),
@@ -52,12 +50,12 @@ export class Health implements Executor {
     this.#o = options;
   }
 
-  /** Why nothing can be started here; undefined while something can. */
+  /** Why no slot can start here, or undefined if the worker is healthy. */
   get ailing(): string | undefined {
     return this.#ailing;
   }
 
-  /** Starts a slot, and learns from what becomes of it. */
+  /** Starts a slot and watches whether it runs anything. */
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     let isReady = false;
     let ranSome = false;
@@ -95,10 +93,10 @@ export class Health implements Executor {
     if (this.#trial || this.#timer || this.#stopped) return;
     let ran = false;
     const none = (): void => {};
-    // Below zero: no lane has such a number.
+    // Negative ids cannot collide with those of lanes.
     this.#trial = this.#o.executor.start(trialJob, -++this.#trials, {
       onReady: () => this.#trial?.give([{ task: 0, attempt: 1, fence: 0, input: nothing }]),
-      // However it ended: a command that this machine lacks was looked for by a process.
+      // Any outcome counts. Even "command not found" proves that a process ran.
       onOutcomes: () => {
         ran = true;
         this.#trial?.stop(false);

@@ -1,11 +1,10 @@
-// Inputs that are references (protocol/lines.ts): a stored payload, or a value with results of
-// other jobs in it. Results are put in as the bytes they are: nobody but the slot parses them.
+// Resolves reference inputs (protocol/lines.ts): a stored payload, or a value that embeds results of other
+// jobs. Results are spliced in as bytes. Only the slot parses them.
 //
-// A slot reads an input as one string, which has an end in V8: what is larger than `inputBytesMax` is refused here, if
-// possible before it is fetched. In a slot it would end the process, and the attempt would come back for ever.
+// A slot reads an input as one string, and V8 limits string length. An oversized input would crash the slot
+// and be retried forever, so inputs above `inputBytesMax` are rejected here, if possible before the fetch.
 //
-// Many tasks share an upstream, so what was fetched is kept for a while, and fetched once at a
-// time.
+// Many tasks share an upstream job, so fetches are deduplicated and cached.
 
 import { createHash } from "node:crypto";
 import type { Dispatcher } from "undici";
@@ -30,9 +29,9 @@ type Count = (bytes: number) => void;
 
 interface Cached {
   readonly bytes: Promise<Uint8Array>;
-  /** 0 until it is there. */
+  /** 0 until the fetch completes. */
   size: number;
-  /** Attempts that wait for it; the fetch is stopped when there are none. */
+  /** The number of waiting attempts. The fetch is aborted when none is left. */
   waiting: number;
   readonly stop: AbortController;
 }
@@ -40,7 +39,7 @@ interface Cached {
 export class Inputs {
   readonly #http: MasterHttp;
   readonly #log: Log;
-  /** By path; the least recently used first. */
+  /** Keyed by path, least recently used first. */
   readonly #cache = new Map<string, Cached>();
   #cacheBytes = 0;
 
@@ -55,7 +54,7 @@ export class Inputs {
     return () => stop.abort(new Error("the attempt was taken back"));
   };
 
-  /** Never rejects: what cannot be resolved ends the attempt. */
+  /** Never rejects. An input that cannot be resolved ends the attempt. */
   async #answer(
     job: JobDescriptor,
     line: Uint8Array,
@@ -63,7 +62,7 @@ export class Inputs {
     done: (resolved: ResolvedInput) => void,
   ): Promise<void> {
     let resolved: ResolvedInput;
-    // What is still being fetched when one part fails is of no use.
+    // If one part fails, abort the other fetches.
     const fetching = linkAbortController(signal);
     try {
       resolved = { kind: "input", input: await this.#bytesOf(referenceIn(line), fetching.signal) };
@@ -175,7 +174,7 @@ export class Inputs {
   }
 }
 
-/** Of the result that a line has or refers to. */
+/** The size of the result that a line contains or refers to. */
 function sizeOf(line: Uint8Array): number {
   if (!isReferenceLine(line)) return line.length;
   const reference = referenceIn(line);
@@ -269,7 +268,7 @@ async function bytesIn(body: Body): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Reads no further than the first line: there may be millions behind it. */
+/** Reads only the first line, because millions may follow. */
 async function firstLineIn(body: Body): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of body as AsyncIterable<Uint8Array>) {

@@ -1,24 +1,19 @@
-// What the worker knows of jobs: the descriptor, which attempts are known here, and how long runs
-// take.
+// The worker's view of each job: its descriptor, its known attempts, and its measured run time.
 //
-// Known attempts are those held here and those that ended in a report which is not recorded yet.
-// That is all the memory "start at most once" needs (W3). An attempt whose end is recorded cannot
-// be sent again:
-//   - the leader that said "recorded" had applied the end before it said so, and its stream is
-//     ordered, so a start it sent earlier was received earlier, while the attempt was still known
-//     here;
-//   - a later leader has applied every durable batch, this end included, before it leads (L2);
-//   - a leader of a lower term, or a connection that was replaced, is not listened to (B1).
-// So the memory is bounded by what a leader sends ahead plus what it has not recorded.
+// An attempt is known while it is held here or is in an unrecorded report. That is enough to start it at most
+// once (W3), because an attempt with a recorded outcome cannot arrive again:
+// - The leader applies the outcome before it sends "recorded", and its stream is ordered. Any earlier start
+//   order therefore arrived while the attempt was still known.
+// - A later leader applies every durable batch, including this outcome, before it leads.
+// - The agent ignores leaders of lower terms and replaced connections.
+// Memory use is therefore bounded by the attempts that the leader has sent but not recorded.
 
 import type { JobNumber, PayloadHash } from "../protocol/ids.ts";
 import type { JobDescriptor } from "../protocol/messages.ts";
 import { needList, type NeedList } from "./amounts.ts";
 import { Profile } from "./profile.ts";
 
-/**
- * Idle descriptors that are kept: a leader names a job once a session, then sends only its number.
- */
+/** How many idle descriptors to keep. A leader describes a job once per session, then sends its number. */
 const idleJobsMax = 20_000;
 const profilesMax = 4_096;
 
@@ -31,7 +26,7 @@ export class KnownAttempts {
     return this.#byAttempt.get(attempt)?.has(task) ?? false;
   }
 
-  /** Takes an attempt into memory; false when it was there. */
+  /** Returns false if the attempt was already known. */
   add(attempt: number, task: number): boolean {
     let tasks = this.#byAttempt.get(attempt);
     if (!tasks) this.#byAttempt.set(attempt, (tasks = new Set()));
@@ -74,7 +69,7 @@ export class Job {
 
 export class Jobs {
   readonly #jobs = new Map<JobNumber, Job>();
-  /** Also of jobs that were never described: an order to cancel may name what never came. */
+  /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
   readonly #known = new Map<JobNumber, KnownAttempts>();
   /** Described jobs without a known attempt, the longest idle first. */
   readonly #idle = new Set<JobNumber>();
@@ -104,7 +99,7 @@ export class Jobs {
     return known;
   }
 
-  /** Keeps the memory bounded (P7). */
+  /** Marks a job without known attempts as idle, and evicts the oldest idle job above the limit. */
   settle(number: JobNumber): void {
     const known = this.#known.get(number);
     if (known && known.count > 0) {
@@ -139,7 +134,7 @@ export class Jobs {
     return bundles;
   }
 
-  /** Jobs of one bundle and task share what was measured, so that a new small job starts well. */
+  /** Jobs of the same bundle and task share measurements, so a new job starts at the right depth. */
   #profile(key: string): Profile {
     const measured = this.#profiles.get(key);
     if (measured) return measured;
@@ -155,10 +150,10 @@ export class Jobs {
   }
 }
 
-/** A slot is a process with limits of its own, so its amounts are part of what it can serve. */
+/** The key includes the amounts, because a slot's process limits are fixed when it starts. */
 function slotKeyOf({ id, code, needs }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  // The slot has the file that its commands read on stdin.
+  // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
 }

@@ -1,7 +1,7 @@
-// A lane: one slot, and the attempts that were assigned to it and have not ended.
+// A lane is one slot plus the unfinished attempts assigned to it.
 //
-// `waiting` are assigned but not yet with the slot: it starts, or an input is being fetched. They
-// have not started for sure. `given` are with the slot, the first of them probably runs.
+// `waiting` attempts have not reached the slot, because it is starting or an input is being fetched. `given`
+// attempts are with the slot, and the first of them is probably running.
 
 import type { Assigned } from "./assigned.ts";
 import type { Slot } from "./executor.ts";
@@ -10,9 +10,9 @@ import type { Job } from "./jobs.ts";
 
 export type LaneState = "starting" | "ready" | "stopping" | "gone";
 
-/** Slots that can go on with another job of the same code have this; others serve one job. */
+/** A slot with `serve` can switch to another job with the same code. Other slots serve one job. */
 export interface ReusableSlot extends Slot {
-  /** Attempts given from now on are of this job. Called only while the slot has none. */
+  /** Switches the slot to this job. Called only while the slot is idle. */
   serve?(job: Job["descriptor"]): void;
 }
 
@@ -22,19 +22,19 @@ export class Lane {
   state: LaneState = "starting";
   slot: ReusableSlot | undefined;
   waiting: Assigned[] = [];
-  /** Stops the fetch of the input that `waiting` waits for. */
+  /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;
-  /** A drop was asked for and not answered: nothing is given until it is. */
+  /** A drop request is unanswered. The slot gets no more attempts until it responds. */
   dropping = false;
-  /** Drops are expected: one call may be answered in parts. */
+  /** Drops are expected. One request may get several responses. */
   askedToDrop = false;
   /** When the slot last got work while idle, or last ended an attempt. */
   movedAt = 0;
-  /** It handed back, unasked, what it was given. */
+  /** The slot dropped attempts without being asked. */
   gaveUp = false;
-  /** Ended an attempt, so it is able to run some. */
+  /** The slot has finished an attempt, so it is known to work. */
   proven = false;
-  /** What its attempts take of the worker's amounts; undefined while it has none. */
+  /** The amounts that the lane holds, or undefined while it has no attempts. */
   holds: NeedList | undefined;
   #given: Assigned[] = [];
   #head = 0;
@@ -52,7 +52,7 @@ export class Lane {
     return this.#given.length - this.#head;
   }
 
-  /** Attempts with the slot, the first given first. */
+  /** The attempts with the slot, oldest first. */
   get given(): readonly Assigned[] {
     if (this.#head > 0) {
       this.#given = this.#given.slice(this.#head);
@@ -68,7 +68,7 @@ export class Lane {
     this.slot?.drop(count);
   }
 
-  /** Hands what waits to the slot. */
+  /** Hands the waiting attempts to the slot. */
   pass(): void {
     const attempts = this.waiting;
     this.waiting = [];

@@ -1,14 +1,12 @@
-// Which attempt goes to which slot, and which slots are kept warm.
+// Decides which attempt goes to which slot, and which slots stay warm.
 //
-// Owns: lanes (slots with what they were given) and the amounts they hold. Does not own: whether
-// work may start at all, terms, reports (agent.ts).
-//   L-1. Attempts are assigned strictly in the order sent: when the next one does not fit, nothing
-//        behind it starts, so a large need is never starved by small ones (W8).
-//   L-2. A lane holds its job's amounts while it has an attempt, also a cancelled one (K6); what is
-//        held never exceeds the capacity. Attempts ahead of a busy lane hold nothing of their own.
-//   L-3. An attempt is on exactly one lane or in the queue. Dropped unstarted, it is queued again
-//        in front, unless the leader asked for it: then it is returned.
-//   L-4. What waits behind a run that turns out long is taken back, so that it can start elsewhere.
+// - Attempts are assigned strictly in the order sent. If the next one does not fit, nothing behind it starts,
+//   so small tasks cannot starve a large one (W8).
+// - A lane holds its job's amounts while it has any attempt, even a cancelled one. The total never exceeds
+//   the capacity. Attempts queued on a busy lane hold nothing extra.
+// - An attempt is on exactly one lane or in the queue. A dropped attempt goes back to the front of the queue,
+//   or to the leader if it was recalled.
+// - Attempts stuck behind an unexpectedly long one are taken back so that they can start elsewhere.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
@@ -27,14 +25,14 @@ import type { RangeList } from "./ranges.ts";
 
 export type ResolvedInput =
   | { readonly kind: "input"; readonly input: Uint8Array }
-  /** What it refers to is gone for good: the attempt ends payload_gone. */
+  /** The referenced data no longer exists. The attempt ends with payload_gone. */
   | { readonly kind: "gone"; readonly message: string }
-  /** No slot could read it: the attempt ends bad_input. */
+  /** No slot could read the input. The attempt ends with bad_input. */
   | { readonly kind: "too large"; readonly message: string };
 
 /**
- * Resolves a reference line (see protocol/lines.ts); returns what stops it. `done` may be called at
- * once.
+ * Resolves a reference line (protocol/lines.ts) and returns a cancel function. `done` may be called
+ * synchronously.
  */
 export type ResolveInput = (
   job: JobDescriptor,
@@ -44,11 +42,11 @@ export type ResolveInput = (
 
 export interface LaneEvents {
   ended(job: Job, items: readonly OutcomeItem[]): void;
-  /** It never started and never will here. */
+  /** The attempt goes back to the leader unstarted. */
   returned(job: Job, attempt: AttemptKey): void;
   started(job: Job, task: number, attempt: number): void;
   progress(job: Job, at: AttemptKey, percent: number, message?: string): void;
-  /** Room may have come free. */
+  /** Resources may have been freed. */
   changed(): void;
 }
 
@@ -59,7 +57,7 @@ export interface LanesOptions {
   readonly log: Log;
   readonly room: Room;
   readonly orders: OrderQueue;
-  /** Processes at once, however little they need. */
+  /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax: number;
   readonly events: LaneEvents;
 }
@@ -69,10 +67,10 @@ interface Cancel {
   readonly now?: boolean;
 }
 
-/** A run is long when it takes this; what waits behind it is taken back (L-4). */
+/** Once an attempt has run this long, the attempts queued behind it are taken back. */
 const stuckMs = 50;
 const idleStopMs = 300_000;
-/** After this many slots in a row that ended without running anything, attempts are given back. */
+/** After this many consecutive slots exit without running anything, attempts return to the leader. */
 const failuresMax = 5;
 const startRetryMs = 100;
 
@@ -106,9 +104,9 @@ export class Lanes {
     return count;
   }
 
-  /** Assigns what waits, in order, until the next one does not fit (L-1). */
+  /** Assigns queued attempts in order until the next one does not fit. */
   pump(): void {
-    // A slot may call back at once, from inside: the loop sees what that changed.
+    // A slot may call back synchronously. The running loop picks up those changes.
     if (this.#pumping) return;
     this.#pumping = true;
     const { orders } = this.#o;
@@ -160,7 +158,7 @@ export class Lanes {
     if (lane.givenCount > 1) this.#watch();
   }
 
-  /** Fetches what the lane's one waiting attempt refers to; it holds its amounts meanwhile. */
+  /** Fetches the input of the lane's single waiting attempt. The lane holds its amounts meanwhile. */
   #resolve(lane: Lane): void {
     const attempt = lane.waiting[0];
     if (!attempt) return;
@@ -189,7 +187,7 @@ export class Lanes {
     };
   }
 
-  /** The lane idle for the shortest time that serves this job. */
+  /** The most recently used idle lane that can serve this job. */
   #idleLane(job: Job): Lane | undefined {
     let found: Lane | undefined;
     for (const lane of this.#idle) {
@@ -200,7 +198,7 @@ export class Lanes {
     return found;
   }
 
-  /** The busy lane of this job with the least ahead, if it is worth a hand-over. */
+  /** This job's busy lane with the shortest queue, if that queue is at most half full. */
   #laneWithRoom(job: Job): Lane | undefined {
     const { depth } = job.profile;
     let found: Lane | undefined;
@@ -238,7 +236,7 @@ export class Lanes {
     return this.#lanes.has(lane.id) ? lane : undefined;
   }
 
-  /** Asked again whenever it is too early: a timer may fire a little before its time. */
+  /** A timer may fire slightly early. In that case this is simply called again. */
   #tryLater(): void {
     const { clock, events } = this.#o;
     this.#startTimer ??= clock.after(Math.max(1, this.#startAfter - clock.now()), () => {
@@ -251,7 +249,7 @@ export class Lanes {
     for (const lane of this.#idle) {
       this.#idle.delete(lane);
       this.#o.room.cool(lane.job.needs);
-      // It has no attempts and gets none: for the accounts it is gone; the process follows.
+      // The lane gets no more attempts, so it stops counting before its process exits.
       this.#lanes.delete(lane.id);
       lane.state = "stopping";
       lane.slot?.stop(false);
@@ -259,7 +257,7 @@ export class Lanes {
     }
   }
 
-  // ── what slots say ─────────────────────────────────────────────────────────────────────
+  // ── slot events ────────────────────────────────────────────────────────────────────────
 
   #ready(lane: Lane): void {
     if (lane.state !== "starting") return;
@@ -279,7 +277,7 @@ export class Lanes {
   #outcomes(lane: Lane, items: readonly OutcomeItem[]): void {
     const own = items.filter((item) => lane.end(item.task, item.attempt));
     if (own.length < items.length) {
-      // An end that is told twice, or of an attempt that was dropped, must never be reported (B4).
+      // A duplicate outcome, or an outcome for a dropped attempt, must never reach the leader.
       this.#o.log.error("a slot ended attempts it did not have", { slot: lane.id });
     }
     if (own.length === 0) return;
@@ -296,7 +294,7 @@ export class Lanes {
   #dropped(lane: Lane, attempts: readonly AttemptKey[]): void {
     lane.dropping = false;
     if (!lane.askedToDrop && attempts.length > 0 && lane.state === "ready") {
-      // It is about to end by itself (recycled, crashed): given more, it would only hand it back.
+      // The slot is about to exit (recycled or crashed), so it would drop any further attempts too.
       lane.state = "stopping";
       lane.gaveUp = true;
       lane.slot?.stop(false);
@@ -318,7 +316,7 @@ export class Lanes {
     lane.state = "gone";
     if (!known) return;
     const unstarted = lane.takeWaiting();
-    // The slot owes an end for each of these (X1). They may have run, so they cannot start again.
+    // The slot never reported these attempts. They may have run, so they must not start again.
     const silent = lane.takeGiven();
     const failed = !lane.proven && (starting || lane.gaveUp || lane.holds !== undefined);
     if (silent.length > 0) {
@@ -340,7 +338,7 @@ export class Lanes {
     events.changed();
   }
 
-  /** Unstarted attempts go back to the front of the queue, or to the leader (L-3). */
+  /** Sends unstarted attempts back to the front of the queue, or to the leader. */
   #backToQueue(job: Job, attempts: readonly Assigned[]): void {
     const again = attempts.filter((attempt) => {
       if (attempt.cancelCode !== undefined) {
@@ -354,7 +352,7 @@ export class Lanes {
     if (again.length > 0) this.#o.orders.pushFront(job, again);
   }
 
-  /** Releases the amounts of a lane that has nothing left (L-2). */
+  /** Releases the amounts of a lane that has no attempts left, and marks it idle. */
   #settle(lane: Lane): void {
     if (lane.busy) return;
     const { room, clock } = this.#o;
@@ -382,7 +380,7 @@ export class Lanes {
     }
   }
 
-  /** Looks now and then whether short attempts wait behind a long one (L-4). */
+  /** Periodically takes back attempts that are stuck behind a long one. */
   #watch(): void {
     this.#watchTimer ??= this.#o.clock.after(stuckMs, () => {
       this.#watchTimer = undefined;
@@ -398,9 +396,9 @@ export class Lanes {
     });
   }
 
-  // ── what the leader asks ───────────────────────────────────────────────────────────────
+  // ── recall and cancel ──────────────────────────────────────────────────────────────────
 
-  /** Asks back up to `count` unstarted attempts of a job. */
+  /** Recalls up to `count` unstarted attempts of a job. */
   recall(job: Job, count: number): void {
     let left = count;
     for (const lane of [...this.#lanes.values()].toReversed()) {
@@ -409,7 +407,7 @@ export class Lanes {
     }
   }
 
-  /** Asks back everything unstarted. */
+  /** Recalls all unstarted attempts. */
   recallAll(): void {
     for (const lane of this.#lanes.values()) this.#recallFrom(lane, Number.POSITIVE_INFINITY);
   }
@@ -434,14 +432,14 @@ export class Lanes {
     return asked.length;
   }
 
-  /** Ends those of the named attempts that are on lanes. */
+  /** Cancels the attempts in `range` that are on lanes. */
   cancel(job: Job, range: AttemptRange, code: number): void {
     for (const lane of this.#lanes.values()) {
       if (lane.job === job) this.#cancelOn(lane, range, { code });
     }
   }
 
-  /** Kills whatever runs; `now` leaves no grace, also to what was cancelled before. */
+  /** Cancels all attempts. `now` skips the grace period, even for attempts cancelled earlier. */
   cancelAll(code: number, now: boolean): void {
     for (const lane of this.#lanes.values()) this.#cancelOn(lane, undefined, { code, now });
   }
@@ -467,20 +465,20 @@ export class Lanes {
     }
   }
 
-  /** What is on lanes, and what of it may have started. */
+  /** Lists the attempts on lanes, and those of them that may have started. */
   ranges(held: RangeList, started: RangeList): void {
     for (const { job, waiting, given } of this.#lanes.values()) {
       for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
       given.forEach((assignment, i) => {
         held.add(job.number, assignment.attempt, assignment.task);
-        // Notices are rare (X: one in 50 ms), so the first with the slot counts as started.
+        // Start notices are throttled, so the slot's first attempt always counts as started.
         if (i > 0 && !assignment.started) return;
         started.add(job.number, assignment.attempt, assignment.task);
       });
     }
   }
 
-  /** Ends all slots: those with work are killed. */
+  /** Stops all slots and kills running attempts. */
   stop(): void {
     this.#watchTimer?.();
     this.#idleTimer?.();

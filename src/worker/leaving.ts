@@ -1,20 +1,20 @@
-// Draining, and when a worker may end.
+// Drains the worker and decides when it may exit.
 //
-// A drain gives back what has not started and lets the rest end. It may come from the leader, which
-// can take it back, or from the worker itself (a signal), which nobody takes back. A worker that can start nothing
-// gives back what has not started as well, until it can again; that is no reason to end.
+// A drain returns unstarted attempts and lets the rest finish. The leader can start a drain and cancel it. A
+// drain that the worker starts itself (on a signal) cannot be cancelled. An ailing worker also returns
+// unstarted attempts until it recovers, but it does not exit.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 
-/** What the decision to end depends on. */
+/** The unfinished work that delays an exit. */
 export interface Leftovers {
   /** Attempts that have not ended. */
   readonly held: number;
-  /** Ends without a numbered report. */
+  /** Some outcomes are not in a numbered report yet. */
   readonly pending: boolean;
   /** Reports that no leader has recorded. */
   readonly unrecorded: number;
-  /** Among these are some whose stored results may be nowhere else (A1). */
+  /** Some unrecorded reports refer to stored results that may exist only here. */
   readonly keepsResults: boolean;
   readonly hasLeader: boolean;
 }
@@ -22,25 +22,25 @@ export interface Leftovers {
 export interface LeavingOptions {
   readonly clock: Clock;
   readonly leftovers: () => Leftovers;
-  /** Give back, or no longer, what has not started. */
+  /** Starts or stops returning unstarted attempts. */
   readonly giveBack: (on: boolean) => void;
-  /** Ends what runs. */
+  /** Cancels the running attempts. */
   readonly kill: () => void;
   readonly end: (reason: string) => void;
 }
 
 export interface DrainWish {
   readonly exit: boolean;
-  /** The worker's own, not a leader's. */
+  /** The worker started this drain, not the leader. */
   readonly own: boolean;
-  /** What runs is killed after this; 0: never. */
+  /** Running attempts are killed after this time. 0 means never. */
   readonly deadlineMs: number;
   readonly reason: string;
 }
 
-/** A worker that is to leave waits this long for a leader to record its last reports … */
+/** How long a leaving worker waits for a leader to record its last reports. */
 const leaveMs = 5_000;
-/** … and this many times longer for one that is connected. */
+/** How many times it waits that long while a leader is connected. */
 const waitsMax = 6;
 
 export class Leaving {
@@ -61,18 +61,18 @@ export class Leaving {
     return this.#wish !== undefined;
   }
 
-  /** Nothing new is taken or started. */
+  /** Whether the worker has stopped accepting and starting attempts. */
   get rests(): boolean {
     return this.draining || this.#ails;
   }
 
-  /** It can start nothing, or can again. */
+  /** Sets whether the worker is unable to start slots. */
   ails(on: boolean): void {
     this.#ails = on;
     this.#o.giveBack(this.rests);
   }
 
-  /** The worker's own wish, with what is left of its time: what a leader must know. */
+  /** The worker's own drain with its remaining time, as reported to the leader. */
   get own(): { readonly deadlineMs: number } | undefined {
     if (this.#wish?.own !== true) return undefined;
     const left = Math.ceil(this.#until - this.#o.clock.now());
@@ -89,7 +89,7 @@ export class Leaving {
     this.#o.giveBack(true);
   }
 
-  /** A leader takes its drain back. */
+  /** Cancels a drain that the leader started. */
   off(): void {
     if (this.#wish?.own === true) return;
     this.#wish = undefined;
@@ -97,7 +97,7 @@ export class Leaving {
     this.#o.giveBack(this.#ails);
   }
 
-  /** To be called whenever something ended or was recorded. */
+  /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
   check(): void {
     if (!this.#done) return;
     if (this.#o.leftovers().unrecorded === 0) return this.end();
@@ -109,11 +109,11 @@ export class Leaving {
     });
   }
 
-  /** A leader that is there will record them; without one the spool keeps them. */
+  /** A connected leader will record the reports. Without one, the spool keeps them. */
   get #mayWait(): boolean {
     const { hasLeader, keepsResults } = this.#o.leftovers();
-    // A machine that is taken away would take them along, and the work would be done again: they are waited
-    // for like what runs, to the drain's own deadline.
+    // If this machine is removed, its stored results are lost and the tasks must run again. So wait for them
+    // until the drain's deadline, as for running attempts.
     if (keepsResults && this.#isInTime) return true;
     return hasLeader && ++this.#waits < waitsMax;
   }
@@ -128,7 +128,7 @@ export class Leaving {
     return held === 0 && !pending;
   }
 
-  /** Ends now, whatever is left. */
+  /** Exits now, even if work is left. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;

@@ -1,10 +1,11 @@
-// What workers of other names left in a data directory: the host was renamed, or `skein up` has another number of workers
-// now. Outcomes that no master has taken are delivered before the next worker takes work, or that work would be done again.
+// Handles the folders that workers with other ids left in a data directory, for example after the host was
+// renamed or `skein up` was given fewer workers. Their unrecorded outcomes are delivered before the next
+// worker takes work. Otherwise those tasks would run again.
 //
-//   L1. The worker that left them delivers them itself: it is started once more, under its name, and leaves at once. So
-//       masters judge its reports as after any restart, and it gets no work.
-//   L2. One process at a time looks after a data directory: the others wait for it. A folder whose worker lives is left alone.
-//   L3. A folder that nobody has used for as long as logs are kept goes, unless something was set aside in it.
+// - The old worker delivers its own outcomes. It is started under its old id and drained immediately, so
+//   masters treat its reports as after any restart and assign it nothing.
+// - One process at a time cleans up a data directory. The folder of a live worker is not touched.
+// - A folder that is unused for the log retention period is removed, unless it has set-aside outcomes.
 
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,7 +17,7 @@ import { defaultRetention } from "./slots/log-retention.ts";
 import { loadSpool } from "./spool.ts";
 
 export interface LeftBehindOptions {
-  /** With a folder for each worker. */
+  /** The directory that contains one folder per worker. */
   readonly workersDir: string;
   /** The worker that is about to start. */
   readonly own: string;
@@ -24,11 +25,11 @@ export interface LeftBehindOptions {
   readonly start: (id: string, dataDir: string) => Promise<RunningWorker>;
 }
 
-/** Masters that are there take outcomes in less; without any, the spool keeps them for the next start. */
+/** Enough time for reachable masters. Otherwise the spool keeps the outcomes for the next start. */
 const deliverMs = 10_000;
 const unusedMs = defaultRetention.keepMs;
 
-/** Never rejects: a worker must start whatever others left. */
+/** Never rejects, because leftovers must not keep a worker from starting. */
 export async function deliverLeftBehind(options: LeftBehindOptions): Promise<void> {
   const { workersDir, own, log } = options;
   try {
@@ -54,7 +55,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   const hasSpool = await isThere(spool);
   if (!hasSpool && Date.now() - usedAt < unusedMs) return;
   const lock = takeFileLock(join(dir, "worker.lock"));
-  if (!lock.taken) return; // L2
+  if (!lock.taken) return; // that worker is running
   let reports = 0;
   try {
     reports = (await loadSpool(spool, log)).reports.length;
@@ -70,7 +71,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   await worker.closed;
 }
 
-/** Its name is free at once: whoever starts there meanwhile finds its lock gone, and makes the folder anew. */
+/** Renames the folder first. A worker that starts there meanwhile finds its lock gone and recreates it. */
 async function remove(dir: string): Promise<void> {
   if (await isThere(join(dir, "set-aside"))) return;
   const aside = join(dir, "..", `.removed-${Date.now()}-${process.pid}`);

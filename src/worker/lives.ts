@@ -1,6 +1,7 @@
-// A worker that outlives its journal. When an older copy of the cluster's data is put back, the worker knows more than
-// the journal contains: what it runs, and what it has to report, may stand under the numbers of other jobs. So this
-// life ends, its outcomes are set aside, and another one begins: in the same process, with a new incarnation.
+// Restarts a worker in place after the cluster is restored from an older copy of its data.
+//
+// The worker then knows more than the journal does, and its job numbers may now belong to other jobs. So the
+// current life ends, its outcomes are set aside, and a new incarnation starts in the same process.
 
 import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -9,7 +10,7 @@ import type { WorkerInfo } from "../protocol/model.ts";
 import type { Agent } from "./agent.ts";
 
 export interface WorkerExit {
-  /** 0 when it was drained or told to end; else that of the error table. */
+  /** 0 if the worker was drained or stopped, otherwise the exit code from the error table. */
   readonly code: number;
   readonly reason: string;
 }
@@ -17,17 +18,17 @@ export interface WorkerExit {
 export interface RunningWorker extends AsyncDisposable {
   readonly info: WorkerInfo;
   readonly agent: Agent;
-  /** Settles once, when nothing of this worker is left. */
+  /** Resolves when the worker has shut down completely. */
   readonly closed: Promise<WorkerExit>;
-  /** Takes nothing new, gives back what has not started, ends when the rest has. 0: no deadline. */
+  /** Returns unstarted attempts and exits once the rest have finished. 0 means no deadline. */
   drain(deadlineMs?: number): void;
-  /** Ends now: what runs is killed and starts elsewhere. */
+  /** Exits now. Running attempts are killed and restart elsewhere. */
   stop(): void;
 }
 
-/** What of it belongs to the journal that it knew. */
+/** One incarnation of a worker. */
 export interface Life extends RunningWorker {
-  /** It ended so that another one begins. */
+  /** This life ended so that a new one can start. */
   readonly beginsAnew: boolean;
 }
 
@@ -35,7 +36,7 @@ export interface LivesOptions {
   readonly log: Log;
   /** Files and folders that hold outcomes. */
   readonly outcomes: readonly string[];
-  /** Where they are set aside. */
+  /** The directory that those files are moved to. */
   readonly asideDir: string;
   readonly begin: () => Promise<Life>;
   /** Released at the very end. */
@@ -80,7 +81,7 @@ export class Lives implements RunningWorker {
         await setAside(this.#o);
         if (this.#isLeaving) return exit;
         this.#life = await this.#o.begin();
-        if (this.#isLeaving) this.#life.stop(); // it was told so while this life began
+        if (this.#isLeaving) this.#life.stop(); // drained or stopped during the restart
       }
     } catch (error) {
       this.#o.log.error("the worker could not begin anew", { error });
@@ -96,7 +97,7 @@ export class Lives implements RunningWorker {
   }
 }
 
-/** They are moved, never deleted: a person may still want them. */
+/** Moves the outcomes instead of deleting them, because an operator may still want them. */
 async function setAside({ outcomes, asideDir, log }: LivesOptions): Promise<void> {
   const folder = join(asideDir, new Date().toISOString().replaceAll(":", "-"));
   await mkdir(folder, { recursive: true });

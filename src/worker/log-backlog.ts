@@ -1,8 +1,8 @@
-// What attempts have printed and masters have not: positions of all of it, bytes of some (docs/logs.md).
+// Tracks task output that has not been pushed to the masters yet (docs/logs.md).
 //
-//   LB1  Memory is bounded: past `logShipBytesMax` only positions are kept, and bytes are read from the disk; past
-//        `logShipAttemptsMax` only jobs are, whose folders are looked through later.
-//   LB2  Bodies are filled in turn, a piece of each log, so that one that prints much does not hold up the others.
+// - Memory is bounded. Above `logShipBytesMax`, only positions are kept and the bytes are reread from disk.
+//   Above `logShipAttemptsMax`, only job ids are kept and their folders are scanned later.
+// - Request bodies take one piece of each log in turn, so a noisy task cannot delay the others.
 
 import { open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,9 +27,9 @@ interface Waiting {
   /** Pushed up to here, written up to `size`. */
   from: number;
   size: number;
-  /** What is known of the place `from`; undefined: nothing. */
+  /** The parser state at position `from`. */
   place: LogPlace;
-  /** The bytes from `from` to `size`, or nothing of them. */
+  /** All bytes from `from` to `size`, or undefined if they must be read from disk. */
   chunks: Uint8Array[] | undefined;
   ended: boolean;
   readonly again: boolean;
@@ -39,13 +39,13 @@ interface Waiting {
 export interface LogBacklogOptions {
   readonly folder: string;
   readonly wall: () => number;
-  /** Something waits. */
+  /** Called when there is output to push. */
   readonly onWaiting: () => void;
-  /** Whether more may come of it. */
+  /** Whether the log may still grow. */
   readonly isOpen: (address: AttemptAddress) => boolean;
 }
 
-/** A body, and what becomes of the logs in it when it is pushed. */
+/** A request body. Call `done` after pushing it to advance the logs it contains. */
 export interface Body {
   readonly bytes: Uint8Array;
   readonly done: () => void;
@@ -57,9 +57,9 @@ const filePattern = /^(\d{1,10})\.(\d{1,10})\.log$/;
 export class LogBacklog implements LogSink {
   readonly #o: LogBacklogOptions;
   readonly #waiting = new Map<string, Waiting>();
-  /** Logs that are being followed by what comes: where they stand when nothing waits. */
+  /** The positions of open logs that are fully pushed. */
   readonly #places = new Map<string, { readonly from: number; readonly place: LogPlace }>();
-  /** Jobs to be looked through: files written after that wall time. */
+  /** Jobs whose folders must be scanned for files written after the given wall time. */
   readonly #jobs = new Map<string, number>();
   #look: { readonly job: string; readonly after: number; names: string[] } | undefined;
   #bytes = 0;
@@ -72,7 +72,7 @@ export class LogBacklog implements LogSink {
     return this.#waiting.size === 0 && this.#jobs.size === 0 && this.#look === undefined;
   }
 
-  /** All that was written before this wall time is pushed. */
+  /** All output written before this wall time has been pushed. */
   get pushedBefore(): number {
     if (this.#jobs.size > 0 || this.#look) return 0;
     const [oldest] = this.#waiting.values();
@@ -86,7 +86,7 @@ export class LogBacklog implements LogSink {
       if (this.#waiting.size >= limits.logShipAttemptsMax) return this.#leaveToDisk(address);
       const known = this.#places.get(key);
       this.#places.delete(key);
-      // What is before was pushed by a predecessor, or will be found by looking through.
+      // Earlier bytes were pushed by a predecessor, or a scan will find them.
       log = this.#add(address, known?.from ?? from, known?.place ?? logStart, false);
       log.chunks = [];
     }
@@ -114,7 +114,7 @@ export class LogBacklog implements LogSink {
     this.#o.onWaiting();
   }
 
-  /** Files of a predecessor that were written after this wall time. */
+  /** Queues a scan for files that a predecessor wrote after this wall time. */
   async lookThrough(after: number): Promise<void> {
     for (const job of await readdir(this.#o.folder).catch(() => [])) this.#jobs.set(job, after);
     if (this.#jobs.size > 0) this.#o.onWaiting();
@@ -126,7 +126,7 @@ export class LogBacklog implements LogSink {
     const pieces: Uint8Array[] = [];
     const done: (() => void)[] = [];
     let room: number = limits.logPushBytesMax;
-    // A few logs that print much share a body, so that it is a full one.
+    // With only a few logs, each gets a larger share so that the body is full.
     const share = Math.max(pieceBytesMax, Math.floor(room / this.#waiting.size) - 128);
     for (const [key, log] of [...firsts(this.#waiting)]) {
       const head = pieceBytes({ job: log.address.job, bytes: new Uint8Array(0) });
@@ -148,7 +148,7 @@ export class LogBacklog implements LogSink {
     const bytes = await this.#bytesOf(log, room);
     const { length, at, after } = cutRecords(bytes, room, log.place);
     const to = log.from + length;
-    // A torn record at the end of a file that nobody writes any more: nothing that could be read.
+    // A torn record at the end of a closed log is unreadable, so the log ends before it.
     const ends = log.ended && (to >= log.size || length === 0);
     if (length === 0 && !ends) return undefined;
     const flags =
@@ -181,7 +181,7 @@ export class LogBacklog implements LogSink {
       const { bytesRead } = await handle.read(buffer, 0, buffer.length, log.from);
       return buffer.subarray(0, bytesRead);
     } catch {
-      // It was removed, being old: there is nothing to push any more.
+      // Retention has removed the file, so nothing is left to push.
       return new Uint8Array(0);
     }
   }
@@ -203,12 +203,12 @@ export class LogBacklog implements LogSink {
     log.place = place;
     this.#waiting.delete(key);
     if (ends) return this.#drop(log);
-    // Behind the others (LB2).
+    // Move the log to the back of the queue.
     if (log.from < log.size || log.ended) this.#waiting.set(key, log);
     else this.#rest(key, log);
   }
 
-  /** It has nothing that waits, and may print more. */
+  /** Remembers the position of a fully pushed log that may still grow. */
   #rest(key: string, { address, from, place }: Waiting): void {
     if (!this.#o.isOpen(address)) return;
     this.#places.set(key, { from, place });
@@ -236,7 +236,7 @@ export class LogBacklog implements LogSink {
     return log;
   }
 
-  /** A few files at a time. */
+  /** Continues the scan, a few files at a time. */
   async #lookOn(): Promise<void> {
     while (this.#waiting.size === 0) {
       if (!this.#look) {
@@ -259,7 +259,7 @@ export class LogBacklog implements LogSink {
     const address = { job, task: Number(task), attempt: Number(attempt) };
     const file = await stat(join(this.#o.folder, job, name)).catch(() => undefined);
     if (!file || file.mtimeMs < after) return;
-    // It has printed since: what is before that is looked for when that is pushed.
+    // The attempt has printed more since. Scan again after that output is pushed.
     if (this.#waiting.has(keyOf(address))) return void this.#jobs.set(job, after);
     const log = this.#add(address, 0, logStart, true);
     log.size = file.size;
@@ -272,7 +272,7 @@ function keyOf({ job, task, attempt }: AttemptAddress): string {
   return `${job}/${task}.${attempt}`;
 }
 
-/** More logs than these have no room in one body. */
+/** Yields only as many logs as could fit in one body. */
 function* firsts(waiting: ReadonlyMap<string, Waiting>): Generator<[string, Waiting]> {
   let left = Math.ceil(limits.logPushBytesMax / 64);
   for (const entry of waiting) {

@@ -1,18 +1,18 @@
-// One body of log pieces to one master: one try, with an answer that says what to do next.
+// Sends one body of log pieces to one master, without retrying.
 //
-// Connections of its own: what is printed never waits in front of a result.
+// It uses separate connections so that task output never delays a result.
 
 import { Agent as HttpAgent } from "undici";
 
 export type Pushed =
   | { readonly kind: "stored"; readonly afterMs: number }
-  /** No room, or not reached: the same body later. */
+  /** The master is full or unreachable. Retry the same body later. */
   | { readonly kind: "later"; readonly afterMs: number }
-  /** It will never be taken. */
+  /** The master will never accept this body. */
   | { readonly kind: "refused"; readonly message: string };
 
 const answerMs = 5_000;
-/** A master of an older version has no such route: it is asked seldom. */
+/** The retry delay for an older master that does not have this route. */
 const unknownMs = 60_000;
 
 export class LogPush implements AsyncDisposable {
@@ -55,7 +55,7 @@ export class LogPush implements AsyncDisposable {
       }
       return { kind: "later", afterMs: seconds * 1_000 };
     } catch {
-      // Not there, or too slow: another master is tried, or this one again.
+      // The master is down or too slow. The caller retries here or with another master.
       return { kind: "later", afterMs: 0 };
     }
   }

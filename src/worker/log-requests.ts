@@ -1,7 +1,6 @@
-// Captured output that a master asks for, read from this worker's disk and sent in small pieces.
+// Serves the masters' requests for task output by streaming it from the worker's disk.
 //
-// A reader that is slower than the disk must not fill this process: while much waits in the socket,
-// the next part is not read.
+// Reading pauses while the socket's buffer is full, so a slow reader cannot exhaust the worker's memory.
 
 import { delay } from "../lib/abort.ts";
 import type { LogChunk, LogRequest, LogStop } from "../protocol/messages.ts";
@@ -23,7 +22,7 @@ const readingsMax = 64;
 
 export class LogRequests {
   readonly #o: LogRequestsOptions;
-  /** What stops each reading. */
+  /** The active reads of each session, by request number. */
   readonly #sessions = new Map<SessionNumber, Map<number, AbortController>>();
 
   constructor(options: LogRequestsOptions) {

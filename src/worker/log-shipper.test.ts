@@ -18,7 +18,7 @@ let dataDir: string;
 let logs: AttemptLogs;
 let shipper: LogShipper;
 let masters: string[];
-/** What each master has taken, and how many bodies. */
+/** The pieces that each master has received. */
 let taken: Map<string, LogPiece[]>;
 let generation = 0;
 let bodies: number;
@@ -40,7 +40,7 @@ afterEach(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-/** The one before has died: it pushes no more. */
+/** Starts a new shipper. The previous one acts as dead and pushes nothing more. */
 function begin(): void {
   const own = ++generation;
   logs = new AttemptLogs({ dataDir, log: silentLog });
@@ -69,7 +69,7 @@ function print(task: number, text: string): void {
   logs.append(job, task, 1, { stream: "stdout", bytes: Buffer.from(text) });
 }
 
-/** What a master can make of it: by position, whatever came twice. */
+/** Reassembles a log by position, as a master does, ignoring duplicates. */
 function has(url: string, task: number): { text: string; ends: boolean } {
   const pieces = (taken.get(url) ?? []).filter((piece) => piece.task === task);
   const reader = new LogRecordReader();

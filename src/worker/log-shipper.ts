@@ -1,10 +1,10 @@
-// Pushes what attempts print to two masters, in the background (docs/logs.md).
+// Pushes task output to two masters in the background (docs/logs.md).
 //
-//   LS1  One body at a time, made when the one before is done, at most `logPushSecondBytes` a second: sessions and
-//        results have the network and this process to themselves but for that.
-//   LS2  A body is sent, the same, until a master has it. Two are to have it: the leader and a standby, or whoever else
-//        answers. With one master it has it alone.
-//   LS3  What is pushed is remembered roughly, on the disk: who starts again here pushes what was not.
+// - One body is in flight at a time, at no more than `logPushSecondBytes` per second. This leaves the network
+//   and the process free for sessions and results.
+// - The same body is retried until a master stores it. The goal is two copies, preferably on the leader and
+//   one standby.
+// - Approximate progress is saved to disk, so a restarted worker pushes the rest.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -31,7 +31,7 @@ export interface LogShipperOptions {
 const copies = 2;
 const retry = { firstMs: 200, maxMs: 5_000 };
 const noteMs = 5_000;
-/** The clock of the disk and that of this process need not agree to the millisecond. */
+/** Allows for a difference between file timestamps and this process's clock. */
 const slackMs = 2_000;
 
 export class LogShipper {
@@ -41,7 +41,7 @@ export class LogShipper {
   readonly #standby: number;
   #timer: CancelTimer | undefined;
   #shipping = false;
-  /** Made, and not yet with any master. */
+  /** The current body, until a master has stored it. */
   #body: Body | undefined;
   #tries = 0;
   #waitMs: number = limits.logPushMs;
@@ -63,13 +63,13 @@ export class LogShipper {
     logs.tell(this.#backlog);
   }
 
-  /** What a predecessor in this data directory has not pushed is pushed too. */
+  /** Queues the output that a predecessor in this data directory did not push. */
   async start(): Promise<void> {
     const text = await readFile(this.#file, "utf8").catch(() => "");
     await this.#backlog.lookThrough(Number(text) || 0);
   }
 
-  /** Pushes what it can in that time, and ends. */
+  /** Keeps pushing for up to `ms`, then stops. */
   async close(ms: number): Promise<void> {
     if (!this.#backlog.empty && this.#o.masters().length > 0) {
       this.#timer?.();
@@ -93,7 +93,7 @@ export class LogShipper {
     });
   }
 
-  /** Never rejects: no log is worth a worker. */
+  /** Never rejects, because a log failure must not stop the worker. */
   async #ship(): Promise<void> {
     this.#shipping = true;
     let waitMs: number = retry.maxMs;
@@ -107,7 +107,7 @@ export class LogShipper {
     else this.#wake(this.#dry.length > 0 ? Math.min(waitMs, retry.firstMs) : waitMs);
   }
 
-  /** Returns after how long to go on. */
+  /** Returns the delay before the next push. */
   async #shipOne(): Promise<number> {
     this.#body ??= await this.#backlog.next();
     const body = this.#body;
@@ -123,7 +123,7 @@ export class LogShipper {
     if (this.#o.clock.now() - this.#notedAt > noteMs) await this.#note();
     const { length } = body.bytes;
     const rateMs = (length * 1_000) / limits.logPushSecondBytes;
-    // A full one is followed by the next; from little ones a larger one is made.
+    // After a full body, continue at the rate limit. Otherwise wait for more output to collect.
     const isFull = length > limits.logPushBytesMax / 2;
     this.#waitMs = Math.max(limits.logPushMs, afterMs);
     return isFull ? Math.max(rateMs, afterMs) : this.#waitMs;

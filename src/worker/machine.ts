@@ -1,4 +1,4 @@
-// What this machine has, and what of it is free.
+// Measures this machine's total and free resources.
 
 import { statfs } from "node:fs/promises";
 import { type Capacity, usable } from "../lib/capacity.ts";
@@ -13,14 +13,14 @@ const mib = 1024 * 1024;
 const memoryShare = 0.8;
 const lookMs = 5_000;
 
-/** All processors that it may use, and 80 % of the memory; what the operator says goes before. */
+/** Offers all usable processors and 80% of the memory, unless the operator overrides them. */
 export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts {
   const { cpus, memoryBytes } = usable(capacity);
   const memoryMiB = Math.floor((memoryBytes / mib) * memoryShare);
   return { cpu: Math.floor(cpus * 1_000), memory: memoryMiB * 1_000, ...said };
 }
 
-/** Processes that have ended stay until their parent, or else process 1, has taken note of them. Node does not. */
+/** Orphaned processes remain zombies until process 1 reaps them, and Node does not reap them. */
 export function warnWithoutInit(log: Log, first = firstProgram()): void {
   if (first !== "node") return;
   const whose = process.pid === 1 ? "this worker is process 1" : "process 1 is node";
@@ -29,7 +29,7 @@ export function warnWithoutInit(log: Log, first = firstProgram()): void {
   );
 }
 
-/** Looks at the disk now and then, so that asking costs nothing. */
+/** Polls the free disk space so that `free` is cheap. */
 export class Machine {
   readonly #folder: string;
   readonly #clock: Clock;
@@ -47,7 +47,7 @@ export class Machine {
       const { bavail, bsize } = await statfs(this.#folder);
       this.#diskFreeBytes = bavail * bsize;
     } catch {
-      // A hint for people only: a file system that does not say leaves the last value.
+      // The value is only informational, so keep the last one.
     }
     if (!this.#stopped) this.#timer = this.#clock.after(lookMs, () => void this.start());
   }

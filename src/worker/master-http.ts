@@ -1,9 +1,8 @@
-// Requests of a worker to masters over the HTTP API, with patience: masters may be away for hours,
-// and the work that waits for an answer waits with them (W6).
+// Sends the worker's HTTP requests to masters. Requests retry indefinitely, because masters may be
+// unreachable for hours.
 //
-// The leader is asked first. Only its word that something does not exist counts: a standby may not
-// have it yet. Everything that may pass (no connection, 5xx, 429, 401 while tokens change) is tried
-// again.
+// The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
+// are retried: connection errors, 5xx, 429, and 401 during a token change.
 
 import { Agent as HttpAgent, type Dispatcher } from "undici";
 import { delay } from "../lib/abort.ts";
@@ -30,39 +29,36 @@ export interface MasterRequest {
   readonly signal?: AbortSignal | undefined;
   readonly contentType?: string;
   readonly bytes?: number;
-  /** Made anew for each try. */
+  /** Called again for each retry. */
   readonly body?: () => Dispatcher.DispatchOptions["body"];
-  /**
-   * Only the leader may answer: it changes the state, or a standby's answer may be short of the
-   * newest.
-   */
+  /** Skips standbys, because the request changes state or needs the latest data. */
   readonly leaderOnly?: boolean;
-  /** Told each time that the leader tried and could not; may throw a SkeinError to end all trying. */
+  /** Called for each 5xx response from the leader. It may throw a SkeinError to stop retrying. */
   readonly onFailed?: (failure: LeaderFailure) => void;
 }
 
-/** What a leader answered that has the right to do it, and cannot. */
+/** A 5xx response from the leader. */
 export interface LeaderFailure {
   readonly status: number;
-  /** Of the error table, where it named one. */
+  /** The error code, if the response had one. */
   readonly code: string | undefined;
   readonly detail: string;
 }
 
 export type Answer<T> =
   | { readonly kind: "ok"; readonly value: T }
-  /** 404 or 410 by the leader. */
+  /** A 404 or 410 from the leader. */
   | { readonly kind: "gone"; readonly message: string }
-  /** Any other 4xx that stays what it is. */
+  /** Any other permanent 4xx. */
   | { readonly kind: "refused"; readonly status: number; readonly message: string };
 
-/** What was asked for can never be had: thrown by a reader to end all trying, as a SkeinError is. */
+/** The data is permanently unavailable. A body reader throws this, or a SkeinError, to stop retrying. */
 export class GoneError extends Error {
   override readonly name = "GoneError";
 }
 
 const retry = { firstMs: 200, maxMs: 5_000 };
-/** A GET or PUT that moves no byte for so long is given up and tried again. */
+/** A request that transfers nothing for this long is aborted and retried. */
 const silenceMs = 30_000;
 const passing = new Set([401, 403, 408, 421, 425, 429]);
 
@@ -79,7 +75,7 @@ export class MasterHttp implements AsyncDisposable {
     this.#o = options;
   }
 
-  /** Asks until there is an answer; rejects only when the signal is aborted. */
+  /** Retries until a response is final. Rejects on abort, or if a callback stops the retries. */
   async request<T>(
     request: MasterRequest,
     read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
@@ -97,7 +93,7 @@ export class MasterHttp implements AsyncDisposable {
     }
   }
 
-  /** One try at one master; undefined when another try may fare better. */
+  /** Tries one master once. Returns undefined if the request should be retried. */
   async #ask<T>(
     url: string,
     { method, path, signal, contentType, bytes, body, onFailed }: MasterRequest,
@@ -151,7 +147,7 @@ function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {
       detail: typeof detail === "string" ? detail : said,
     };
   } catch {
-    return { code: undefined, detail: said }; // not of a master: a proxy, perhaps
+    return { code: undefined, detail: said }; // not from a master, perhaps from a proxy
   }
 }
 

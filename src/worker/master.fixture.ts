@@ -15,7 +15,7 @@ export class FakeMaster implements AsyncDisposable {
   readonly authorizations: (string | undefined)[] = [];
   readonly #numbers = new Map<WebSocket, number>();
   readonly #waiting = new Set<() => void>();
-  /** What it says after a hello; nothing when undefined. */
+  /** The response to a hello. If undefined, the master stays silent. */
   greet: ((hello: WorkerMessage) => MasterMessage[]) | undefined = () => [this.welcome()];
   /** Called with every batch of messages. */
   answer: (messages: readonly WorkerMessage[], socket: WebSocket) => void = () => {};
@@ -31,7 +31,7 @@ export class FakeMaster implements AsyncDisposable {
       this.authorizations.push(request.headers.authorization);
       socket.on("message", (data: Buffer) => this.#receive(socket, data));
       socket.on("error", () => {
-        // Tests end connections in rude ways.
+        // Tests close connections abruptly.
       });
     });
   }
@@ -71,7 +71,7 @@ export class FakeMaster implements AsyncDisposable {
     socket.send(encode([n, 0, messages]));
   }
 
-  /** Resolves when `is` holds; it is looked at after every frame and connection. */
+  /** Resolves once `is` returns true. It is checked after every frame and connection. */
   async until(is: () => boolean): Promise<void> {
     while (!is()) {
       await new Promise<void>((resolve) => {

@@ -1,5 +1,5 @@
-// Orders that wait, in the order sent (W8). Kept as the ranges they came in: a task becomes an
-// object only when a slot gets it.
+// The queue of attempts that wait for a slot, in the order sent. It stores whole ranges. An attempt becomes
+// an object only when it is assigned to a slot.
 
 import type { AttemptRange, StartRange } from "../protocol/messages.ts";
 import { splitLines } from "../protocol/lines.ts";
@@ -24,20 +24,17 @@ interface Order {
 }
 
 export class OrderQueue {
-  /** Ends and holes are cut lazily: an order may be empty (next === end) until it is skipped. */
+  /** Empty orders (next === end) are removed lazily, when they reach the head. */
   #orders: Order[] = [];
   #head = 0;
   #size = 0;
 
-  /** Attempts that wait. */
+  /** The number of queued attempts. */
   get size(): number {
     return this.#size;
   }
 
-  /**
-   * Queues those tasks of a range that `isNew` takes. Throws RangeError when the lines do not fit
-   * it.
-   */
+  /** Queues the tasks that `isNew` accepts. Throws a RangeError if the inputs do not match the range. */
   push(job: Job, range: StartRange, isNew: (task: number) => boolean): number {
     const offsets = splitLines(range.inputs, range.count);
     let added = 0;
@@ -55,7 +52,7 @@ export class OrderQueue {
     return added;
   }
 
-  /** Attempts that came back from a slot go first again, in the order given. */
+  /** Puts attempts that a slot dropped back at the front, in their original order. */
   pushFront(job: Job, attempts: readonly SlotAttempt[]): void {
     for (const { task, attempt, fence, input } of attempts.toReversed()) {
       const offsets = Uint32Array.of(0, input.length + 1);
@@ -66,20 +63,16 @@ export class OrderQueue {
     this.#count(job, attempts.length);
   }
 
-  /** The job that is next. */
   get nextJob(): Job | undefined {
     return this.#first()?.job;
   }
 
-  /** The input line that is next. */
   get nextInput(): Uint8Array | undefined {
     const order = this.#first();
     return order && lineOf(order, order.next);
   }
 
-  /**
-   * Takes up to `count` attempts of the job that is next, but none with an input that `stop` names.
-   */
+  /** Takes up to `count` attempts of the next job. After the first, stops at an input that matches `stop`. */
   take(count: number, stop: (input: Uint8Array) => boolean): Assigned[] {
     const taken: Assigned[] = [];
     const job = this.nextJob;
@@ -96,7 +89,7 @@ export class OrderQueue {
     return taken;
   }
 
-  /** Takes back up to `count` attempts of a job, the last sent first (W8). Returns how many. */
+  /** Takes back up to `count` attempts of a job, newest first. Returns how many. */
   takeBack(job: Job, count: number, into: RangeList): number {
     let left = Math.min(count, job.queued);
     const total = left;
@@ -123,7 +116,7 @@ export class OrderQueue {
     this.#head = 0;
   }
 
-  /** Takes the named attempts out of the middle; `out` gets each task that was here. */
+  /** Removes the attempts in `range` and calls `out` for each one that was queued. */
   remove(job: Job, range: AttemptRange, out: (task: number) => void): void {
     if (job.queued === 0) return;
     for (let i = this.#head; i < this.#orders.length; i++) {
@@ -142,7 +135,7 @@ export class OrderQueue {
     }
   }
 
-  /** Everything that waits. */
+  /** Lists all queued attempts. */
   ranges(into: RangeList): void {
     for (let i = this.#head; i < this.#orders.length; i++) {
       const order = this.#orders[i];

@@ -1,16 +1,13 @@
-// Reports on their way to the leader that is listened to.
+// Decides when the registration and each report are sent to the current leader.
 //
-// Owns: which report goes when on which session. Does not own: reports (reports.ts), the bytes that they name
-// (results.ts), who leads (agent.ts).
-//
-//   O1. On a session reports go in the order of their numbers, each once and without a gap, behind the
-//       registration or inside it.
-//   O2. None goes before the leader of this very session has the payloads that it names, or they are lost
-//       here too (A1): those behind it wait, and the registration names their attempts as held.
-//   O3. A registration loses the incarnation before this one, so it waits for what that one's reports name,
-//       but not long: what follows later is a late success (K5).
-//   O4. No more is under way than a leader takes soon: a spool sent at once would fill the socket, and be taken
-//       for a master that does not read.
+// - On a session, reports are sent in order, once, and without gaps, either inside the registration or after
+//   it.
+// - A report waits until this session's leader has the payloads it refers to, or they are lost here too (A1).
+//   Later reports wait behind it, and the registration lists their attempts as held.
+// - Registering makes the leader declare the previous incarnation lost. So the registration waits briefly for
+//   the payloads of inherited reports. A report that arrives afterward counts as a late success.
+// - The bytes in flight are limited. Sending a whole spool at once would fill the socket, and the worker
+//   would conclude that the master has stopped reading.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import { limits } from "../protocol/limits.ts";
@@ -24,13 +21,13 @@ export interface OutboxOptions {
   readonly reports: Reports;
   readonly results: ResultKeeper;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
-  /** The registration as of now; `behind`: numbers of the reports that follow it. */
+  /** Builds the registration. `behind` has the numbers of the reports that will follow it. */
   readonly compose: (inside: readonly WorkerReport[], behind: readonly number[]) => WorkerRegister;
-  /** It has gone: the session may hear more. */
+  /** Called after the registration is sent. Other messages may follow from then on. */
   readonly registered: () => void;
 }
 
-/** Reports inside a registration; the rest follows in frames of their own. */
+/** The limit for reports inside a registration. The rest follow in separate frames. */
 const registerBytesMax = limits.frameBytesMax / 2;
 const inheritedWaitMs = 5_000;
 
@@ -38,9 +35,9 @@ export class Outbox {
   readonly #o: OutboxOptions;
   #session: SessionNumber | undefined;
   #isRegistered = false;
-  /** Reports up to this one went on this session. */
+  /** The last report sent on this session. */
   #sent = 0;
-  /** What reports up to this one name was asked for. */
+  /** The last report whose payloads were checked or queued for upload. */
   #asked = 0;
   #cancelWait: CancelTimer | undefined;
 
@@ -53,17 +50,17 @@ export class Outbox {
     return this.#isRegistered ? this.#session : undefined;
   }
 
-  /** Of all that is not recorded: reports, and what they name. */
+  /** The size of all unrecorded reports and their payloads. */
   get bytes(): number {
     return this.#o.reports.bytes + this.#o.results.bytes;
   }
 
-  /** Nothing new is started (W6). What was ordered waits here: large results come and go. */
+  /** While true, no attempt starts. Orders stay queued, because large results usually clear quickly. */
   get full(): boolean {
     return this.#o.reports.full || this.bytes > 0.8 * limits.spoolBytesMax;
   }
 
-  /** Listens to a leader from now on, and registers with it. */
+  /** Switches to a new leader session and registers on it. */
   begin(session: SessionNumber): void {
     this.end();
     const { clock, reports, results } = this.#o;
@@ -84,7 +81,7 @@ export class Outbox {
     this.#o.results.end();
   }
 
-  /** Sends what may go. To be called whenever there are new reports, or some were recorded. */
+  /** Sends the reports that are ready. Call this after reports are created or recorded. */
   flush(): void {
     const { reports, results, send } = this.#o;
     if (this.#session === undefined) return;
@@ -120,7 +117,7 @@ export class Outbox {
   #register(session: SessionNumber): void {
     const { reports, results, send, compose, registered } = this.#o;
     this.#cancelWait?.();
-    reports.flush(); // what has ended is named as such, or as held, but named
+    reports.flush(); // the registration must account for every attempt that has ended
     this.#isRegistered = true;
     const inside: WorkerReport[] = [];
     const behind: number[] = [];

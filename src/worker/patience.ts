@@ -1,7 +1,7 @@
-// How long a leader may be unable to store a result before its task fails, and what is said meanwhile.
+// Limits how long a leader may fail to store a result before the task fails.
 //
-// Only a leader that answers is lost patience with. While none answers a worker waits, however long: its masters may
-// be away for hours, and that is no fault of the task.
+// Only error responses count. While no leader responds, the worker waits indefinitely, because an outage of
+// the masters is not the task's fault.
 
 import type { Clock } from "../lib/clock.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -10,14 +10,14 @@ import type { LeaderFailure } from "./master-http.ts";
 
 export interface PatienceOptions {
   readonly clock: Clock;
-  /** Of the result. */
+  /** The result's size in bytes. */
   readonly size: number;
   readonly forMs?: number;
-  /** Told at each failure, in words that end a sentence: "the master's disk has no room for its 400 MB". */
+  /** Called on each failure with a phrase such as "the master's disk has no room for its 400 MB". */
   readonly onWaits: (why: string) => void;
 }
 
-/** Answers further apart than this are of two troubles: nobody answered in between. */
+/** A longer gap between failures means that no leader responded meanwhile, so the timer restarts. */
 const apartMs = 60_000;
 
 export class Patience {
@@ -29,7 +29,7 @@ export class Patience {
     this.#o = options;
   }
 
-  /** To be told of every such answer. Throws when there have been enough of them. */
+  /** Records a failure. Throws once failures have lasted too long. */
   failed(failure: LeaderFailure): void {
     const { clock, size, forMs = limits.storePatienceMs, onWaits } = this.#o;
     const why = whyOf(failure, size);
@@ -42,14 +42,14 @@ export class Patience {
   }
 }
 
-/** Undefined where it will pass with the next leader, or soon. */
+/** Returns undefined for failures that should pass soon or with the next leader. */
 function whyOf({ status, code, detail }: LeaderFailure, size: number): string | undefined {
   if (status === 507) return `the master's disk has no room for its ${sizeText(size)}`;
   if (code !== "internal" && code !== "stalled") return undefined;
   return `the master cannot store its ${sizeText(size)}: ${detail.replace(/\.$/, "")}`;
 }
 
-/** As disks are sold: "400 MB". */
+/** Formats a size in decimal units, such as "400 MB". */
 function sizeText(bytes: number): string {
   if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
   return bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;

@@ -1,16 +1,15 @@
-// How many attempts a slot is given at once: enough to be busy for about 10 ms by measured run
-// time.
+// Decides how many attempts a slot gets at once: about 10 ms of work, by measured run time.
 //
-// Long or unmeasured runs get one, so that nothing waits behind a long run while another slot is
-// free. Short ones get many, since each hand-over between processes costs 50 µs.
+// Long or unmeasured tasks go one at a time, so nothing waits behind them while another slot is free. Short
+// tasks go in batches, because each handoff between processes costs 50 µs.
 
 import { limits } from "../protocol/limits.ts";
 import type { OutcomeItem } from "../protocol/outcome-block.ts";
 
 const busyMicros = 10_000;
-/** What a run costs the slot beside the user's code: parsing, and writing its outcome. */
+/** The slot's own cost per attempt, for parsing the input and writing the outcome. */
 const overheadMicros = 4;
-/** One block in work and one ahead. */
+/** One block in progress and one queued. */
 const depthMax = 2 * limits.blockTasksMax;
 
 export class Profile {
@@ -35,7 +34,7 @@ export class Profile {
     this.#ceiling = Math.min(depthMax, this.#ceiling * 2);
   }
 
-  /** A run has taken this long already and goes on. */
+  /** Records that an attempt has already taken this long and is still running. */
   slow(micros: number): void {
     this.#meanMicros = Math.max(this.#meanMicros ?? 0, micros);
     this.#ceiling = 1;

@@ -1,6 +1,5 @@
-// Hints for people: what has begun to run, how far it is, how busy the worker is. Nobody journals
-// them, so they are coalesced without mercy: at most 10 frames a second, and 4 notices a second for
-// one task.
+// Sends informational updates: started attempts, task progress, and the worker's load. They are not
+// journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { JobNumber } from "../protocol/ids.ts";
@@ -10,7 +9,7 @@ import { RangeList } from "./ranges.ts";
 const frameMs = 100;
 const taskMs = 250;
 const loadMs = 5_000;
-/** Tasks whose progress waits for its turn; more are dropped, the next notice comes soon enough. */
+/** The maximum number of tracked tasks. Notices for further tasks are dropped. */
 const tasksMax = 10_000;
 
 interface Notice {
@@ -33,12 +32,12 @@ export class ProgressHints {
     this.#send = send;
   }
 
-  /** Tells the load at once, if a leader listens. */
+  /** Sends the load immediately if a leader is connected. */
   tell(): void {
     if (this.#loadTimer) this.#flush(true);
   }
 
-  /** A leader listens: tells it the load now and every few seconds. */
+  /** Starts sending to a leader. The load is sent now and every few seconds. */
   begin(): void {
     this.end();
     const tell = (): void => {
@@ -48,7 +47,7 @@ export class ProgressHints {
     this.#loadTimer = this.#clock.after(0, tell);
   }
 
-  /** Nobody listens: nothing is kept. */
+  /** Stops sending and discards pending updates. */
   end(): void {
     this.#loadTimer?.();
     this.#timer?.();
@@ -75,7 +74,7 @@ export class ProgressHints {
     this.#arm();
   }
 
-  /** The attempt has ended: what was to be said of it is no longer true. */
+  /** Discards the pending progress of an attempt that has ended. */
   ended(job: JobNumber, task: number, attempt: number): void {
     if (this.#tasks.size > 0) this.#tasks.delete(keyOf({ job, task, attempt }));
   }

@@ -1,9 +1,9 @@
-// Attempts as run-length-compressed ranges, the form in which they travel.
+// Compresses attempts into the ranges that the wire protocol uses.
 
 import type { JobNumber } from "../protocol/ids.ts";
 import type { AttemptRange } from "../protocol/messages.ts";
 
-/** Collects attempts in any order and writes down neighbours as one range. */
+/** Collects attempts in any order and merges consecutive tasks into one range. */
 export class RangeList {
   readonly #jobs = new Map<JobNumber, Map<number, number[]>>();
   #ranges: AttemptRange[] = [];
@@ -24,7 +24,7 @@ export class RangeList {
     return this.#jobs.size === 0 && this.#ranges.length === 0;
   }
 
-  /** What was collected; the list is empty afterwards. */
+  /** Returns the ranges and empties the list. */
   take(): AttemptRange[] {
     const ranges = this.#ranges;
     this.#ranges = [];

@@ -1,11 +1,9 @@
-// Ends of attempts on their way to a leader.
+// Packs outcomes into numbered reports and keeps them until a leader records them (W6).
 //
-// Owns: what ended and is not recorded. Does not own: who leads (agent.ts), the disk (spool.ts).
-//   R1. Reports are numbered 1, 2, 3 … without a gap; a report's content never changes once it has
-//       a number.
-//   R2. A report is kept until a leader says that it is recorded (W6), and goes to disk when none
-//       has for a second. What an earlier incarnation left in the spool comes first, under new
-//       numbers: an attempt number is never used twice, so an old end is as true as a new one (K5).
+// - Reports are numbered from 1 without gaps. A numbered report never changes.
+// - A report that is still unrecorded after a second is written to the spool.
+// - Reports inherited from an earlier incarnation come first and are renumbered. Their outcomes remain valid,
+//   because attempt numbers are never reused.
 
 import type { Clock, CancelTimer } from "../lib/clock.ts";
 import type { JobNumber } from "../protocol/ids.ts";
@@ -14,9 +12,9 @@ import type { AttemptRange, OutcomeBlock, WorkerReport } from "../protocol/messa
 import { encodeOutcomes, type OutcomeItem, storedHashes } from "../protocol/outcome-block.ts";
 import { RangeList } from "./ranges.ts";
 
-/** Where reports lie that no leader has taken (W6). Calls return at once; the disk follows. */
+/** Durable storage for unrecorded reports. Calls return immediately and write in the background. */
 export interface Spool {
-  /** Set when the disk does not take them: then nothing new is started while masters are away. */
+  /** Set while writes fail. No attempt starts while reports are waiting for a failing spool. */
   readonly problem: string | undefined;
   append(reports: readonly WorkerReport[]): void;
   /** Reports up to this number are recorded. */
@@ -31,18 +29,18 @@ const spoolAfterMs = 1_000;
 /** A report that is not recorded. */
 export type Unrecorded = Pick<Kept, "report" | "hashes" | "inherited" | "endsAt">;
 
-/** An attempt that is recorded, and so may be forgotten. */
+/** Called for each recorded attempt, which the worker may now forget. */
 export type Forget = (job: JobNumber, attempt: number, task: number) => void;
 
 interface Kept {
   readonly report: WorkerReport;
   readonly bytes: number;
-  /** Bytes of all reports up to this one, those that are recorded included. */
+  /** The total size of all reports up to this one, including recorded ones. */
   readonly endsAt: number;
   readonly madeAt: number;
-  /** What `forget` is told; empty for reports of an earlier incarnation. */
+  /** The attempts to pass to `forget`. Empty for inherited reports. */
   readonly ends: readonly BlockEnds[];
-  /** Stored payloads that it names, each as often as it does. */
+  /** The stored payloads that the report refers to, once per reference. */
   readonly hashes: readonly string[];
   readonly inherited: boolean;
   spooled: boolean;
@@ -96,9 +94,7 @@ export class Reports {
     return this.#bytes;
   }
 
-  /**
-   * At 80 % of the spool, or when the disk fails while reports wait, nothing new is started (W6).
-   */
+  /** True at 80% of the spool limit, or if the spool fails while reports wait. No attempt starts then. */
   get full(): boolean {
     if (this.#bytes > 0.8 * limits.spoolBytesMax) return true;
     return this.#spool.problem !== undefined && this.#kept.some((kept) => kept.spooled);
@@ -118,12 +114,12 @@ export class Reports {
     return this.#kept.length;
   }
 
-  /** Whether stored payloads are named by what is not recorded. */
+  /** Whether any unrecorded report refers to a stored payload. */
   get namesPayloads(): boolean {
     return this.#kept.some(({ hashes }) => hashes.length > 0);
   }
 
-  /** Makes numbered reports of what has ended since the last call. */
+  /** Packs the attempts that ended since the last call into numbered reports. */
   flush(): void {
     if (!this.pending) return;
     let drafts: Draft[] = [];
@@ -150,12 +146,12 @@ export class Reports {
     return this.#kept.map((kept) => kept.report);
   }
 
-  /** Those behind number `n`, in order, with the stored payloads that they name. */
+  /** The unrecorded reports after number `n`, in order. */
   after(n: number): readonly Unrecorded[] {
     return this.#kept.slice(Math.max(0, n - this.recordedMax));
   }
 
-  /** The attempts of a report, as a registration lists those that follow behind it. */
+  /** Lists the attempts of report `n`. */
   endsOf(n: number, into: RangeList): void {
     const kept = this.#kept[n - (this.#kept[0]?.report.n ?? 0)];
     for (const { job, tasks, attempts } of kept?.ends ?? []) {
@@ -164,8 +160,8 @@ export class Reports {
   }
 
   /**
-   * A leader has recorded reports up to `n`, cumulatively; late and repeated words change nothing.
-   * Returns the stored payloads that those named.
+   * Drops the reports up to `n`, which a leader has recorded, and returns the payloads they refer to. Late or
+   * repeated calls change nothing.
    */
   recorded(n: number, forget: Forget): string[] {
     const hashes: string[] = [];
@@ -186,7 +182,7 @@ export class Reports {
     return hashes;
   }
 
-  /** Writes down everything that is not on disk yet: the worker is about to end. */
+  /** Spools all remaining reports before the worker exits. */
   spoolAll(): void {
     this.#spoolOlderThan(0);
   }
@@ -244,7 +240,7 @@ export class Reports {
   }
 }
 
-/** About what a report takes in a frame and on disk. */
+/** The approximate size of a report in a frame or on disk. */
 export function reportBytes(report: WorkerReport): number {
   let bytes = 64 + report.returned.length * 24;
   for (const block of report.blocks) bytes += blockBytes(block);
@@ -255,7 +251,7 @@ function blockBytes({ bytes, payloads = [] }: OutcomeBlock): number {
   return 24 + bytes.length + 66 * payloads.length;
 }
 
-/** Stored payloads that a report names, each as often as it does. */
+/** The stored payloads that a report refers to, once per reference. */
 export function hashesIn({ blocks }: WorkerReport): string[] {
   return blocks.flatMap(({ bytes, payloads = [] }) => [...storedHashes(bytes), ...payloads]);
 }

@@ -14,7 +14,7 @@ let dataDir: string;
 let folder: string;
 let results: Results;
 let ending: AbortController;
-/** What the leader has, and what it was asked. */
+/** The leader's payloads and the requests it received. */
 let stored: Map<string, string>;
 let asked: string[];
 let put: (hash: string, body: string) => number;
@@ -228,7 +228,7 @@ test("lost here too, or damaged: it is not waited for, and never sent as what it
   await brought(lost, damaged);
   expect(results.areHad([lost, damaged])).toBe(true);
   expect(stored.size).toBe(0);
-  // An equal result that is made anew is no less stored for that.
+  // A new result with the same bytes is still stored.
   expect(stored.has(await give("lost"))).toBe(true);
 });
 

@@ -1,16 +1,12 @@
-// The bytes of stored results, until what names them is recorded (A1): a master that has them may lose them
-// before that, and then only this worker can spare the task a second run.
+// Uploads large results and keeps them in results/, one file per hash, until their outcomes are recorded
+// (A1). A master may lose a result before then, and only this copy saves the task from running again.
 //
-// Owns the folder results/, one file per hash, and what the leader is known to have. Does not own: reports
-// (reports.ts), and when they go (outbox.ts).
-//
-//   R1. Bytes are counted once for every outcome that names them, and go when all of these are recorded.
-//   R2. That the leader has them is the word of one session. A new one begins with nothing, and an answer
-//       to a request that began before it does not count.
-//   R3. Bytes that a leader answers it cannot store are waited for with patience (patience.ts), and meanwhile
-//       they hold up no other work.
-//   R4. What is nowhere here counts as had, since nothing is to be waited for: the leader says what becomes
-//       of an outcome without its bytes.
+// - Files are reference-counted by outcome and removed once all those outcomes are recorded.
+// - Knowing that the leader has a result is valid for one session only. A response to a request from an
+//   earlier session does not count.
+// - If the leader cannot store a result, the upload is retried for a limited time. Meanwhile the result does
+//   not block other work.
+// - A result that is lost here too does not block its report. The leader decides what happens to the outcome.
 
 import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -24,18 +20,18 @@ import type { SessionNumber } from "./session.ts";
 import { Turns } from "./turns.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
 
-/** What the agent asks. Calls return at once. */
+/** The agent's view of stored results. All calls return immediately. */
 export interface ResultKeeper {
-  /** On this machine's disk, as far as they count against new work (R3). */
+  /** The bytes on local disk that count toward the limit for starting new work. */
   readonly bytes: number;
-  /** A leader is listened to, on a session that is new. */
+  /** Starts over with a new leader session. */
   begin(session: SessionNumber): void;
   end(): void;
-  /** Whether nothing is to be waited for before this session's leader hears of them (R2, R4). */
+  /** Whether each payload is with this session's leader or is lost, so a report need not wait. */
   areHad(hashes: readonly string[]): boolean;
-  /** Asks the leader, and stores what it lacks; calls back once they are had, if the session lives. */
+  /** Uploads the payloads that the leader lacks, then calls `done` if the session is still current. */
   bring(hashes: readonly string[], done: () => void): void;
-  /** So many outcomes that name them are recorded, or will never be told. */
+  /** Releases one reference per hash, for outcomes that are recorded or will never be reported. */
   forget(hashes: readonly string[]): void;
 }
 
@@ -43,30 +39,30 @@ export interface ResultsOptions {
   readonly folder: string;
   readonly http: MasterHttp;
   readonly log: Log;
-  /** The worker ends. */
+  /** Aborted when the worker shuts down. */
   readonly signal: AbortSignal;
   readonly found: readonly FoundResult[];
   readonly clock?: Clock;
 }
 
-/** Of one result that is to be stored. */
+/** Options for storing one result. */
 export interface StoreWishes {
-  /** Its outcome is not wanted any more. */
+  /** Aborted when the outcome is no longer needed. */
   readonly signal?: AbortSignal;
-  /** How long a leader may answer that it cannot store it. */
+  /** How long to retry while the leader responds that it cannot store the result. */
   readonly patienceMs?: number;
-  /** Told why it waits, at each such answer. */
+  /** Called with the reason for each such response. */
   readonly onWaits?: (why: string) => void;
 }
 
 export interface FoundResult extends StoredResult {
-  /** Outcomes that name it. */
+  /** The number of outcomes that refer to the result. */
   readonly claims: number;
 }
 
 /**
- * What an earlier incarnation kept, in a folder that is made if need be. `named`: by its spool, each as often
- * as it is; what nobody names any more is removed.
+ * Lists the results that an earlier incarnation kept, and creates the folder if needed. `named` has one hash
+ * per reference in the spool. Unreferenced files are removed.
  */
 export async function findResults(
   folder: string,
@@ -85,30 +81,30 @@ export async function findResults(
   return found;
 }
 
-/** Questions to the leader at one time, and uploads of what it lacks. */
+/** Concurrency limits for existence checks and for repeated uploads. */
 const asksMax = 8;
 const uploadsMax = 2;
 
 interface Kept {
   claims: number;
   size: number;
-  /** Undefined where no way was found to keep them. */
+  /** Undefined if no local copy could be kept. */
   source: ResultSource | undefined;
-  /** Settles when they are kept, or cannot be. */
+  /** Resolves when the local copy is written or has failed. */
   keeping: Promise<void>;
-  /** Ends the upload that goes on for them. */
+  /** Aborts a running upload. */
   readonly ended: AbortController;
-  /** A leader answered that it cannot store them. */
+  /** The leader responded that it cannot store the result. */
   isUnstored: boolean;
 }
 
 export class Results implements ResultKeeper {
   readonly #o: ResultsOptions;
   readonly #kept = new Map<string, Kept>();
-  /** Files on their way out. */
+  /** Removals in progress. */
   readonly #removing = new Map<string, Promise<void>>();
   readonly #had = new Set<string>();
-  /** Neither with this session's leader nor here (R4). */
+  /** Results that neither this session's leader nor this worker has. */
   readonly #lost = new Set<string>();
   readonly #bringing = new Map<string, Promise<void>>();
   readonly #asks = new Turns(asksMax);
@@ -133,11 +129,11 @@ export class Results implements ResultKeeper {
     return this.#bytes - Math.min(this.#unstoredBytes, limits.unstoredBytesMax);
   }
 
-  // ── what slots give ────────────────────────────────────────────────────────────────────
+  // ── called by slots ────────────────────────────────────────────────────────────────────
 
   /**
-   * Keeps bytes and stores them with the leader, for one outcome that will name them; waits for one as long
-   * as it takes. A file stays the caller's. Rejects when it cannot be stored: then nothing is kept of it.
+   * Keeps a local copy of one outcome's result and uploads it, waiting indefinitely for a leader. The caller
+   * still owns a source file. If the result cannot be stored, rejects and keeps nothing.
    */
   async store(source: ResultSource, wishes: StoreWishes = {}): Promise<StoredResult> {
     const stored = await identify(source);
@@ -148,7 +144,7 @@ export class Results implements ResultKeeper {
       const session = this.#session;
       if (session === undefined || !this.#had.has(stored.hash)) {
         await this.#upload(stored, kept, source, { ...wishes, signal });
-        // The same session from first to last, or nobody knows who has taken it (R2).
+        // If the session changed during the upload, it is unknown which master received the result.
         if (session !== undefined && session === this.#session) this.#had.add(stored.hash);
       }
       return stored;
@@ -189,7 +185,7 @@ export class Results implements ResultKeeper {
     const known = this.#kept.get(hash);
     if (known) {
       known.claims++;
-      // The one before may have found no way to keep it.
+      // The earlier claim may have failed to write a local copy.
       known.keeping = known.keeping.then(() => this.#keep(hash, known, source));
       return known;
     }
@@ -208,7 +204,7 @@ export class Results implements ResultKeeper {
     return kept;
   }
 
-  /** Never rejects: a result that cannot be kept is stored all the same. */
+  /** Never rejects. A result is uploaded even if no local copy can be kept. */
   async #keep(hash: string, kept: Kept, source: ResultSource): Promise<void> {
     if (kept.source) return;
     await this.#removing.get(hash);
@@ -228,7 +224,7 @@ export class Results implements ResultKeeper {
     return join(this.#o.folder, hash);
   }
 
-  // ── what the agent asks ────────────────────────────────────────────────────────────────
+  // ── called by the agent ────────────────────────────────────────────────────────────────
 
   begin(session: SessionNumber): void {
     this.end();
@@ -284,7 +280,7 @@ export class Results implements ResultKeeper {
     return session === this.#session && !this.#o.signal.aborted;
   }
 
-  /** Rejects when it cannot be had. */
+  /** Makes sure that the leader has the result. Rejects if that is impossible. */
   async #make(hash: string, { signal }: AbortController): Promise<void> {
     const { http, log } = this.#o;
     if (await this.#asks.run(() => isStored(http, hash, signal))) return;
@@ -293,7 +289,7 @@ export class Results implements ResultKeeper {
     if (!kept?.source) throw new Error("its bytes are not here any more");
     const { source, size } = kept;
     await this.#uploads.run(async () => {
-      // The session has ended, or all is recorded.
+      // Stop when the session ends or all outcomes with this result are recorded.
       const ends = AbortSignal.any([signal, kept.ended.signal]);
       const here = await identify(source).catch(() => undefined);
       if (here?.hash !== hash) {
@@ -327,13 +323,13 @@ export class Results implements ResultKeeper {
     }
   }
 
-  /** Resolves when what is forgotten is removed. */
+  /** Waits for pending removals. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#removing.values());
   }
 }
 
-/** No byte is moved where the file system has links. */
+/** Uses a hard link if the file system supports it. */
 async function linkOrCopy(from: string, to: string): Promise<void> {
   try {
     await link(from, to);

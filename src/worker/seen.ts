@@ -1,8 +1,8 @@
-// The newest batch of the journal that this worker has acted on. By it a leader notices that its journal is not the one
-// that the worker knows: an older copy of the data was put back (src/core/elections.ts).
+// Tracks the newest journal batch that this worker has acted on. A leader uses it to detect that the cluster
+// was restored from an older copy of its data (src/core/elections.ts).
 //
-// What the worker was told in one term it may have learned only after the verdict of that term, so that is where a
-// position begins. It rises with every order that makes the worker do or forget something.
+// In each term the verdict comes before any other order, so it sets the position. Every order that makes the
+// worker start, cancel, or forget something then advances it.
 
 import type { MasterMessage } from "../protocol/messages.ts";
 import type { JournalPosition } from "../protocol/model.ts";
@@ -10,12 +10,12 @@ import type { JournalPosition } from "../protocol/model.ts";
 export class Seen {
   position: JournalPosition | null;
 
-  /** `found`: that of the spool, whose outcomes are of what was seen then. */
+  /** `found` is the position saved in the spool with its outcomes. */
   constructor(found: JournalPosition | null = null) {
     this.position = found;
   }
 
-  /** Messages of the leader that is listened to, in the term that was taken; to be called before they are obeyed. */
+  /** Call this with the current leader's messages before the agent obeys them. */
   follow(term: number, messages: readonly MasterMessage[]): void {
     for (const message of messages) {
       if (!("term" in message) || message.term !== term) continue;

@@ -1,13 +1,11 @@
-// One WebSocket connection to one master, from the dial to its end.
+// One WebSocket connection to one master: frame numbering, pings, and the silence timeout.
 //
-// Owns: frames and their numbers, pings, silence. Does not own: which masters there are and when to
-// dial again (sessions.ts), what the messages mean (agent.ts).
-//   C1. Frames are numbered without gaps on both sides; one that is out of order ends the
-//       connection, so what is received is an ordered stream without losses or repeats.
-//   C2. A frame goes out at least once a second, and names the last one received (W4).
-//   C3. When nothing is heard for `suspectAfter` the connection is ended here, since the master
-//       does the same on its side; time in which this process itself stood still does not count.
-//   C4. It ends exactly once, with an outcome; nothing is told to the owner afterwards.
+// - Both sides number their frames without gaps. An out-of-order frame closes the connection, so the stream
+//   has no losses or duplicates.
+// - A frame is sent at least once per second and acknowledges the last frame received (W4).
+// - The worker closes the connection after `suspectAfter` of silence, as the master does. Time during which
+//   this process was stalled does not count.
+// - `onEnd` is called exactly once, and no callback follows it.
 
 import type { Socket } from "node:net";
 import type { IncomingMessage } from "node:http";
@@ -30,11 +28,11 @@ import { decodeFrame, encodeFrame, FrameError, messageBytes } from "./frames.ts"
 export type SessionNumber = number;
 
 export type ConnectionOutcome =
-  /** The master will not have this worker: dialling again is of use only when one of the two was put right. */
+  /** The master rejects this worker. Reconnecting helps only after one of them is fixed. */
   | { readonly kind: "refused"; readonly code: string; readonly message: string }
-  /** Dial again. */
+  /** The connection failed. The worker should reconnect. */
   | { readonly kind: "lost"; readonly reason: string }
-  /** Ended by this side's wish. */
+  /** The worker closed the connection on purpose. */
   | { readonly kind: "closed"; readonly reason: string };
 
 /** Who this worker is; `journalId` is learned with the first welcome. */
@@ -43,7 +41,7 @@ export interface WorkerIdentity {
   readonly incarnation: Incarnation;
   readonly version: string;
   journalId: string | null;
-  /** What it has seen of that journal. */
+  /** How far the worker has followed that journal. */
   seen: () => Required<Pick<WorkerHello, "position" | "term">>;
 }
 
@@ -52,7 +50,7 @@ export interface ConnectionOptions {
   readonly token: string | undefined;
   readonly identity: WorkerIdentity;
   readonly clock: Clock;
-  /** The first frame said welcome. What it returns ends the connection at once. */
+  /** Called with the master's welcome. Returning an outcome closes the connection. */
   readonly onWelcome: (welcome: MasterWelcome) => ConnectionOutcome | undefined;
   readonly onMessages: (messages: readonly MasterMessage[]) => void;
   readonly onEnd: (outcome: ConnectionOutcome) => void;
@@ -62,9 +60,9 @@ const pingMs = 1_000;
 const checkMs = 250;
 /** Messages are packed into frames of about this size. */
 const frameBytes = 1024 * 1024;
-/** A master that does not read for so long is as good as gone. */
+/** A master that leaves this many bytes unread is treated as lost. */
 const bufferedBytesMax = 64 * 1024 * 1024;
-/** Answers of a master that speaks HTTP but will not open a session with this worker. */
+/** The HTTP statuses with which a master rejects this worker. */
 const refusalStatuses = new Set([401, 403, 421, 426]);
 
 export class Connection {
@@ -116,7 +114,7 @@ export class Connection {
     return this.#socket.bufferedAmount;
   }
 
-  /** This side's address on the way to the master. */
+  /** The local address of the connection. */
   get localAddress(): string | undefined {
     return this.#tcp?.localAddress;
   }
@@ -128,7 +126,7 @@ export class Connection {
     this.#outbox.push(...messages);
   }
 
-  /** Ends it; what was sent before still goes out if the master reads it. */
+  /** Flushes pending messages and closes the connection. */
   close(outcome: ConnectionOutcome): void {
     this.#flush();
     this.#end(outcome);
@@ -221,7 +219,7 @@ export class Connection {
     if (this.#ended) return;
     const { clock } = this.#o;
     const now = clock.now();
-    // If this timer is late, this process stood still, and news may lie unread in the socket (C3).
+    // A late timer means that this process was stalled, so frames may be waiting unread in the socket.
     const stalledMs = now - this.#checkedAt - checkMs;
     if (stalledMs > checkMs) this.#heardAt += stalledMs;
     this.#checkedAt = now;
@@ -247,7 +245,7 @@ export class Connection {
   }
 }
 
-/** Both sides check: a master that is older may not know the rule it breaks. */
+/** The worker checks compatibility too, because an older master may not. */
 function refusalOf(
   { protocol, journalId, version }: MasterWelcome,
   { identity, url }: ConnectionOptions,

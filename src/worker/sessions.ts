@@ -1,11 +1,10 @@
-// Sessions with all masters (W1): one connection each, dialled again for as long as the worker
-// lives.
+// Keeps one session open with every master, and reconnects for as long as the worker runs (W1).
 //
-// The list starts with what the operator gave and grows by what masters say in their welcome. A
-// master may be known by two addresses (localhost and a host name): by its id the second connection
-// is recognised and kept back until the first is lost.
+// The list starts with the operator's addresses and grows with those that masters announce. One master may
+// have two addresses, such as localhost and a host name. The duplicate is recognized by the master's id and
+// stays unused until the first connection is lost.
 //
-// No master is given up for good: one that refuses may be put right, and lead when the others are gone.
+// Even a master that refuses the worker is retried. It may be fixed later and become the leader.
 
 import { backoffMs } from "../lib/backoff.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -27,9 +26,9 @@ export interface SessionsOptions {
   readonly log: Log;
   readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
   readonly onClosed: (session: SessionNumber) => void;
-  /** None of the masters will have this worker, and none has welcomed it in its life. */
+  /** Called if every master refuses this worker and none ever accepted it, or if its id is in use. */
   readonly onRefused: (refusal: Refusal) => void;
-  /** A leader's journal lacks what this worker has seen. False: the worker goes on with another leader. */
+  /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;
 }
 
@@ -43,22 +42,21 @@ type State = "waiting" | "dialling" | "open" | "kept back";
 interface Master {
   readonly url: string;
   state: State;
-  /** Its last word was a refusal. */
+  /** The last connection ended in a refusal. */
   refused: boolean;
   session: SessionNumber;
   connection: Connection | undefined;
   welcome: MasterWelcome | undefined;
-  /** Dials since the last welcome. */
   openedAt: number;
   tries: number;
 }
 
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
-/** One that refuses is dialled again after this long. */
+/** The delay before reconnecting to a master that refused the worker. */
 const refusedMs = 30_000;
-/** A connection that lived so long was a good one. */
+/** A connection that lasts this long resets the backoff. */
 const steadyMs = 1_000;
-/** A worker follows no longer a list than this: more is a mistake of the one who sent it. */
+/** The maximum number of addresses. A longer list must be the sender's mistake. */
 const mastersMax = 64;
 
 export class Sessions {
@@ -90,7 +88,7 @@ export class Sessions {
     return this.#open.get(session)?.connection?.bufferedBytes ?? 0;
   }
 
-  /** The masters' addresses: that of `first` before the others that answer, then the rest. */
+  /** The masters' addresses: `first`, then the other connected masters, then the rest. */
   urls(first: SessionNumber | undefined): string[] {
     const rank = ({ session, state }: Master): number => {
       if (state === "open") return session === first ? 0 : 1;
@@ -102,7 +100,7 @@ export class Sessions {
       .map((master) => master.url);
   }
 
-  /** Addresses of the masters that answer: that of `first` before the others. */
+  /** The addresses of connected masters, starting with `first`. */
   openUrls(first: SessionNumber | undefined): string[] {
     const others = [...this.#open].filter(([session]) => session !== first);
     const leader = this.urlOf(first);
@@ -114,12 +112,12 @@ export class Sessions {
     return session === undefined ? undefined : this.#open.get(session)?.url;
   }
 
-  /** What ends from here on stays ended. */
+  /** Stops reconnecting but leaves open sessions alone. */
   dialNoMore(): void {
     this.#stopped = true;
   }
 
-  /** Closes all; nothing is dialled again. */
+  /** Closes all sessions and stops reconnecting. */
   stop(reason: string): void {
     this.#stopped = true;
     for (const { connection } of this.#masters.values())
@@ -153,7 +151,7 @@ export class Sessions {
     this.#dial(master);
   }
 
-  /** Makes room: what only older lists have, and nobody answers at, is of no use. */
+  /** Drops unconnected addresses that are neither configured nor in the newest list. */
   #forgetOld(newest: readonly string[]): void {
     const kept = new Set([...this.#o.masters, ...newest].map(originOf));
     for (const { url, state, connection } of this.#masters.values()) {
@@ -192,7 +190,7 @@ export class Sessions {
       if (other.welcome.master.incarnation === welcome.master.incarnation) {
         return { kind: "closed", reason: `the same master as ${other.url}` };
       }
-      // It has started anew: what is left of the old connection is a remnant.
+      // The master has restarted, so the old connection is stale.
       other.connection?.close({ kind: "lost", reason: "the master has started anew" });
     }
     this.#wasWelcomed = true;
@@ -211,7 +209,7 @@ export class Sessions {
     master.connection = undefined;
     if (wasOpen) this.#o.onClosed(session);
     if (this.#stopped) return;
-    // One that is ended as soon as it is open is dialled more and more seldom.
+    // Keep backing off from a master that closes each connection right away.
     if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) master.tries = 0;
     if (outcome.kind === "refused") this.#refused(master, outcome);
     else master.refused = false;
@@ -221,7 +219,7 @@ export class Sessions {
     if (wasOpen) this.#release();
   }
 
-  /** Dials that fail are told too, ever more seldom: who waits for this worker must see why it does nothing. */
+  /** Also logs failed dials, less and less often, so an operator can see why the worker is idle. */
   #tellLost({ url, tries }: Master, reason: string, wasOpen: boolean): void {
     const { log } = this.#o;
     const tell = tries > 1 && isToldAgain(tries);
@@ -235,7 +233,7 @@ export class Sessions {
     this.#o.clock.after(waitMs, () => this.#dial(master));
   }
 
-  /** With one connection gone, a second address of the same master may be all there is. */
+  /** Retries duplicate addresses, which may now be the only way to reach their master. */
   #release(): void {
     for (const master of this.#masters.values()) {
       if (master.state === "kept back") this.#dialLater(master);
@@ -249,25 +247,25 @@ export class Sessions {
     master.refused = true;
     const { url } = master;
     log[tell ? "error" : "debug"]("a master refused this worker", { url, code, reason: message });
-    // Whose id it is does not depend on the master one asks.
+    // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
     const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);
     if (isFinal || isAlone) onRefused({ code, message });
   }
 }
 
-/** What happens again and again is told ever more seldom. */
+/** A repeated failure is logged only when its count is a power of two. */
 function isToldAgain(tries: number): boolean {
   return Number.isInteger(Math.log2(tries));
 }
 
-/** http://host:port of a master's address; undefined when it is none. */
+/** Normalizes a master's address to http://host:port. Returns undefined if it is invalid. */
 export function originOf(address: string): string | undefined {
   try {
     const { protocol, origin } = new URL(address);
     return protocol === "http:" || protocol === "https:" ? origin : undefined;
   } catch {
-    // Not a URL: the caller says so.
+    // The caller reports the invalid URL.
     return undefined;
   }
 }

@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-/** What the worker has seen. */
+/** The worker's journal position. */
 let position: JournalPosition | null;
 beforeEach(() => {
   position = null;

@@ -1,13 +1,12 @@
-// Reports that no leader has taken, on disk (W6): what has ended must not be lost with this
-// process.
+// Stores unrecorded reports on disk so that outcomes survive the worker's process (W6).
 //
-// One file: records of 4 bytes length (big endian), 4 bytes CRC-32, MessagePack. The first record
-// is the header, each further one a report. A new incarnation numbers what it finds anew and writes
-// its own file before it adds to it (reports.ts R2).
+// The spool is one file of records: a 4-byte big-endian length, a 4-byte CRC-32, and MessagePack. A header
+// comes first, then the reports. A new incarnation renumbers the reports it finds and rewrites the file
+// before appending.
 //
-//   F1. What was found whole is never cut: a torn tail is cut off, said, and overwritten.
-//   F2. A write that failed leaves the file as it was before, and is tried again.
-//   F3. When every report in the file is recorded it is emptied; a long recorded front is cut off.
+// - Recovery keeps every complete record. A torn tail is logged and discarded.
+// - A failed write leaves the file unchanged and is retried.
+// - The file is emptied once all its reports are recorded. A long recorded prefix is compacted away.
 
 import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
@@ -32,7 +31,7 @@ interface Header {
   readonly position?: JournalPosition | null;
 }
 
-/** Stands before reports that were made when the worker had seen more. Older versions skip it. */
+/** Precedes reports written after the worker's journal position advanced. Older versions skip it. */
 interface Reached {
   readonly skein: "position";
   readonly position: JournalPosition;
@@ -41,13 +40,13 @@ interface Reached {
 export interface FoundSpool {
   /** The journal that the reports are for; null when there are none. */
   readonly journalId: string | null;
-  /** What the worker had seen of it when it wrote the last of them; null when an older version wrote them. */
+  /** The worker's journal position at the last write. Null if an older version wrote the file. */
   readonly position: JournalPosition | null;
-  /** Numbered anew from 1. */
+  /** Renumbered from 1. */
   readonly reports: readonly WorkerReport[];
 }
 
-/** What lies in a file, as far as it is whole. A file that is none is set aside, never deleted. */
+/** Reads all complete records. A file without a valid header is set aside, never deleted. */
 export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
   const nothing: FoundSpool = { journalId: null, position: null, reports: [] };
   let bytes: Uint8Array;
@@ -79,7 +78,7 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
     : { journalId, position: newest(position, reached), reports };
 }
 
-/** Where a recorded front was cut off, the header is newer than what follows. */
+/** After compaction, the header's position may be newer than those that follow it. */
 function newest(
   first: JournalPosition | null,
   others: readonly JournalPosition[],
@@ -93,7 +92,7 @@ export interface FileSpoolOptions {
   readonly incarnation: string;
   /** Known before the first report, since there is no work before a welcome. */
   readonly journalId: () => string | null;
-  /** What the worker has seen of it (seen.ts). */
+  /** The worker's current position in that journal. */
   readonly position: () => JournalPosition | null;
   readonly found: FoundSpool;
   readonly log: Log;
@@ -109,7 +108,7 @@ export class FileSpool implements Spool, AsyncDisposable {
   #file: FileHandle | undefined;
   #size = 0;
   #headerSize = 0;
-  /** The last one in the file. */
+  /** The last position written to the file. */
   #position: JournalPosition | null = null;
   /** Reports in the file, in order; those up to `#recorded` are dead. */
   #entries: Entry[] = [];
@@ -123,7 +122,7 @@ export class FileSpool implements Spool, AsyncDisposable {
     this.#o = options;
   }
 
-  /** Takes over what was found, in a file of its own. */
+  /** Writes the inherited reports to a new file. */
   static async open(options: FileSpoolOptions): Promise<FileSpool> {
     const spool = new FileSpool(options);
     await mkdir(dirname(options.file), { recursive: true });
@@ -155,7 +154,7 @@ export class FileSpool implements Spool, AsyncDisposable {
     this.#file = undefined;
   }
 
-  /** One writer at a time: it goes on until nothing waits. */
+  /** Starts the single writer, which runs until the queue is empty. */
   #run(): void {
     this.#running ??= this.#work().finally(() => {
       this.#running = undefined;
@@ -196,19 +195,19 @@ export class FileSpool implements Spool, AsyncDisposable {
       await writeAll(file, bytes, this.#size);
       await file.datasync();
     } catch (error) {
-      // What lies behind the last good byte would be taken for a torn tail (F2).
+      // Otherwise the partial write would later look like a torn tail.
       await file.truncate(this.#size);
       throw error;
     }
     this.#size += bytes.length;
     this.#position = position;
     reports.forEach(({ n }, i) => this.#entries.push({ n, bytes: records[i]?.length ?? 0 }));
-    // More may have come meanwhile, and some of these may be recorded and gone from the queue.
+    // During the write, reports may have been added to the queue, or recorded and removed.
     const written = new Set(reports);
     this.#queue = this.#queue.filter((report) => !written.has(report));
   }
 
-  /** Cuts off what is recorded (F3). */
+  /** Removes recorded reports from the file. */
   async #compact(): Promise<void> {
     const live = this.#entries.findIndex((entry) => entry.n > this.#recorded);
     const dead = live < 0 ? this.#entries : this.#entries.slice(0, live);
@@ -235,7 +234,7 @@ export class FileSpool implements Spool, AsyncDisposable {
     return this.#replace(records, entries);
   }
 
-  /** A new file with this content takes the old one's place in one step. */
+  /** Atomically replaces the file. */
   async #replace(records: readonly Uint8Array[], entries: readonly Entry[]): Promise<void> {
     const { file, incarnation, found } = this.#o;
     const journalId = this.#o.journalId() ?? found.journalId ?? "";
@@ -287,7 +286,7 @@ function recordsIn(bytes: Uint8Array): { records: unknown[]; end: number } {
     if (next > buffer.length) break;
     const body = buffer.subarray(end + 8, next);
     if (crc32(body) !== buffer.readUInt32BE(end + 4)) break;
-    // As plain bytes: what lies in a Buffer would be decoded as Buffers.
+    // Pass a plain Uint8Array. Otherwise binary fields would be decoded as Buffers.
     records.push(decode(new Uint8Array(body.buffer, body.byteOffset, body.length)));
     end = next;
   }
@@ -306,7 +305,7 @@ function isReached(value: unknown): value is Reached {
   );
 }
 
-/** The CRC vouches for the rest: these bytes are what a worker wrote. */
+/** Checking the kind is enough, because the CRC proves that a worker wrote the record. */
 function isReport(value: unknown): value is WorkerReport {
   return typeof value === "object" && value !== null && "kind" in value && value.kind === "report";
 }

@@ -1,4 +1,4 @@
-// So many at one time; the others wait for their turn, in their order.
+// Limits how many async steps run at once. The others wait in order.
 
 export class Turns {
   readonly #max: number;
@@ -15,7 +15,7 @@ export class Turns {
     try {
       return await step();
     } finally {
-      // The place is handed over, so that nobody comes between.
+      // Hand the permit over directly so that a new caller cannot jump the queue.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#running--;

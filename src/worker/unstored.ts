@@ -1,14 +1,14 @@
-// Which results wait here because no master can store them, for people who ask why.
+// Tracks the results that no master can store, so the cluster can explain why their tasks are waiting.
 
 import type { UnstoredResult } from "../protocol/messages.ts";
 
-/** More are not named: one is enough to know what is wrong. */
+/** A few examples are enough to show the problem. */
 const namedMax = 20;
 
 export class Unstored {
   readonly #all = new Map<string, UnstoredResult>();
 
-  /** Undefined: it waits no more. */
+  /** An undefined `why` means that the result is no longer waiting. */
   set(at: Omit<UnstoredResult, "why">, why: string | undefined): void {
     const key = `${at.job}/${at.task}/${at.attempt}`;
     if (why === undefined) this.#all.delete(key);

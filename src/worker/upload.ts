@@ -1,5 +1,4 @@
-// Results too large to travel inline go to the leader's payload store before the outcome that names them
-// (A1): what is asked and said for one of them. When, and until when the bytes are kept: results.ts.
+// The HTTP requests that put one large result into the leader's payload store.
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -15,7 +14,7 @@ export interface StoredResult {
   readonly size: number;
 }
 
-/** Hash and size of what is to be stored. Rejects with `too_large`. */
+/** Computes a result's hash and size. Rejects with `too_large` above the limit. */
 export async function identify(source: ResultSource): Promise<StoredResult> {
   const size = "file" in source ? (await stat(source.file)).size : source.bytes.length;
   if (size > limits.payloadBytesMax) {
@@ -25,7 +24,7 @@ export async function identify(source: ResultSource): Promise<StoredResult> {
   return { hash: await hashOf(source), size };
 }
 
-/** Whether the leader has it; waits for one for as long as it takes. */
+/** Whether the leader has the payload. Waits indefinitely for a leader. */
 export async function isStored(
   http: MasterHttp,
   hash: string,
@@ -39,14 +38,11 @@ export async function isStored(
 
 export interface UploadOptions {
   readonly signal: AbortSignal;
-  /** Told of each try that a leader answered and could not do; throws when that is enough. */
+  /** Called each time the leader fails to store the result. It throws to stop retrying. */
   readonly onFailed: (failure: LeaderFailure) => void;
 }
 
-/**
- * Stores bytes by their hash; waits for a leader as long as it takes, and for one that cannot store them as long as
- * `onFailed` lets it. Rejects when refused for good.
- */
+/** Uploads a result. Retries until it is stored, the leader rejects it permanently, or `onFailed` throws. */
 export async function upload(
   http: MasterHttp,
   { hash, size }: StoredResult,

@@ -1,4 +1,4 @@
-// One worker per data directory: two would share a spool, slots' pid file and bundles.
+// Allows one worker per data directory. Two would share a spool, slot folders, and bundles.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -8,10 +8,10 @@ import { foreignFiles } from "../lib/foreign-files.ts";
 import { makePrivateDir } from "../lib/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
-/** What tasks leave in their slots' folders may be anybody's. */
+/** The paths whose owner is checked. Files that tasks leave inside slot folders may belong to any user. */
 const ownPaths = ["", "spool.skein", "worker.lock.db", "bundles", "logs", "results", "slots"];
 
-/** Takes the lock, or throws and says who has it. Returns what releases it. */
+/** Takes the lock, or throws an error that names its holder. Dispose the result to release it. */
 export async function lockDataDir(dataDir: string, patience?: Patience): Promise<AsyncDisposable> {
   const foreign = foreignFiles(dataDir, ownPaths);
   if (foreign) {
@@ -30,7 +30,7 @@ export async function lockDataDir(dataDir: string, patience?: Patience): Promise
     });
   }
   if (!existsSync(file)) {
-    // The folder was removed while this process waited, as one that nobody used (left-behind.ts).
+    // While this process waited, another one removed the folder as unused (left-behind.ts).
     lock.release();
     return lockDataDir(dataDir, patience);
   }

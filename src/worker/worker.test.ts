@@ -52,7 +52,7 @@ function lead(leader: FakeMaster): void {
   leader.greet = () => [leader.welcome(), { kind: "lead", term }];
   leader.answer = (messages, from) => {
     socket = from;
-    // A ping for each frame: a master that says nothing for 3 s would be dialled anew, in the middle of a test.
+    // Respond to each frame with a ping. After 3 s of silence the worker would reconnect mid-test.
     leader.send(from);
     for (const message of messages) {
       if (message.kind !== "register") continue;

@@ -1,6 +1,6 @@
-// A worker process, wired: sessions with all masters, the agent, slots, the spool, the files.
+// Wires a worker together: sessions, the agent, slots, the spool, and files.
 //
-// Read agent.ts for what a worker decides. This file owns only the order of start and end.
+// This file only orders startup and shutdown. The decisions are in agent.ts.
 
 import { randomBytes } from "node:crypto";
 import { availableParallelism, hostname } from "node:os";
@@ -44,31 +44,29 @@ export interface WorkerOptions {
   readonly masters: readonly string[];
   readonly token?: string | undefined;
   readonly version: string;
-  /** Added to and put before what is detected, in thousandths. */
+  /** Amounts in thousandths that extend or override the detected ones. */
   readonly amounts?: Amounts;
   readonly labels?: Labels;
   readonly pool?: string;
   readonly namespace?: string;
   readonly by?: string;
-  /** Where the worker's own port listens; loopback unless told otherwise (P9). */
+  /** The host of the worker's exit port. The default is loopback. */
   readonly listenHost?: string;
-  /** Processes at once, however little tasks need. */
+  /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number;
   readonly log: Log;
 }
 
-/** Time in which killed attempts are reported and recorded, before the end. */
+/** How long a stop waits for killed attempts to be reported and recorded. */
 const stopMs = 3_000;
-/** Time in which a goodbye leaves the socket. */
+/** How long to wait for the goodbye to leave the socket. */
 const goodbyeMs = 200;
-/** How often is looked for bundles that nobody uses. */
+/** How often unused bundles are removed. */
 const lookMs = 3_600_000;
-/** Time in which the last output is pushed to masters. */
+/** How long shutdown waits for the last output to be pushed. */
 const lastOutputMs = 2_000;
 
-/**
- * Resolves when the worker is ready to dial; rejects when this data directory has a worker already.
- */
+/** Resolves once the worker starts connecting. Rejects if the data directory already has a worker. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
   const { dataDir, log } = options;
@@ -163,7 +161,7 @@ class WorkerProcess implements Life {
   readonly #results: Results;
   readonly #unstored = new Unstored();
   readonly #health: Health;
-  /** Ends all requests to masters. */
+  /** Aborts all requests to masters. */
   readonly #ending = busyController();
   #resolveClosed: (exit: WorkerExit) => void = () => {};
   #exit: WorkerExit | undefined;
@@ -296,7 +294,7 @@ class WorkerProcess implements Life {
     );
   }
 
-  /** Of the machine, and what here waits in vain. */
+  /** The machine's free resources, plus any problem with starting slots or storing results. */
   #condition(): ReturnType<AgentPorts["machine"]> {
     const { ailing } = this.#health;
     const unstored = this.#unstored.first();
@@ -326,7 +324,7 @@ class WorkerProcess implements Life {
     systemClock.after(stopMs, () => this.agent.end());
   }
 
-  /** What ends it first is its reason. */
+  /** Starts the shutdown. The first call determines the exit reason. */
   #end(exit: WorkerExit): void {
     if (this.#exit) return;
     this.#exit = exit;
@@ -365,9 +363,7 @@ class WorkerProcess implements Life {
   }
 }
 
-/**
- * Processes at once: enough for small shares of a processor, not enough to bring a machine down.
- */
+/** Enough slots for tasks that need a fraction of a processor, but too few to overload the machine. */
 const slotsMaxDefault = Math.max(32, availableParallelism() * 16);
 
 function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {

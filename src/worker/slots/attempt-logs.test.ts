@@ -161,7 +161,7 @@ describe("a log", () => {
   describe("on a disk that was full", () => {
     let room: number;
 
-    /** Takes what there is room for, as a disk does. */
+    /** Writes only the bytes that fit, like a full disk. */
     async function append(file: string, bytes: Uint8Array): Promise<void> {
       const taken = bytes.subarray(0, room);
       room -= taken.length;
@@ -244,7 +244,7 @@ describe("old logs", () => {
 
   const kib = 1_024;
 
-  /** Bytes that no file system makes smaller. */
+  /** Writes a log of incompressible bytes. */
   function logOf(name: string, bytes: number, hoursAgo: number, file = "0.1.log"): void {
     const folder = join(dataDir, "logs", name);
     mkdirSync(folder, { recursive: true });

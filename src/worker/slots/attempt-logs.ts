@@ -1,11 +1,11 @@
-// What attempts print, on the worker's disk: <dataDir>/logs/<job>/<task>.<attempt>.log, a run of records
-// (protocol/log-record.ts). A file exists only if something was printed.
+// Writes task output to <dataDir>/logs/<job>/<task>.<attempt>.log as records (protocol/log-record.ts). A file
+// exists only if the attempt printed something.
 //
-//   AL1  Writes are batched: while one is under way, what comes is the next one.
-//   AL2  Past the limit one record says that the log was cut, and nothing follows it (P8).
-//   AL3  What waits to be written is bounded: past it slots are not read (`behind`).
-//   AL4  What is on the disk, and only that, is handed on to be pushed to masters (docs/logs.md).
-//   AL5  A log holds whole records: what a full disk took of one is cut off, and a line says that output is missing.
+// - Writes are batched. Output that arrives during one write goes into the next.
+// - At the size limit, a final record states that the log was truncated.
+// - Pending output is bounded. Above the limit (`behind`), the worker stops reading from slots.
+// - Only output that is on disk is passed on to be pushed to masters (docs/logs.md).
+// - A log has only complete records. A partial write is rolled back, and a line notes the missing output.
 
 import { statSync } from "node:fs";
 import { appendFile, mkdir, truncate } from "node:fs/promises";
@@ -20,21 +20,21 @@ import { encodeLogRecord, encodeLogTime, type LogRecord } from "../../protocol/l
 const writesMax = 8;
 const pendingBytesMax = 8 * 1_024 * 1_024;
 
-/** Finer than this it is not marked when something was printed. */
+/** The resolution of timestamps in a log. */
 const markMs = 50;
 
-/** Where a log is. */
+/** Identifies an attempt's log. */
 export interface AttemptAddress {
   readonly job: JobId;
   readonly task: TaskNumber;
   readonly attempt: number;
 }
 
-/** Hears of what is on the disk. */
+/** Receives output after it is written to disk. */
 export interface LogSink {
-  /** Whole records, at this position. */
+  /** Complete records were written at position `from`. */
   written(address: AttemptAddress, from: number, bytes: Uint8Array): void;
-  /** Nothing more comes of a log that had something. */
+  /** A nonempty log is complete. */
   ended(address: AttemptAddress): void;
 }
 
@@ -43,7 +43,7 @@ export interface AttemptLogsOptions {
   readonly clock?: Pick<Clock, "wall">;
   readonly log: Log;
   readonly bytesMax?: number;
-  /** Adds to a file that may not be there, in a folder that is; a disk that is full takes a part, and rejects. */
+  /** Appends to a file, creating it but not its folder. A full disk may take some bytes before rejecting. */
   readonly append?: (file: string, bytes: Uint8Array) => Promise<void>;
 }
 
@@ -62,7 +62,7 @@ interface OpenLog {
   /** The last write failed: its output is lost, and the log does not say so yet. */
   lost: boolean;
   ended: boolean;
-  /** It has ended, and nothing more is tried. */
+  /** The final retry after the attempt ended has been made. */
   last: boolean;
 }
 
@@ -84,7 +84,7 @@ export class AttemptLogs {
     this.#bytesMax = options.bytesMax ?? limits.logBytesMax;
   }
 
-  /** Everything from here on is told to it. */
+  /** Sends all further output to `sink`. */
   tell(sink: LogSink): void {
     this.#sink = sink;
   }
@@ -100,7 +100,7 @@ export class AttemptLogs {
     return join(this.folder, job, `${task}.${attempt}.log`);
   }
 
-  /** Adds to an attempt's log; says how many bytes of it are kept. */
+  /** Appends to an attempt's log and returns how many bytes were kept. */
   append(job: JobId, task: TaskNumber, attempt: number, record: LogRecord): number {
     const open = this.#opened(job, task, attempt);
     if (!open || open.cut) return 0;
@@ -121,7 +121,7 @@ export class AttemptLogs {
     return kept.length;
   }
 
-  /** Nothing more comes; costs nothing for an attempt that printed nothing and that nobody follows. */
+  /** Marks a log as complete. This is cheap if the attempt printed nothing and has no followers. */
   ended(job: JobId, task: TaskNumber, attempt: number): void {
     if (this.#open.size === 0 && this.#listeners.size === 0) return;
     const key = keyOf(job, task, attempt);
@@ -133,7 +133,7 @@ export class AttemptLogs {
     this.#notify(key);
   }
 
-  /** Whether something is still to be written to it. */
+  /** Whether the log may still be written to. */
   isOpen(job: JobId, task: TaskNumber, attempt: number): boolean {
     return this.#open.has(keyOf(job, task, attempt));
   }
@@ -148,7 +148,7 @@ export class AttemptLogs {
     return jobs;
   }
 
-  /** Calls `wake` after bytes were written, or the attempt has ended; returns how to stop that. */
+  /** Calls `wake` after each write and when the attempt ends. Returns a function that unsubscribes. */
   listen(job: JobId, task: TaskNumber, attempt: number, wake: () => void): () => void {
     const key = keyOf(job, task, attempt);
     const listeners = this.#listeners.get(key) ?? new Set();
@@ -160,7 +160,7 @@ export class AttemptLogs {
     };
   }
 
-  /** More waits to be written than should (AL3). */
+  /** Whether too much output is waiting to be written. */
   get behind(): boolean {
     return this.#pendingBytes > pendingBytesMax;
   }
@@ -181,7 +181,7 @@ export class AttemptLogs {
     if (known) return known;
     const file = this.file(job, task, attempt);
     if (file === undefined) return undefined;
-    // It has a size when a process prints after its attempt has ended.
+    // The file already exists if a process prints after its attempt has ended.
     const bytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
     const cut = bytes >= this.#bytesMax;
     const open: OpenLog = {
@@ -231,7 +231,7 @@ export class AttemptLogs {
     open.writing = true;
     this.#writes++;
     try {
-      // Once more, should it have failed when the write did.
+      // Truncate again, in case the rollback failed along with the write.
       if (open.lost) await cutTo(open.file, open.written);
       const bytes = Buffer.concat(open.lost ? [lostNote(open.markedAt), ...pending] : pending);
       await this.#append(open.file, bytes);
@@ -278,7 +278,7 @@ export class AttemptLogs {
   #settle(open: OpenLog): void {
     if (!open.ended || open.writing || open.pending.length > 0) return;
     if (open.lost && !open.last) {
-      // There may be room for a line by now.
+      // The disk may now have room for the note about missing output.
       open.last = true;
       this.#dirty.add(open);
       return this.#write();
@@ -296,7 +296,7 @@ function keyOf(job: JobId, task: TaskNumber, attempt: number): string {
   return `${job}/${task}.${attempt}`;
 }
 
-/** Without it, what follows half a record would be read as the rest of it. */
+/** Removes a partial record. Otherwise the next bytes would be read as its remainder. */
 async function cutTo(file: string, bytes: number): Promise<void> {
   try {
     await truncate(file, bytes);
@@ -305,7 +305,7 @@ async function cutTo(file: string, bytes: number): Promise<void> {
   }
 }
 
-/** With the last mark of the time, which may be lost too. */
+/** The note repeats the last timestamp, which may have been lost too. */
 function lostNote(markedAt: number): Uint8Array {
   const text = "\n[skein] output is missing here: it could not be written to the worker's disk\n";
   return Buffer.concat([encodeLogTime(markedAt), encodeLogRecord("stderr", Buffer.from(text))]);

@@ -1,27 +1,27 @@
-// The attempts a slot was given and has not ended. Those that are `sent` are with the process, in order, the
-// first of them probably runs; the others are held back here, where dropping and cancelling them is
-// exact and immediate. So few are sent as keep the process busy for some milliseconds.
+// The unfinished attempts of one slot. `sent` attempts are with the process, in order, and the first is
+// probably running. The rest are held here, where they can be dropped or cancelled immediately. Only enough
+// are sent to keep the process busy for a few milliseconds.
 
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { SlotAttempt } from "../executor.ts";
 import type { SlotGive } from "./wire.ts";
 
-/** Enough that a slot does not wait for the worker's next turn. */
+/** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;
 const windowMax = 1_024;
 const frameBytesMax = 256 * 1_024;
 
-/** How an attempt is to be reported, whatever its process says. */
+/** The worker's reason for ending an attempt. It overrides the outcome that the process reports. */
 export interface Verdict {
   readonly code: number;
   readonly reason: string;
   readonly graceMs: number;
-  /** A success that comes late is none (timeouts); otherwise it counts (cancels). */
+  /** Whether it also overrides a late success. This is true for timeouts and false for cancels. */
   readonly overSuccess: boolean;
 }
 
-/** A service that is stopped signals all its processes (systemd does): what fails of that can run elsewhere. */
+/** Stopping a systemd service signals all its processes. An attempt that fails then may run elsewhere. */
 export const interrupted: Verdict = {
   code: endReasons.drained.code,
   reason: "the service of its worker was stopped while it ran",
@@ -29,7 +29,7 @@ export const interrupted: Verdict = {
   overSuccess: false,
 };
 
-/** For one that began in a process that was being killed. */
+/** For an attempt that started in a process that was already being killed. */
 export const bystander: Verdict = {
   ...interrupted,
   reason: "its slot was killed because the task before it had used too much memory",
@@ -43,7 +43,7 @@ export interface Entry {
   done: boolean;
   logBytes: number;
   verdict: Verdict | undefined;
-  /** Its processes were told to end, and not by this worker. */
+  /** The attempt's processes got a termination signal from outside the worker. */
   interrupted: boolean;
 }
 
@@ -55,16 +55,16 @@ export class AttemptQueue {
   #base = 1;
   #open = 0;
   #ended = 0;
-  /** Mean run time, mostly of the last ones; undefined before the first end. */
+  /** The moving average of run times. Undefined until an attempt has ended. */
   #micros: number | undefined;
-  /** The last one that ended: what its process prints after that is still its. */
+  /** The attempt that ended last. Late output is attributed to it. */
   last: Entry | undefined;
 
   get heldCount(): number {
     return this.#held.length - this.#heldHead;
   }
 
-  /** Sent and not ended. */
+  /** The number of sent attempts that have not ended. */
   get openCount(): number {
     return this.#open;
   }
@@ -73,7 +73,7 @@ export class AttemptQueue {
     return this.#ended;
   }
 
-  /** The first one that was sent and has not ended. */
+  /** The oldest sent attempt that has not ended. */
   get head(): Entry | undefined {
     while (this.#sent[this.#sentHead]?.done) this.#sentHead++;
     return this.#sent[this.#sentHead];
@@ -103,10 +103,10 @@ export class AttemptQueue {
     return held >= 0 || this.findSent(task, attempt) !== undefined;
   }
 
-  /** The message that sends the next ones, or undefined when enough are with the process. */
+  /** The message with the next attempts, or undefined if the process has enough. */
   next(job: JobDescriptor): SlotGive | undefined {
     const window = this.#window();
-    // Half a window at a time: a message for each that ends would cost more than the tasks.
+    // Refill half a window at a time. One message per attempt would cost more than short tasks do.
     if (this.heldCount === 0 || this.#open > window / 2) return undefined;
     const count = this.#countThatFits(window - this.#open);
     const taken = this.#held.slice(this.#heldHead, this.#heldHead + count);
@@ -118,7 +118,7 @@ export class AttemptQueue {
     return this.#message(taken, job);
   }
 
-  /** False when it had ended before. Without `micros` it never ran. */
+  /** Returns false if the attempt had already ended. Omit `micros` if it never ran. */
   end(entry: Entry, micros?: number): boolean {
     if (entry.done) return false;
     entry.done = true;
@@ -126,24 +126,24 @@ export class AttemptQueue {
     this.#ended++;
     if (micros !== undefined) {
       this.last = entry;
-      // A short memory: the first runs of cold code say little.
+      // Favor recent runs, because the first runs of cold code are not typical.
       this.#micros = this.#micros === undefined ? micros : this.#micros * 0.9 + micros * 0.1;
     }
     return true;
   }
 
-  /** Another task comes: how long the last one took says nothing about it. */
+  /** Resets the measured run time when the slot switches to another task definition. */
   forgetPace(): void {
     this.#micros = undefined;
   }
 
-  /** Takes back the last of those held. */
+  /** Removes the newest `count` held attempts. */
   takeHeld(count: number): SlotAttempt[] {
     const from = Math.max(this.#heldHead, this.#held.length - count);
     return this.#held.splice(from);
   }
 
-  /** Takes one of those held. */
+  /** Removes one held attempt. */
   takeOne(task: number, attempt: number): SlotAttempt | undefined {
     const at = this.#held.findIndex(
       (given, i) => i >= this.#heldHead && matches(given, task, attempt),
@@ -151,7 +151,7 @@ export class AttemptQueue {
     return at < 0 ? undefined : this.#held.splice(at, 1)[0];
   }
 
-  /** Takes all that were sent and have not ended. */
+  /** Removes all sent attempts that have not ended. */
   takeOpen(): Entry[] {
     const open = this.#sent.slice(this.#sentHead).filter((entry) => !entry.done);
     for (const entry of open) entry.done = true;
@@ -186,7 +186,7 @@ export class AttemptQueue {
     let offset = 0;
     for (const given of taken) {
       inputs.set(given.input, offset);
-      // Inside a JSON text a line end can only be white space, and here it would be the end of an input.
+      // A newline in JSON is only whitespace, but here it would end the input.
       if (given.input.includes(10)) blankLineEnds(inputs.subarray(offset));
       offset += given.input.length;
       inputs[offset++] = 10;
@@ -212,7 +212,7 @@ export class AttemptQueue {
     };
   }
 
-  /** Entries that ended are dropped once there are many, so that a warm slot does not grow (P7). */
+  /** Discards ended entries in bulk so that a long-lived slot's memory stays bounded. */
   #forget(): void {
     void this.head;
     if (this.#sentHead < windowMax && this.#sentHead < this.#sent.length) return;

@@ -1,5 +1,5 @@
-// The clock of the attempt that runs (T2), kept by the worker: a busy loop in the slot does not delay it.
-// Loading a module and setup() are not run time; they have bounds of their own, so that nothing hangs (P6).
+// The timeouts of a slot's running attempt. The worker keeps them, so a busy loop in the slot cannot delay
+// them (T2). Loading the module and setup() do not count as run time and have separate limits.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -12,7 +12,7 @@ const setupMs = 600_000;
 
 export interface TimersOptions {
   readonly clock: Clock;
-  /** The attempt's time is over. */
+  /** Called when the attempt times out. */
   readonly onExpired: (entry: Entry, verdict: Verdict) => void;
 }
 
@@ -28,7 +28,7 @@ export class AttemptTimers {
     this.#options = options;
   }
 
-  /** The slot says that this attempt has been at it for so long. */
+  /** Records that the attempt has been in phase `at` for `forMs`. */
   running(entry: Entry, at: number, forMs: number): void {
     const now = this.#options.clock.now();
     if (this.#entry !== entry) this.#movedAt = now - forMs;
@@ -57,20 +57,20 @@ export class AttemptTimers {
     this.#cancel?.();
     this.#cancel = undefined;
     const entry = this.#entry;
-    // With a verdict it is being ended already.
+    // An attempt with a verdict is already being ended.
     if (!entry || entry.verdict) return;
     const clock = this.#options.clock;
     const due = this.#due(entry.job);
     if (due === undefined) return;
     this.#cancel = clock.after(Math.max(1, due.at - clock.now()), () => {
-      // Output may have moved the end of silence since.
+      // New output may have extended the silence deadline.
       const now = this.#due(entry.job);
       if (now && now.at > clock.now()) this.#arm();
       else if (now && !entry.done && !entry.verdict) this.#options.onExpired(entry, now.verdict);
     });
   }
 
-  /** What is due first. */
+  /** The earliest deadline. */
   #due(job: JobDescriptor): { at: number; verdict: Verdict } | undefined {
     const { runMs, silenceMs } = job.timeouts;
     const due = (at: number, reason: { code: number }, text: string) => ({

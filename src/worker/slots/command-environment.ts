@@ -1,12 +1,13 @@
-// What a command sees of the world: its environment.
+// Builds a command's environment.
 //
-// The environment is clean: of the worker's own it has only some variables (kept-environment.ts). TMPDIR is the
-// attempt's own. `env` of the job comes on top, and SKEIN_* last:
+// A command inherits only some of the worker's variables (kept-environment.ts) and gets its own TMPDIR. The
+// job's `env` overrides those, and SKEIN_* overrides everything.
 //
-//   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   who it is
-//   SKEIN_INPUT   a file with the input as JSON        SKEIN_OUT   a folder: files left there are outputs
-//   TRACEPARENT   its W3C trace context, if its submit had one (the job's own `env` wins)
-//   SKEIN_SLOT    by which the slot finds and ends what the command leaves running
+//   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   identify the attempt
+//   SKEIN_INPUT   a file with the input as JSON
+//   SKEIN_OUT     a folder whose files become outputs
+//   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
+//   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
 
 import { join } from "node:path";
 import type { Labels } from "../../protocol/model.ts";

@@ -1,4 +1,4 @@
-// What is looked for in the output of a command: lines that report progress, and its tail.
+// Extracts progress lines and the tail from a command's output.
 
 const newline = 10;
 const lineBytesMax = 1_024;
@@ -18,11 +18,11 @@ export function parseProgress(line: string): ProgressLine | undefined {
   return Number.isFinite(percent) ? { percent } : undefined;
 }
 
-/** Calls `onProgress` for such lines; other output costs a look at the first byte of each line. */
+/** Calls `onProgress` for progress lines. Most other lines are rejected by their first byte. */
 export class ProgressScanner {
   readonly #onProgress: (line: ProgressLine) => void;
   #rest: Uint8Array | undefined;
-  /** The rest of a line too long to be one of ours. */
+  /** True while skipping a line that is too long to be a progress line. */
   #skipping = false;
 
   constructor(onProgress: (line: ProgressLine) => void) {
@@ -74,7 +74,7 @@ export class Tail {
   toString(): string {
     const bytes = this.#bytes();
     let start = 0;
-    // Not in the middle of a character.
+    // Do not start in the middle of a UTF-8 character.
     while (start < 4 && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;
     return bytes.subarray(start).toString("utf8");
   }

@@ -1,4 +1,4 @@
-// Starts slots and keeps what they share: code, logs, memory watch, folders.
+// Starts slot processes and owns what they share: code, logs, the memory watch, and folders.
 
 import { copyFile, link, mkdir, rename } from "node:fs/promises";
 import { extname, join } from "node:path";
@@ -27,16 +27,16 @@ const noPipes =
 export interface ExecutorOptions {
   readonly dataDir: string;
   readonly workerId: string;
-  /** The file of a bundle, fetched if need be; rejects when it cannot be had now. */
+  /** Returns a bundle's file, fetching it if needed. Rejects if it is unavailable. */
   readonly bundlePath: (hash: PayloadHash) => Promise<string>;
-  /** Writes stored payloads into a file, one after the other; rejects when they cannot be had now. */
+  /** Concatenates stored payloads into a file. Rejects if one is unavailable. */
   readonly fetchPieces?: (pieces: readonly StdinPiece[], file: string) => Promise<void>;
   readonly storeResult: StoreResult;
   readonly forgetResults?: ForgetResults;
   readonly onUnstored?: OnUnstored;
   readonly log: Log;
   readonly clock?: Clock;
-  /** Whether the worker was told to end: a signal that also hits tasks is then no fault of theirs. */
+  /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
   /** Attempts after which a slot is replaced. */
   readonly recycleAfter?: number;
@@ -46,11 +46,11 @@ type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
 
 export interface SlotExecutor extends Executor {
   readonly logs: AttemptLogs;
-  /** Kills what a predecessor in this data directory left; to be called before the first start. */
+  /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
   killLeftovers(): number;
   /**
-   * Hands over parts of a log, waiting for each; returns how to stop. `waits` says whether an attempt is still
-   * to come to a slot.
+   * Streams a log to `onPart`, awaiting each call, and returns a cancel function. `waits` returns whether an
+   * attempt is still waiting for a slot.
    */
   readLog(
     query: LogQuery,
@@ -115,7 +115,7 @@ class ProcessExecutor implements SlotExecutor {
       this.#slots.add(slot);
       return slot;
     } catch (error) {
-      // No folder, no process: nothing of it is left, and the agent learns it as it learns of any end.
+      // No process is running. The agent learns of the failure through the usual `onExit`.
       const reason = `the slot could not be started: ${(error as Error).message}`;
       this.#options.log.error("a slot could not be started; look at the data directory", { error });
       return deadSlot(id, handlers, reason);
@@ -163,7 +163,7 @@ class ProcessExecutor implements SlotExecutor {
     if (!file) {
       file = this.#moduleFile(bundle);
       this.#files.set(bundle, file);
-      // Only a success is worth remembering, and not for ever: the file may be evicted.
+      // Share only the pending lookup. A failure must be retried, and the file may be evicted later.
       file.then(
         () => this.#files.delete(bundle),
         () => this.#files.delete(bundle),
@@ -172,7 +172,7 @@ class ProcessExecutor implements SlotExecutor {
     return { kind: "function", file: await file };
   }
 
-  /** Node decides by its extension what a file is, and a payload has none. */
+  /** Node picks the module format by file extension, and a payload file has none. */
   async #moduleFile(bundle: PayloadHash): Promise<string> {
     const file = await this.#options.bundlePath(bundle);
     if ([".js", ".mjs", ".cjs"].includes(extname(file))) return file;
@@ -183,7 +183,7 @@ class ProcessExecutor implements SlotExecutor {
       await link(file, module);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EEXIST") return module;
-      // Another file system: a copy, that appears whole or not at all.
+      // The file is on another file system, so copy it atomically.
       const draft = `${module}.${process.pid}`;
       await copyFile(file, draft);
       await rename(draft, module);

@@ -1,4 +1,4 @@
-// Why a slot's process ended, and so how the attempt that ran in it is reported.
+// Works out why a slot's process exited, which determines the outcome of the running attempt.
 
 import { endReasons, type EndReason } from "../../protocol/model.ts";
 import type { ChildExit } from "./slot-child.ts";
@@ -12,7 +12,7 @@ export interface ExitView {
   readonly exit: ChildExit;
   /** The module's top level was running. */
   readonly loading: boolean;
-  /** The end of what the process printed by itself. */
+  /** The tail of the process's raw stderr. */
   readonly stderr: string;
   readonly heapMiB: number | undefined;
 }

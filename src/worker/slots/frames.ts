@@ -5,7 +5,7 @@ import { Decoder, Encoder } from "@msgpack/msgpack";
 let encoder = new Encoder();
 const decoder = new Decoder();
 
-/** An encoder keeps room for the largest frame that it ever made: after one above this a new one takes its place. */
+/** An encoder never shrinks its buffer, so it is replaced after a frame larger than this. */
 const encoderBytesMax = 1_024 * 1_024;
 
 /** A worker's inputs are bounded by the largest payload, so no frame is near this. */
@@ -31,9 +31,9 @@ export class FrameReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** Messages of all frames that are complete now. Throws when these are no frames. */
+  /** Returns the messages of all complete frames. Throws if the bytes are not valid frames. */
   push(chunk: Uint8Array): unknown[] {
-    // Not a Buffer: what is cut out of it goes to others, and Buffer.slice does not copy.
+    // Avoid a Buffer. Callers get views of these bytes, and Buffer.slice does not copy.
     const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
     this.#chunks.push(bytes);
     this.#length += bytes.length;

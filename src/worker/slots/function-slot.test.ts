@@ -477,7 +477,7 @@ describe("recall and cancel", () => {
   test("the grace of a cancelled attempt that was given back does not end another job's", async () => {
     const graceMs = 5_000;
     const graces = new Set<() => void>();
-    // Graces are over when the test says so.
+    // The test decides when grace periods expire.
     const after: Clock["after"] = (delayMs, fire) => {
       if (delayMs !== graceMs) return systemClock.after(delayMs, fire);
       graces.add(fire);
@@ -494,7 +494,7 @@ describe("recall and cancel", () => {
       executor: { clock: { ...systemClock, after } },
     });
     await trial.run(...Array(2_000).fill(0));
-    // Again, until what is asked back has not begun meanwhile.
+    // Repeat until the drop arrives before the attempts start.
     for (let given = 2_000; trial.dropped.length < 2; given += 4) {
       const file = join(trial.dataDir, `go-${given}`);
       // After "turn" the slot looks at its messages before it starts one more.

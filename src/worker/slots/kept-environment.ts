@@ -1,8 +1,7 @@
-// What of a worker's environment its commands see: where programs and certificates are, which GPUs were given to this
-// worker, by which proxy the world is reached. Tokens and a developer's settings stay outside, unless an operator
-// names them.
+// Selects the worker's environment variables that commands inherit: program and certificate paths, assigned
+// GPUs, and proxies. Tokens and developer settings are withheld unless an operator lists them.
 
-/** Names of further variables, with commas: `skein worker --pass-env` sets it, and `skein up` hands it on. */
+/** A comma-separated list of extra variables. `skein worker --pass-env` sets it, and `skein up` forwards it. */
 export const passEnvName = "SKEIN_PASS_ENV";
 
 const names = new Set([
@@ -10,7 +9,7 @@ const names = new Set([
   ...["LD_LIBRARY_PATH", "DYLD_LIBRARY_PATH"],
   ...["SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"],
   ...["REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"],
-  // Without them all commands of a machine take its first GPU.
+  // Without these, every command on a machine would use its first GPU.
   ...["CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"],
 ]);
 const proxies = new Set(["http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy"]);
@@ -26,6 +25,6 @@ export function keptEnvironment(env: NodeJS.ProcessEnv): Record<string, string> 
 
 function isKept(name: string, value: string): boolean {
   if (names.has(name) || name.startsWith("NVIDIA_")) return true;
-  // One with a password in its address is a secret.
+  // A proxy URL with credentials is a secret.
   return proxies.has(name.toLowerCase()) && !value.includes("@");
 }

@@ -1,15 +1,12 @@
-// The end of a slot from within: its worker is gone. Both of its threads may see that first.
+// Kills a slot from the inside when its worker is gone. Either of its threads may notice first.
 
 import { cookieName, killGroup, killStrays } from "./process-tree.ts";
 import { cell } from "./rows.ts";
 
-/**
- * Kills the group of the command that runs, what left that group, then this process and its group. Does not
- * return.
- */
+/** Kills the running command's group, any strays, and then this process and its group. Never returns. */
 export function killSlot(cells: Int32Array): void {
   killGroup(Atomics.load(cells, cell.group));
-  // Nobody may start this worker again on this machine: whoever is to kill a daemon, it is this process.
+  // This process must kill daemons itself, because no later worker may ever run here to do it.
   const cookie = process.env[cookieName];
   if (cookie !== undefined && cookie !== "") killStrays(cookie);
   killGroup(process.pid);

@@ -1,4 +1,4 @@
-// Reads an attempt's log from a position, and follows it while the attempt lives: what a LogRequest asks for.
+// Reads an attempt's log from a position, and optionally follows it until the attempt ends.
 
 import { open, type FileHandle } from "node:fs/promises";
 import type { JobId, TaskNumber } from "../../protocol/ids.ts";
@@ -6,7 +6,7 @@ import { encodeLogRecord, LogRecordReader } from "../../protocol/log-record.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
 
 const chunkBytes = 128 * 1_024;
-/** An attempt that was given back unstarted ends without a word to those who wait for its output. */
+/** Followers also poll, because they are not notified when an attempt is returned unstarted. */
 const lookAgainMs = 1_000;
 
 export interface LogQuery {
@@ -21,7 +21,7 @@ export interface LogQuery {
 
 export interface LogPart {
   readonly offset: number;
-  /** Where to go on from. */
+  /** The position to resume from. */
   readonly next: number;
   readonly bytes: Uint8Array;
   /** The last part. */
@@ -36,7 +36,7 @@ export interface LogReaderOptions {
   readonly isHeld: (job: JobId, task: TaskNumber, attempt: number) => boolean;
 }
 
-/** Hands over parts in order, waiting for each `onPart`, until the end or until stopped. */
+/** Streams a log to `onPart` in order, awaiting each call. Returns a cancel function. */
 export function readLog(
   query: LogQuery,
   onPart: (part: LogPart) => void | Promise<void>,
@@ -52,13 +52,13 @@ class LogRead {
   readonly #onPart: (part: LogPart) => void | Promise<void>;
   readonly #options: LogReaderOptions;
   readonly #records: LogRecordReader;
-  /** Read up to here; handed over up to `#told`. */
+  /** The file has been read up to here and delivered up to `#told`. */
   #position: number;
   #told: number;
   #handle: FileHandle | undefined;
   #stopped = false;
   #wake: (() => void) | undefined;
-  /** Something happened since the last look. */
+  /** The log has changed since the last read. */
   #moved = false;
 
   constructor(
@@ -98,7 +98,7 @@ class LogRead {
     const { job, task, attempt, follow } = this.#query;
     const { logs, isHeld } = this.#options;
     while (!this.#stopped) {
-      // Asked before the read: what an attempt that has ended printed is all there.
+      // Check before reading. If the attempt has ended by now, the read sees all its output.
       const live = isHeld(job, task, attempt) || logs.isOpen(job, task, attempt);
       this.#moved = false;
       if (!follow && live) await logs.flushed();

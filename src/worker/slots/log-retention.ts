@@ -1,5 +1,5 @@
-// Old logs go, one attempt's after the other: those older than a week, and the oldest while all of them take more than
-// 1 GiB of the disk. Not whole jobs: one that runs for weeks would keep all of its own, and cost the others theirs.
+// Removes logs older than a week, and the oldest logs while the total exceeds 1 GiB. It works per attempt,
+// not per job. Otherwise a job that runs for weeks would keep all its logs and crowd out the others.
 
 import { readdir, rm, rmdir, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export const defaultRetention: Retention = {
 interface LogFile {
   readonly job: string;
   readonly name: string;
-  /** What it takes of the disk: a short one has a block of its own. */
+  /** The disk usage. Even a short log takes a whole block. */
   readonly bytes: number;
   /** Wall time of the last write, milliseconds. */
   readonly writtenAt: number;
@@ -27,16 +27,16 @@ interface LogFile {
 const believedAfterMs = 24 * 3_600_000;
 
 /**
- * The earliest that the wall clock can mean, by all looks at it within a day. A clock may be ahead for a moment: after a
- * suspend, or until the network has set it. Before this process has lived for a day nothing is believed.
+ * A conservative wall clock: the earliest current time implied by any reading of the past day. The system
+ * clock may be briefly ahead after a suspend or before it is synchronized. Returns 0 for the first day.
  */
 export class BelievedClock {
   #looks: { readonly at: number; readonly ahead: number }[] = [];
 
-  /** Wall time and a monotonic one, milliseconds. */
+  /** Takes a reading. `at` is monotonic time, and both values are in milliseconds. */
   look(wall: number, at: number): number {
     this.#looks.push({ at, ahead: wall - at });
-    // One that is a day old or more stays: with it the looks span a whole day.
+    // Keep one reading that is at least a day old, so that the readings span a full day.
     const from = this.#looks.findLastIndex((one) => one.at <= at - believedAfterMs);
     if (from < 0) return 0;
     this.#looks = this.#looks.slice(from);
@@ -48,14 +48,14 @@ export interface RemoveOptions {
   readonly folder: string;
   /** Wall time, milliseconds. */
   readonly now: number;
-  /** The same as far as it is believed (BelievedClock): what is old by a clock that is ahead for a moment stays. */
+  /** The conservative time used for ages, so that a clock that is briefly ahead expires nothing. */
   readonly believed?: number;
   /** Files that are being written, by job. */
   readonly spare: ReadonlyMap<JobId, ReadonlySet<string>>;
   readonly retention?: Retention;
 }
 
-/** Says of which jobs logs were removed. */
+/** Returns the jobs that had logs removed. */
 export async function removeOldLogs(options: RemoveOptions): Promise<JobId[]> {
   const { folder, now, believed = now, spare, retention = defaultRetention } = options;
   const all = (await logFiles(folder)).toSorted((a, b) => a.writtenAt - b.writtenAt);
@@ -64,13 +64,13 @@ export async function removeOldLogs(options: RemoveOptions): Promise<JobId[]> {
   for (const { job, name, bytes: size, writtenAt } of all) {
     const isOld = writtenAt < believed - retention.keepMs;
     if (!isOld && bytes <= retention.keepBytes) break;
-    // One that was begun after `spare` was made is being written too.
+    // A log created after `spare` was computed is also still being written.
     if (writtenAt >= now || spare.get(job)?.has(name)) continue;
     await rm(join(folder, job, name), { force: true });
     bytes -= size;
     removed.add(job);
   }
-  // Only an empty folder goes.
+  // This removes only empty folders.
   for (const job of removed) await rmdir(join(folder, job)).catch(() => {});
   return [...removed];
 }
@@ -86,7 +86,7 @@ async function logFiles(folder: string): Promise<LogFile[]> {
   return all;
 }
 
-/** Nothing for a folder that is not there (any more). */
+/** Returns an empty list for a missing folder. */
 function namesIn(folder: string): Promise<string[]> {
   return readdir(folder).catch(() => []);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryRoom } from "./memory-room.ts";
 
-/** A process of which so much is kept and so much is garbage, and how often that was collected. */
+/** A fake process with live memory, garbage, and a count of collections. */
 function trial(limit: number) {
   const process = { kept: 50, garbage: 0, collections: 0 };
   const room = new MemoryRoom(limit, {

@@ -1,9 +1,9 @@
-// Says when what earlier tasks left in a slot's process leaves too little memory for the next one: the slot is then
-// replaced between two tasks, so that none pays for others.
+// Detects that earlier tasks have left too little memory in a slot for the next one. The slot is then
+// replaced between tasks, so no task fails because of another's leak.
 //
-// Only what outlives a collection of garbage counts. A collection holds the process up, so one is made only when the
-// process has grown past the line, and not again before it has grown by much more. What the first task keeps is taken
-// for what all need (a model, a cache): the line is then drawn through the rest.
+// Only memory that survives garbage collection counts. A collection pauses the process, so it is forced only
+// above the threshold, and again only after substantial growth. Memory kept by the first task is assumed to
+// be shared (a model or a cache), and the threshold then applies to the remainder.
 
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -12,7 +12,7 @@ import { limits } from "../../protocol/limits.ts";
 /** Garbage is collected again when the process has grown by this share of the limit. */
 const growthShare = 1 / 8;
 
-/** Bytes: what the process has, and what of it is in use after a collection. */
+/** The process's resident bytes, and the bytes still in use after a collection. */
 export interface Memory {
   resident(): number;
   kept(): number;
@@ -32,7 +32,7 @@ export class MemoryRoom {
     this.#collectAt = this.#line;
   }
 
-  /** To be asked between two tasks. */
+  /** Call this between tasks. */
   isUsedUp(): boolean {
     const isFirst = this.#isFirst;
     this.#isFirst = false;
@@ -51,7 +51,7 @@ const processMemory: Memory = {
   resident: () => process.memoryUsage.rss(),
   kept: () => {
     const before = getHeapStatistics();
-    // Memory of native code is in neither of the two. Pages that V8 gives back are free only a little later.
+    // Native memory is in neither V8 figure. Measure it first, because V8 releases pages with a delay.
     const native = process.memoryUsage.rss() - before.total_physical_size - before.external_memory;
     collectGarbage();
     const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
@@ -63,7 +63,7 @@ let collect: (() => void) | undefined;
 
 function collectGarbage(): void {
   if (!collect) {
-    // For this one function only: a task must not find a `gc` that it has nowhere else.
+    // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
     setFlagsFromString("--expose-gc");
     collect = runInNewContext("gc") as () => void;
     setFlagsFromString("--no-expose-gc");

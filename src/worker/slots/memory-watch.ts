@@ -1,6 +1,6 @@
-// Watches the memory of slots that have a limit. V8 keeps its heap within --max-old-space-size by itself;
-// buffers, native code and child processes are only seen from outside. Linux only: elsewhere the heap's
-// limit is all there is.
+// Enforces the memory limits of slots. V8 limits its own heap with --max-old-space-size, but buffers, native
+// code, and child processes must be measured from outside. This works only on Linux. Elsewhere, only the heap
+// is limited.
 
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../lib/clock.ts";
@@ -67,7 +67,7 @@ export async function groupUsage(): Promise<Map<number, number>> {
     if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
     try {
       const group = Number(statFields(pid)?.[2]);
-      // Whoever was put into this container from outside, and no group of ours.
+      // This process entered the container from outside and is not in a slot's group.
       if (group === 0) continue;
       const [, resident = 0, sharedPages = 0] = readFileSync(`/proc/${pid}/statm`, "latin1")
         .split(" ")
@@ -75,7 +75,7 @@ export async function groupUsage(): Promise<Map<number, number>> {
       own.set(group, (own.get(group) ?? 0) + (resident - sharedPages) * page);
       shared.set(group, Math.max(shared.get(group) ?? 0, sharedPages * page));
     } catch {
-      // It ended meanwhile.
+      // The process has exited.
     }
   }
   for (const [group, bytes] of shared) own.set(group, (own.get(group) ?? 0) + bytes);

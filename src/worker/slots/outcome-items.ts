@@ -1,4 +1,4 @@
-// Makes outcomes of what a slot says: applies verdicts, and stores what is too large to travel inline.
+// Turns a slot's messages into outcomes. Applies verdicts and stores results too large to send inline.
 
 import { delay } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
@@ -36,7 +36,7 @@ export function errorItem(entry: Entry, code: number, error: TaskError, micros =
   return outcomeItem(entry, code, micros, errorBytes(error));
 }
 
-/** A verdict goes over what the process said, except over a success that a mere cancel came too late for. */
+/** A verdict overrides the process's outcome, except that a success beats a late cancel. */
 export function rowItem(entry: Entry, row: Row): OutcomeItem {
   const { verdict } = entry;
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
@@ -45,7 +45,7 @@ export function rowItem(entry: Entry, row: Row): OutcomeItem {
   return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
 }
 
-/** What the verdict says; how a command ended and its last output stay. */
+/** The verdict as an error. A command's exit status and last output are preserved. */
 function verdictError({ verdict }: Entry, row: Row): TaskError {
   const said = row.code === 0 ? {} : readError(row.value);
   return {
@@ -66,13 +66,13 @@ export interface StoreContext {
   readonly forgetResults: ForgetResults;
   readonly log: Log;
   readonly wishes: StoreWishes;
-  /** Why the result is not wanted any more: code of an end reason; undefined while it is. */
+  /** The end reason's code if the attempt was cancelled, otherwise undefined. */
   readonly cancelled: () => number | undefined;
-  /** The worker ends now: what is not stored by then was done for nothing, and is done again elsewhere. */
+  /** Whether the worker is being stopped. An attempt whose result is not stored then reruns elsewhere. */
   readonly isForced: () => boolean;
 }
 
-/** Stores a large result. Never rejects: what cannot be stored is a failed outcome. */
+/** Stores a large result. Never rejects: a storage failure becomes a failed outcome. */
 export async function storedItem(
   entry: Entry,
   said: SlotValue,
@@ -135,7 +135,7 @@ async function store(
       const { hash, size } = await storeResult(source, encoding, wishes);
       return { hash, size, encoding };
     } catch (error) {
-      // Hours of work may hang on a disk that is full for a moment.
+      // Retry, so that a briefly full disk does not cost hours of work.
       const isFinal = isTooLarge(error) || isRefused(error) || isForced();
       if (tries + 1 >= storeTriesMax || isFinal || wishes.signal?.aborted) throw error;
       log.warn("a result could not be stored; trying again", { error });
@@ -148,7 +148,7 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "too_large";
 }
 
-/** A master was asked for as long as there is patience. */
+/** Whether the leader kept failing to store the result until the time limit. */
 function isRefused(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "journal_full";
 }

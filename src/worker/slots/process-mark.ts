@@ -1,8 +1,9 @@
-// A second sign of a slot's processes, for daemons that write over their environment (redis, nginx, PostgreSQL).
+// A second way to recognize a slot's processes, for daemons that overwrite their environment (Redis, nginx,
+// PostgreSQL).
 //
-// Limits of a process are inherited by all that it starts, and everybody may read them. The one on the time without a
-// pause of real-time processes is "unlimited"; a slot sets it to some 36,000 years, of which the last digits are its
-// cookie. Linux with util-linux only: elsewhere the environment has to do.
+// Resource limits are inherited and world-readable. RLIMIT_RTTIME is normally unlimited. A slot sets it to
+// about 36,000 years, with its cookie in the low digits. This needs Linux with util-linux. Elsewhere, only
+// the environment is used.
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -14,13 +15,13 @@ function markOf(cookie: string): string {
   return String(2n ** 60n + BigInt(`0x${cookie.slice(0, digits)}`));
 }
 
-/** Marks this process; what it starts from now on has the mark as well. */
+/** Marks this process and all processes that it starts from now on. */
 export function markProcess(cookie: string): void {
   const args = ["--pid", String(process.pid), `--rttime=${markOf(cookie)}:`];
   try {
     execFileSync("prlimit", args, { stdio: "ignore" });
   } catch {
-    // Not there, or not allowed: strays are still known by their environment.
+    // `prlimit` is missing or not permitted. Strays are still recognized by their environment.
   }
 }
 
@@ -28,7 +29,7 @@ export function hasMark(pid: string, cookie: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/limits`, "latin1").includes(` ${markOf(cookie)} `);
   } catch {
-    // It ended meanwhile.
+    // The process has exited.
     return false;
   }
 }

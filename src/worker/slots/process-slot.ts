@@ -1,10 +1,10 @@
-// A slot as the agent sees it (executor.ts): what it was given, what became of it, and its end.
+// The life of a slot, seen from the worker.
 //
-//   PS1  An attempt is held, or with the process, or has ended; it leaves by onOutcomes or onDropped only,
-//        and once (X1).
-//   PS2  When the process is gone, the first one sent that had not ended is the one that ran: they run in
-//        the order sent, and ends are told within milliseconds (rows.ts).
-//   PS3  onExit comes after all outcomes and drops, those whose results are still being stored included (X2).
+// - An attempt is held, sent to the process, or ended. It leaves exactly once, through `onOutcomes` or
+//   `onDropped`.
+// - When the process dies, the oldest unfinished sent attempt is the one that was running. Attempts run in
+//   order, and outcomes arrive within milliseconds (rows.ts).
+// - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
 import { randomBytes } from "node:crypto";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -31,11 +31,11 @@ import type { FromSlot, SlotCode } from "./wire.ts";
 const stopMs = 5_000;
 /** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
 const commandGraceMs = 2_000;
-/** Large results that wait to be stored; more would fill the disk while no master takes them. */
+/** The limit on results waiting for upload. More could fill the disk while no master takes them. */
 const storesMax = 4;
 const stderrBytes = 16 * 1_024;
 const stopReason = "it was stopped";
-/** Some 60 are Node's own: with less no function would start. */
+/** Node itself needs about 60 MiB, so no function would start with much less. */
 const functionMiBLeast = 100;
 
 type Dropped = { task: number; attempt: number };
@@ -54,20 +54,20 @@ export class ProcessSlot implements Slot {
   readonly #stores: Storing;
   readonly #heapMiB: number | undefined;
   #watched: Watched | undefined;
-  /** Whose memory was too much. */
+  /** The attempt that exceeded the memory limit. */
   #killedFor: Entry | undefined;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
   #ready = false;
   #loading = false;
-  /** Why it ends by itself; then nobody's attempt is to blame. */
+  /** The reason for a deliberate exit. If it is set, no attempt is blamed. */
   #leaving: string | undefined;
   #stopping = false;
   #forced = false;
   #gone = false;
   #commandGroup = 0;
   #cancelKill: CancelTimer | undefined;
-  /** Whose grace ends with #cancelKill. */
+  /** The attempt whose grace period the kill timer measures. */
   #condemned: Entry | undefined;
   #items: OutcomeItem[] = [];
 
@@ -130,7 +130,7 @@ export class ProcessSlot implements Slot {
     }
   }
 
-  // ── what the agent asks ─────────────────────────────────────────────────────────────────
+  // ── called by the agent ─────────────────────────────────────────────────────────────────
 
   give(attempts: readonly SlotAttempt[]): void {
     if (this.#gone || this.#stopping) {
@@ -141,12 +141,12 @@ export class ProcessSlot implements Slot {
     this.#feed();
   }
 
-  /** Attempts given from now on are of this job, whose code and needs are the same. Only while idle. */
+  /** Switches an idle slot to another job with the same code and needs. */
   serve(job: JobDescriptor): void {
     if (job === this.#job) return;
     if (job.task !== this.#job.task) this.#queue.forgetPace();
     this.#job = job;
-    // One with a stdin of its own has its slots for itself: what was prepared holds.
+    // A job with a stdin file does not share slots, so its prepared code is still valid.
     if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
     if (this.#code) this.#sendJob(this.#code);
   }
@@ -157,7 +157,7 @@ export class ProcessSlot implements Slot {
     const more = count - held.length;
     const ask = more > 0 && this.#queue.openCount > 1;
     if (ask) this.#child.send({ kind: "drop", count: more });
-    // An empty answer is an answer: there is nothing to drop.
+    // Respond even if there is nothing to drop.
     if (held.length > 0 || !ask) queueMicrotask(() => this.#handlers.onDropped(held));
   }
 
@@ -180,7 +180,7 @@ export class ProcessSlot implements Slot {
   stop(force: boolean): void {
     this.#stopping = true;
     this.#forced ||= force;
-    // Results may still wait to be stored; there is nothing to end, and its pid may be another's by now.
+    // Uploads may be pending, but the process is gone and its pid may have been reused.
     if (this.#gone) return;
     if (force) {
       this.#leaving ??= "it was stopped by force";
@@ -188,7 +188,7 @@ export class ProcessSlot implements Slot {
     } else this.#leaveIfIdle();
   }
 
-  /** Whether it has this attempt, started or not. */
+  /** Whether the slot has this attempt, started or not. */
   has(job: string, task: number, attempt: number): boolean {
     return this.#job.id === job && this.#queue.has(task, attempt);
   }
@@ -198,7 +198,7 @@ export class ProcessSlot implements Slot {
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
       const code = await this.#support.codeOf(job, this.#folder);
-      // It may serve another job by now: of the same bundle, or with a command of its own.
+      // The slot may have switched to another job with the same bundle, or with a different command.
       const now = this.#job;
       this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
     } catch (error) {
@@ -231,7 +231,7 @@ export class ProcessSlot implements Slot {
     if (message) this.#child.send(message);
   }
 
-  /** It has run enough: what is held goes back, what was sent runs, then it exits. */
+  /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
   #recycle(): void {
     this.#stopping = true;
     this.#drop(this.#queue.takeHeld(this.#queue.heldCount));
@@ -357,7 +357,7 @@ export class ProcessSlot implements Slot {
 
   // ── output ──────────────────────────────────────────────────────────────────────────────
 
-  /** Written past the capture: whoever runs, or ran last, is taken for its author. */
+  /** Output that bypassed the capture is attributed to the running attempt, or to the last one. */
   #onRaw(stream: "stdout" | "stderr", bytes: Uint8Array): void {
     if (stream === "stderr") this.#stderr.push(bytes);
     const entry = this.#queue.head ?? this.#queue.last;
@@ -381,7 +381,7 @@ export class ProcessSlot implements Slot {
 
   // ── ending attempts ─────────────────────────────────────────────────────────────────────
 
-  /** It has to end: it is told so, and killed if it does not within its grace. */
+  /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
   #condemn(entry: Entry, verdict: Verdict): void {
     if (entry.done) return;
     const { code, reason, graceMs } = verdict;
@@ -389,14 +389,14 @@ export class ProcessSlot implements Slot {
       entry.verdict = verdict;
       this.#child.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
     } else if (graceMs < entry.verdict.graceMs) {
-      // The first word counts, but a worker that has to leave cannot wait as long.
+      // The first verdict stands, but a leaving worker may shorten the grace period.
       entry.verdict = { ...entry.verdict, graceMs };
       if (entry === this.#condemned) this.#condemned = undefined;
     }
     this.#armKill();
   }
 
-  /** Only the first one can be running; for the others the slot has an answer as soon as it looks. */
+  /** Only the oldest attempt can be running. The slot aborts the others without a kill. */
   #armKill(): void {
     const { head } = this.#queue;
     const condemned = head?.verdict && head;
@@ -422,7 +422,7 @@ export class ProcessSlot implements Slot {
     const command = this.#job.code.kind === "command";
     this.#watched = {
       limitMiB,
-      // The slot's own 50 MiB are not a command's.
+      // The slot's own 50 MiB do not count against a command.
       groups: () => [command ? this.#commandGroup : (this.pid ?? 0)],
       onExceeded: (usedMiB) => {
         const entry = this.#queue.head;
@@ -467,7 +467,7 @@ export class ProcessSlot implements Slot {
   /** The outcome of the attempt that ran when the process ended; undefined when none did. */
   #blame(entry: Entry, exit: ChildExit): OutcomeItem | undefined {
     this.#excuse(entry);
-    // It ended meanwhile, and the kill meant for it has hit the next one.
+    // The attempt that used too much memory may have finished, so that the kill hit the next one.
     const verdict = entry.verdict ?? (this.#killedFor && bystander);
     if (verdict) {
       const error = { name: endReason(verdict.code).name, message: verdict.reason };

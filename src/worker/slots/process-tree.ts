@@ -1,17 +1,17 @@
-// Finding and killing processes: groups, strays that left their group, and what a crashed worker left.
+// Finds and kills a slot's process groups and the strays that left them.
 //
-// Whatever a slot starts has SKEIN_SLOT=<cookie> in its environment (as Jenkins does with BUILD_ID), so a
-// daemon that left the group is found as well; one that writes over its environment has a mark (process-mark.ts).
-// /proc is Linux; elsewhere groups alone have to do.
+// Every process that a slot starts has SKEIN_SLOT=<cookie> in its environment, like BUILD_ID in Jenkins. This
+// identifies daemons that left the group. A daemon that overwrites its environment still has a mark
+// (process-mark.ts). Without Linux's /proc, only groups are killed.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { hasMark } from "./process-mark.ts";
 
 export const cookieName = "SKEIN_SLOT";
 
-/** False when there is no such group (any more). */
+/** Returns false if the group does not exist. */
 export function killGroup(group: number, signal: NodeJS.Signals = "SIGKILL"): boolean {
-  // kill(-1) means everybody, kill(0) ourselves: neither is ever a slot's group.
+  // kill(-1) would signal every process, and kill(0) our own group.
   if (!Number.isInteger(group) || group <= 1) return false;
   return tryKill(-group, signal);
 }
@@ -34,7 +34,7 @@ export function listPids(): string[] {
   }
 }
 
-/** Kills processes that carry the cookie, except this one and those in `before`; says how many. */
+/** Kills the processes with this cookie, except this one and those in `before`. Returns how many. */
 export function killStrays(cookie: string, before?: ReadonlySet<string>): number {
   let killed = 0;
   for (const pid of listPids()) {
@@ -43,7 +43,7 @@ export function killStrays(cookie: string, before?: ReadonlySet<string>): number
   return killed;
 }
 
-/** The same without holding the loop for long: there may be thousands of processes. */
+/** Like `killStrays`, but yields to the event loop, because there may be thousands of processes. */
 export async function killStraysGently(cookie: string): Promise<void> {
   for (const [i, pid] of listPids().entries()) {
     if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
@@ -51,7 +51,7 @@ export async function killStraysGently(cookie: string): Promise<void> {
   }
 }
 
-/** Processes looked at in one turn of the loop: about 10 µs each. */
+/** How many processes to inspect per turn of the event loop. Each takes about 10 µs. */
 export const sliceSize = 100;
 
 function killIfMarked(pid: string, cookie: string): boolean {
@@ -69,7 +69,7 @@ function environment(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/environ`, "latin1");
   } catch {
-    // It ended meanwhile, or belongs to somebody else.
+    // The process has exited or belongs to another user.
     return "";
   }
 }

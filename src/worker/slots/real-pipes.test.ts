@@ -85,6 +85,6 @@ function pauseOnce(stream: Readable): void {
   if (paused.has(stream)) return;
   paused.add(stream);
   stream.pause();
-  // Longer than a silent process is waited for.
+  // This is longer than the timeout for a silent pipe.
   setTimeout(() => stream.resume(), 700);
 }

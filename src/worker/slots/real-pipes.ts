@@ -1,8 +1,9 @@
-// Starts processes whose stdout and stderr are pipes, as behind `|` in a shell.
+// Starts processes whose stdout and stderr are real pipes, as in a shell pipeline.
 //
-// What Node calls a pipe is a pair of sockets, and a socket cannot be opened by name: `echo hi > /dev/stdout`
-// fails there. Node cannot make a pipe by itself, so `mkfifo` makes named ones, many at once. Both ends are opened
-// and the name is removed at once: nobody else can open it, and no tool that copies the folder waits for it.
+// Node's "pipe" is a socket pair, which cannot be opened by name, so `echo hi > /dev/stdout` fails. Node
+// cannot create real pipes, so `mkfifo` creates named ones in batches. Each is opened at both ends and
+// unlinked immediately. No other process can then open it, and a tool that copies the folder cannot block on
+// it.
 
 import { type ChildProcess, execFileSync, spawn, type SpawnOptions } from "node:child_process";
 import { closeSync, constants, openSync, rmSync } from "node:fs";
@@ -10,7 +11,7 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 
-/** One `mkfifo` takes as long as a short command, so it is to serve several. */
+/** Running `mkfifo` costs as much as a short command, so each run creates many pipes. */
 const batch = 32;
 
 interface Pipe {
@@ -20,13 +21,13 @@ interface Pipe {
 
 export interface Piped {
   readonly child: ChildProcess;
-  /** Both are there if the process could be started. */
+  /** Both streams exist if the process started. */
   readonly stdout: Readable;
   readonly stderr: Readable;
 }
 
 export interface PipedOptions extends Omit<SpawnOptions, "stdio"> {
-  /** Where the names of pipes are for a moment. */
+  /** The folder in which the named pipes briefly exist. */
   readonly folder: string;
   readonly stdin: "ignore" | number;
   /** Descriptors from 3 on. */
@@ -39,7 +40,7 @@ export class RealPipes {
   #made = 0;
   #canMake = true;
 
-  /** `onMissing` learns why processes get sockets after all. */
+  /** `onMissing` is called with the error when processes fall back to sockets. */
   constructor(onMissing: (error: Error) => void = () => {}) {
     this.#onMissing = onMissing;
   }
@@ -59,7 +60,7 @@ export class RealPipes {
         pipes && started ? pipes.map(streamOf) : [child.stdout, child.stderr];
       return { child, stdout: stdout as Readable, stderr: stderr as Readable };
     } finally {
-      // Its last writer closes a pipe, and that must not be this process.
+      // A pipe ends when its last writer closes it, so this process must not keep the write end.
       for (const { read, write } of pipes ?? []) {
         closeSync(write);
         if (!started) closeSync(read);
@@ -67,7 +68,7 @@ export class RealPipes {
     }
   }
 
-  /** Closes those that nobody took. */
+  /** Closes the unused pipes. */
   close(): void {
     for (const { read, write } of this.#ready.splice(0)) {
       closeSync(read);
@@ -75,7 +76,7 @@ export class RealPipes {
     }
   }
 
-  /** Two; undefined where none can be made. */
+  /** Returns two pipes, or undefined if they cannot be created. */
   #take(folder: string): Pipe[] | undefined {
     if (this.#ready.length < 2 && this.#canMake) this.#make(folder);
     return this.#ready.length < 2 ? undefined : this.#ready.splice(0, 2);
@@ -87,7 +88,7 @@ export class RealPipes {
       execFileSync("mkfifo", ["-m", "600", ...names], { stdio: ["ignore", "ignore", "pipe"] });
       for (const name of names) this.#ready.push(openBoth(name));
     } catch (error) {
-      // Without the program there never will be one; a full disk, or too many open files, may pass.
+      // A missing `mkfifo` is permanent. A full disk or too many open files may be temporary.
       this.#canMake = (error as NodeJS.ErrnoException).code !== "ENOENT";
       this.#onMissing(error as Error);
     } finally {
@@ -96,7 +97,7 @@ export class RealPipes {
   }
 }
 
-/** The reader first: a writer would wait for one. Only the reader's own end does not block. */
+/** Opens the nonblocking read end first, because opening the write end blocks until there is a reader. */
 function openBoth(name: string): Pipe {
   const read = openSync(name, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
@@ -109,12 +110,12 @@ function openBoth(name: string): Pipe {
 
 function streamOf({ read }: Pipe): Readable {
   const stream = new Socket({ fd: read, readable: true, writable: false });
-  // What was read is there; that no more comes is told by `close`.
+  // The data read so far is still valid, and `close` signals the end.
   stream.on("error", () => {});
   return stream;
 }
 
-/** A process that nobody could end may keep a pipe open: it is not waited for longer than this. */
+/** How long to wait on a silent pipe, which an unkillable process may be holding open. */
 const silentMs = 500;
 
 /** Calls `done` when all that was printed has been read, however long its reader pauses. */

@@ -1,5 +1,4 @@
-// Removes what tasks left. They may have made folders read-only (a Go module cache has mode 0555): as their
-// owner we may change that.
+// Removes folders that tasks left, including read-only ones such as a Go module cache (mode 0555).
 
 import { chmodSync, readdirSync, rmSync } from "node:fs";
 import { chmod, readdir, rm } from "node:fs/promises";
@@ -7,7 +6,7 @@ import { join } from "node:path";
 
 const options = { recursive: true, force: true, maxRetries: 3 };
 
-/** Rejects when something in it belongs to others (a container's root), and removes the rest. */
+/** Removes as much as possible. Rejects if a file belongs to another user, such as a container's root. */
 export async function removeTree(path: string): Promise<void> {
   try {
     await rm(path, options);
@@ -17,7 +16,7 @@ export async function removeTree(path: string): Promise<void> {
   }
 }
 
-/** The same for the start of a worker, when nobody waits for its loop. */
+/** The synchronous version, for worker startup, when blocking is harmless. */
 export function removeTreeSync(path: string): void {
   try {
     rmSync(path, options);
@@ -34,7 +33,7 @@ async function unlock(folder: string): Promise<void> {
       if (entry.isDirectory()) await unlock(join(folder, entry.name));
     }
   } catch {
-    // Not ours, or no folder: the second try says what is wrong.
+    // The path is not ours or is not a folder. The second removal reports the error.
   }
 }
 

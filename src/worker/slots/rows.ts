@@ -1,11 +1,11 @@
-// Ends of attempts on their way from a slot's main thread to the worker: rows in shared memory.
+// Buffers a slot's outcomes as rows in shared memory until they are sent to the worker.
 //
 //   row     u32 seq, u8 code, f64 micros, u32 length, value (little endian)
 //
-// The main thread writes rows and sends them in batches. If user code holds that thread (a busy loop, a
-// long synchronous task), the slot's other thread sees rows that nobody sends, and sends a copy (see
-// slot-thread.ts). So a row is never late, and hardly ever lost with its process; the worker ignores a row it
-// has seen. A batch is immutable until `epoch` changes: a copy is whole if the epoch is the same after it.
+// The main thread writes rows and sends them in batches. If user code blocks that thread, the watchdog thread
+// sends a copy of the unsent rows (slot-thread.ts). So rows are never late and are rarely lost in a crash.
+// The worker ignores duplicates. Written rows do not change until `epoch` does, so a copy is consistent if
+// the epoch is the same afterward.
 
 export const rowHeaderBytes = 17;
 
@@ -13,13 +13,13 @@ export const rowHeaderBytes = 17;
 export const cell = {
   /** The attempt that runs; 0 when none does. */
   seq: 0,
-  /** What it does: see `phase`. */
+  /** The running attempt's `phase`. */
   phase: 1,
   /** Changes whenever rows are sent. */
   epoch: 2,
   /** Bytes of rows that were not sent. */
   pending: 3,
-  /** 1 while the other thread looks. */
+  /** 1 while the watchdog thread is polling. */
   awake: 4,
   /** Process group of the command that runs; 0 when none does. */
   group: 5,
@@ -65,7 +65,7 @@ export class RowBuffer {
   #length = 0;
   count = 0;
 
-  /** Whether a value of so many UTF-16 units fits for sure. */
+  /** Whether a value of this many UTF-16 units is certain to fit. */
   fits(units: number): boolean {
     return this.#length + rowHeaderBytes + units * 3 <= rowBytesMax;
   }
@@ -84,7 +84,7 @@ export class RowBuffer {
     Atomics.store(this.cells, cell.pending, this.#length);
   }
 
-  /** The rows, as a copy; they are gone from here. */
+  /** Returns a copy of the rows and empties the buffer. */
   take(): Uint8Array {
     const copy = new Uint8Array(this.#length);
     copy.set(this.#bytes.subarray(0, this.#length));

@@ -1,5 +1,5 @@
-// The process of a slot, seen from the worker: started in a group of its own, with pipes for messages (fd 3),
-// for its watchdog (fd 4) and for what it prints past the capture (fd 1 and 2).
+// Spawns a slot's process in its own process group and reads its pipes: messages (fd 3), the watchdog (fd 4),
+// and raw output (fd 1 and 2).
 
 import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
@@ -14,14 +14,14 @@ import type { FromSlot, ToSlot } from "./wire.ts";
 export interface ChildExit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
-  /** What became of it, when its code and signal do not tell: "could not be started: …". */
+  /** An explanation that the code and signal cannot give, such as "could not be started: …". */
   readonly problem: string | undefined;
 }
 
 export interface ChildHandlers {
   readonly onMessages: (messages: readonly FromSlot[]) => void;
   readonly onRaw: (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
-  /** Once; everything it said has been handed over before. */
+  /** Called once, after all messages have been delivered. */
   readonly onExit: (exit: ChildExit) => void;
 }
 
@@ -33,11 +33,11 @@ export interface ChildOptions {
   readonly pipes: RealPipes;
 }
 
-/** What a dead process said is in the pipe; a grandchild may keep other pipes open, so there is a limit. */
+/** How long to drain the pipes after the exit. A grandchild may be holding them open. */
 const drainMs = 500;
 /**
- * The largest frame of a slot holds what an attempt may print. Any text that a task writes into the pipe claims to be
- * a longer one, so that it is not waited for.
+ * A slot's largest frame holds one attempt's output. Text that a task writes to the pipe decodes as a greater
+ * length, so it is rejected immediately.
  */
 const frameBytesMax = 2 * limits.logBytesMax;
 const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipes to the worker";
@@ -47,14 +47,14 @@ export class SlotChild {
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers;
   readonly #pipe: Duplex | undefined;
-  /** None if it never started. */
+  /** Empty if the process never started. */
   readonly #streams: readonly Readable[] = [];
   #outgoing: ToSlot[] = [];
   #incoming: FromSlot[] = [];
-  /** From the other thread; handled after what the main thread said before. */
+  /** Messages from the watchdog thread. They are delivered after those from the main thread. */
   #aside: FromSlot[] = [];
   #deliverComes = false;
-  /** Why it was killed, if what it said was no message. */
+  /** Set if the process was killed for sending an invalid frame. */
   #problem: string | undefined;
   #exit: ChildExit | undefined;
   #finished = false;
@@ -70,7 +70,7 @@ export class SlotChild {
       this.#finish();
     });
     this.#child.on("exit", (code, signal) => {
-      // Nobody it started in its group outlives it (X3).
+      // No process in the slot's group may outlive it.
       this.kill();
       this.#ended({ code, signal, problem: this.#problem });
     });
@@ -97,7 +97,7 @@ export class SlotChild {
     });
   }
 
-  /** Stops reading for a while: the slot then waits with what it prints. */
+  /** Stops reading messages, which applies backpressure to the slot's output. */
   pause(): void {
     this.#pipe?.pause();
   }
@@ -119,20 +119,17 @@ export class SlotChild {
       try {
         for (const message of reader.push(chunk)) push(checked(message));
       } catch (error) {
-        // A task wrote there: where the next frame begins nobody knows.
+        // A task wrote to the pipe, so the frame boundaries are lost.
         this.#problem = `${nonsense} (${(error as Error).message})`;
         this.kill();
       }
       this.#deliverSoon();
     });
-    // The process is dying; its exit says what has to be said.
+    // The process is dying, and its exit event reports that.
     pipe.on("error", () => {});
   }
 
-  /**
-   * After all pipes that have something were read: what an attempt wrote to fd 1 by itself is then
-   * handed over before its end is.
-   */
+  /** Delivers after all ready pipes are read, so an attempt's raw output arrives before its outcome. */
   #deliverSoon(): void {
     if (this.#deliverComes) return;
     this.#deliverComes = true;
@@ -160,7 +157,7 @@ export class SlotChild {
 
   #finish(): void {
     if (this.#finished || !this.#exit) return;
-    // Raw output that is in the pipes by now is read before the end is told.
+    // Read any raw output left in the pipes before reporting the exit.
     setImmediate(() => {
       if (this.#finished || !this.#exit) return;
       this.#deliver();
@@ -192,7 +189,7 @@ function startProcess({ folder, cookie, heapMiB, pipes }: ChildOptions): Piped {
   });
 }
 
-/** The worker's environment without what is Skein's: a task must not find the worker's key there. */
+/** The worker's environment without Skein's variables, so that a task cannot read the token there. */
 function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(
     ([name]) => name === passEnvName || (!name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD"),

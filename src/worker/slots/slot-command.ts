@@ -1,7 +1,7 @@
-// Runs a command for each attempt (K11): in a fresh folder, with a clean environment, in a process group of
-// its own, of which nobody outlives the attempt.
+// Runs a command for each attempt, with a fresh folder, a clean environment, and its own process group (K11).
+// None of its processes outlive the attempt.
 //
-//   <slot>/a<seq>/work    where it starts      <slot>/a<seq>/out         $SKEIN_OUT
+//   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
 import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ import type { SlotAbort, SlotCode, SlotJob } from "./wire.ts";
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
 const outputsMax = 10_000;
-/** A service that is stopped signals its processes one after the other: this slot's turn may come last. */
+/** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
 const signalMs = 20;
 
 type Command = Extract<SlotCode, { kind: "command" }>;
@@ -36,7 +36,7 @@ export interface CommandOptions {
   readonly pipes: RealPipes;
   /** Tells the slot's other thread and the worker which group runs; 0 for none. */
   readonly onGroup: (group: number) => void;
-  /** This slot can run nothing more: what it was given goes back, and nobody's attempt is to blame. */
+  /** Called if the slot cannot run anything more. Its attempts are dropped, not failed. */
   readonly onBroken: (reason: string) => void;
 }
 
@@ -61,7 +61,7 @@ export class CommandPerformer implements Performer {
       for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
       writeFileSync(inputFile(folder), `${attempt.input}\n`);
     } catch (error) {
-      // A full disk is this worker's trouble: elsewhere, or later, the command may well run.
+      // A full disk is the worker's problem. The command may succeed elsewhere or later.
       return this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
     }
     run.start(this.#job, this.#code);
@@ -78,7 +78,7 @@ class CommandRun {
   readonly #stdout = new Tail(tailBytes);
   #killTimer: NodeJS.Timeout | undefined;
   #percent = 0;
-  /** Where the job wants it to start; an empty folder of its own if it does not say. */
+  /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
   #ended = false;
 
@@ -92,7 +92,7 @@ class CommandRun {
   start(job: SlotJob, code: Command): void {
     const [program = "", ...args] = commandArguments(code, this.#attempt.input);
     this.#cwd = code.cwd;
-    // A file, as behind `<` in a shell: it can be opened again as /dev/stdin, and nobody has to feed it.
+    // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
     const input = code.stdin === "input" ? inputFile(this.#folder) : undefined;
     const file = code.stdinFile ?? input;
     let stdin: number | "ignore" = "ignore";
@@ -152,7 +152,7 @@ class CommandRun {
     this.#killTimer = setTimeout(() => killGroup(pid), graceMs);
   }
 
-  /** Nobody outlives the attempt: neither in the group, nor a daemon that left it. */
+  /** Kills the attempt's remaining processes, including daemons that left the group. */
   #killRest(pid: number): void {
     killGroup(pid);
     const cookie = process.env[cookieName];
@@ -195,7 +195,7 @@ class CommandRun {
       );
     }
     if (["EAGAIN", "ENOMEM", "EMFILE", "ENFILE"].includes(error.code ?? "")) {
-      // No fault of the command: elsewhere, or later, it may well run.
+      // The command is not at fault. It may succeed elsewhere or later.
       this.#ended = true;
       return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
     }
@@ -212,7 +212,7 @@ class CommandRun {
   }
 
   #removeFolder(): void {
-    // What cannot be removed now goes with the slot's folder.
+    // Anything left over is removed with the slot's folder.
     removeTree(this.#folder).catch(() => {});
   }
 }

@@ -1,5 +1,5 @@
-// What a task's `run` and `setup` get as `ctx`. Made for every attempt, so nothing is made before it is asked
-// for: no AbortController, no logger.
+// The `ctx` argument of a task's `run` and `setup`. Every attempt gets one, so costly members such as the
+// AbortController are created lazily.
 
 import { createLog, type LogFields, type LogLevel } from "../../lib/log.ts";
 import type { Labels } from "../../protocol/model.ts";
@@ -10,21 +10,20 @@ const progressMs = 50;
 
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
-// `ctx.skein`, through which a task submits children (K10), will be one more member here.
 export class TaskContext {
   /** The job's id. */
   readonly job: string;
   /** The task's number within its job, from 0. */
   readonly task: number;
   readonly attempt: number;
-  /** One integer that rises with every attempt (K5). */
+  /** An integer that increases with every attempt. */
   readonly fence: number;
   /** What `setup(ctx)` returned. */
   readonly setup: unknown;
   readonly labels: Labels;
   /** The worker's id. */
   readonly worker: string;
-  /** W3C trace context of this attempt, to be handed on; undefined when its submit had none. */
+  /** The attempt's W3C trace context, or undefined if the submit had none. */
   readonly traceparent: string | undefined;
   readonly #attempt: Attempt;
   readonly #runner: Runner;
@@ -43,7 +42,7 @@ export class TaskContext {
     this.#runner = runner;
   }
 
-  /** Aborted when the attempt has to end: cancelled, or past a timeout. Then it gets some time to do so. */
+  /** Aborted when the attempt is cancelled or times out. A grace period follows. */
   get signal(): AbortSignal {
     if (this.#controller) return this.#controller.signal;
     const controller = (this.#controller = new AbortController());
@@ -56,13 +55,13 @@ export class TaskContext {
     return taskLog;
   }
 
-  /** How far the attempt is, 0 to 100. It also tells that the attempt is alive (silence timeout). */
+  /** Reports progress from 0 to 100 and resets the silence timeout. */
   progress(percent: number, message?: string): void {
     if (this.#runner.running === this.#attempt) sendProgress(this.#runner, percent, message);
   }
 }
 
-/** What `setup` gets. What it makes outlives the first attempt, so its signal is the slot's. */
+/** The context of `setup`. Its result outlives the first attempt, so the signal is the slot's. */
 export class SetupContext {
   readonly worker: string;
 

@@ -8,8 +8,7 @@ import { startTime } from "../../lib/proc.ts";
 import { killLeftovers } from "./slot-folder.ts";
 import { isAlive } from "./slot-trial.fixture.ts";
 
-// A worker in a process of its own, that can be killed: it gives one attempt to a slot and prints what the
-// attempt's processes print of themselves.
+// A worker in a separate process that the test can kill. It gives one attempt to a slot.
 const worker = (code: object, dataDir: string) => `
   import { createExecutor } from ${JSON.stringify(new URL("./executor.ts", import.meta.url).href)};
   import { silentLog } from ${JSON.stringify(new URL("../../lib/log.ts", import.meta.url).href)};
@@ -83,7 +82,7 @@ const busy = (folder: string) => `
 const functionCode = { kind: "function", bundle: "a".repeat(64) };
 
 describe("when a worker is killed", () => {
-  test("a slot in a busy loop and its children die with it (W7)", async () => {
+  test("a slot in a busy loop and its children die with it", async () => {
     startWorker(functionCode, busy(dataDir));
     const pids = await pidsOf(["slot", "child"]);
     expect(pids.map(isAlive)).toEqual([true, true]);

@@ -29,7 +29,7 @@ const calm = ["quick", "quick", "quick", "quick", "later", "spin", "print", "thr
 const deadly = ["reject", "exit", "abort", "kill"];
 
 test.each([...Array(24).keys()])(
-  "whatever happens, every attempt ends or is given back, once (X1, seed %i)",
+  "whatever happens, every attempt ends or is given back, once (seed %i)",
   async (seed) => {
     const random = randomFrom(seed);
     await using trial = new Trial({

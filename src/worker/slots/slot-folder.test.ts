@@ -35,7 +35,7 @@ afterEach(() => {
 });
 
 describe("folders that a task made read-only", () => {
-  /** As Go leaves its cache of modules. */
+  /** Creates a read-only tree like Go's module cache. */
   const leaveCache = (): void => {
     const module = join(slot, "a1", "pkg", "yaml@v3");
     mkdirSync(module, { recursive: true });

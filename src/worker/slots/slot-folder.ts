@@ -1,5 +1,5 @@
-// A folder per slot in the worker's data directory: where its files are, and the record by which the next
-// worker finds what this one left behind if it dies (W7).
+// Each slot has a folder in the worker's data directory. It holds the slot's files and a record that lets the
+// next worker kill the slot's processes if this worker dies (W7).
 //
 //   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …, "boot": …}
 
@@ -14,7 +14,7 @@ interface GroupRecord {
   readonly group: number;
   readonly start: string;
   readonly cookie: string;
-  /** Pids and start times begin anew with each boot. Older workers did not write it. */
+  /** Pids and start times are unique only within one boot. Older workers did not write this field. */
   readonly boot?: string | undefined;
 }
 
@@ -34,7 +34,7 @@ export function recordGroup(folder: string, group: number, cookie: string): void
   writeFileSync(join(folder, recordName), JSON.stringify(record));
 }
 
-/** Removes a slot's folder, or something in it. Never rejects: no work is to suffer from what is left. */
+/** Removes a slot's folder or a path in it. Never rejects, because leftovers must not fail a task. */
 export async function removeFiles(path: string, log: Log): Promise<void> {
   try {
     await removeTree(path);
@@ -43,7 +43,7 @@ export async function removeFiles(path: string, log: Log): Promise<void> {
   }
 }
 
-/** Kills what slots of a worker that died still run, and removes their folders. Says how many there were. */
+/** Kills a dead worker's slots and removes their folders. Returns how many slots still had processes. */
 export function killLeftovers(dataDir: string, log: Log): number {
   const parent = join(dataDir, "slots");
   let names: string[];
@@ -72,7 +72,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
 function killRecorded(folder: string): boolean {
   const record = readRecord(folder);
   if (!record || (record.boot !== undefined && record.boot !== bootId())) return false;
-  // The pid alone may by now be another process of another program.
+  // The pid may have been reused, so compare the start time too.
   const same = record.start !== "" && startTime(record.group) === record.start;
   const killed = same && killGroup(record.group);
   return killStrays(record.cookie) > 0 || killed;
@@ -88,8 +88,8 @@ function readRecord(folder: string): GroupRecord | undefined {
       ? { group, start, cookie, boot }
       : undefined;
   } catch {
-    // Missing or half written: the worker died between starting the process and noting it, and the
-    // process has died of its watchdog.
+    // The record is missing or partial, so the worker died just after starting the process. The slot's
+    // watchdog has killed it.
     return undefined;
   }
 }

@@ -1,5 +1,5 @@
-// Runs a task's function: load and setup once, then input → run → result for every attempt. The way from
-// `perform` to `succeed` has no promise in it when setup is done and `run` returns a plain value (R2).
+// Runs a task's function: load and setup once, then input → run → result for every attempt. After setup, an
+// attempt whose `run` is synchronous creates no promise.
 
 import { validateJson } from "../../lib/validate-json.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -45,7 +45,7 @@ export class FunctionPerformer implements Performer {
     else void this.#prepare(attempt);
   }
 
-  /** Never rejects: whatever goes wrong is the end of the attempt. */
+  /** Never rejects. Any failure ends the attempt. */
   async #prepare(attempt: Attempt): Promise<void> {
     const runner = this.#runner;
     let task: TaskDefinition;
@@ -142,7 +142,7 @@ export class FunctionPerformer implements Performer {
   }
 
   #refuseResult(attempt: Attempt, error: unknown): void {
-    // V8 has no strings beyond 512 MiB, and says so by this error.
+    // V8 throws this error for strings above 512 MiB.
     if (error instanceof RangeError && error.message === "Invalid string length") {
       return endTooLarge(this.#runner, attempt, "more than 512 MiB");
     }

@@ -10,7 +10,7 @@ const memory = (mib: number) => ({
 });
 
 describe("timeouts", () => {
-  test("a busy loop is killed when its run timeout and grace are over (T2, W7)", async () => {
+  test("a busy loop is killed when its run timeout and grace are over", async () => {
     await using trial = new Trial({
       module: `export const t = task("t", () => { for (;;); });`,
       job: { ...timeouts({ runMs: 150 }), killGraceMs: 100 },

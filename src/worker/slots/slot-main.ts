@@ -1,7 +1,10 @@
-// The process of a slot. It runs what the worker sends over fd 3; stdout and stderr stay the user's, and a
-// thread watches over it (slot-thread.ts). Its working folder is its own and is removed when it ends.
+// The entry point of a slot's process. It runs the attempts that the worker sends over fd 3, so stdout and
+// stderr stay free for user code. Its working folder is removed when it exits.
 //
-// argv: the file of the thread's code; MiB that a function's process may have, if its task names them.
+// Arguments: the watchdog thread's file (slot-thread.ts), and optionally a function's memory limit in MiB.
+//
+// Do not move this file or slot-thread.ts. A running worker still starts slots from these paths after the
+// package is upgraded under it.
 
 import { Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
@@ -30,7 +33,7 @@ const rows = new RowBuffer();
 const thread = new Worker(process.argv[2] ?? "", {
   workerData: { shared: rows.shared, fd: 4 },
   execArgv: [],
-  // Its few messages need little; its memory is not to count against a task's.
+  // Keep the thread small, because its memory counts toward the task's limit.
   resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 32 },
 });
 thread.unref();
@@ -38,7 +41,7 @@ thread.unref();
 thread.on("error", (error) => leave(`its watchdog failed: ${error.message}`));
 
 markProcess(process.env[cookieName] ?? "0");
-// The worker has said what is missing.
+// The worker has already logged any tracing problem.
 const exporting = startExport("skein-slot", silentLog);
 const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new Outbox(socket, rows);
@@ -47,7 +50,7 @@ const runner = new Runner(outbox, rows, {
   performerOf,
   between: replaceIfFull,
 });
-// Without a limit of its own V8's holds for the heap, and is to do for the whole.
+// If the task sets no memory limit, use V8's heap limit for the whole process.
 const memoryMiB = Number(process.argv[3] ?? getHeapStatistics().heap_size_limit / mib);
 const room = new MemoryRoom(memoryMiB * mib);
 const print = createPrint(runner);
@@ -64,7 +67,7 @@ socket.on("close", () => killSlot(rows.cells));
 socket.on("error", () => {});
 process.on("uncaughtException", (error, origin) => broken(error, origin));
 process.on("exit", () => outbox.flush());
-// `systemctl stop` signals every process of a service. The worker then lets end what runs, so this one goes on.
+// `systemctl stop` signals every process of a service. The worker drains, so the slot must keep running.
 for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, interrupted);
 outbox.send({ kind: "ready" });
 
@@ -95,7 +98,7 @@ function performerOf(job: SlotJob, of: Runner): Performer {
   return new CommandPerformer(job, code, of, { print, pipes, onGroup, onBroken: leave });
 }
 
-/** An error that no attempt caught: it fails the one that runs, and this process is not to be trusted. */
+/** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
@@ -114,7 +117,7 @@ function replaceIfFull(): void {
   if (room.isUsedUp()) leave("what earlier tasks left in its memory is too much for the next one");
 }
 
-/** What the attempt started got the signal too, and its own code may end this process: the worker judges. */
+/** The signal may also end the attempt or its children. The worker decides whether that is a failure. */
 function interrupted(): void {
   const { running } = runner;
   if (running) outbox.send({ kind: "interrupted", seq: running.seq });

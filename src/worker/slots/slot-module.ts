@@ -6,8 +6,8 @@ import { pathToFileURL } from "node:url";
 export const taskMark = Symbol.for("skein.task");
 
 /**
- * Set on globalThis in every slot: how a bundled SDK knows where it runs. `loading` is true while a bundle's
- * top level runs: then connect() throws `inside_task` (K10).
+ * Set on globalThis so that a bundled SDK can tell that it is in a slot. While a bundle's top level runs,
+ * `loading` is true and connect() throws `inside_task`.
  */
 export const slotMark = Symbol.for("skein.slot");
 
@@ -36,7 +36,7 @@ export interface TaskDefinition {
   run?(input: unknown, ctx: unknown): unknown;
 }
 
-/** Why a task cannot be had from its module: `load_error` or `inside_task`. */
+/** A failure to load a task from its module: `load_error` or `inside_task`. */
 export class ModuleProblem extends Error {
   override readonly name = "LoadError";
   readonly insideTask: boolean;
@@ -61,7 +61,7 @@ export async function loadTask(file: string, name: string): Promise<TaskDefiniti
     mark.loading = false;
   }
   const tasks = tasksAmong(exported);
-  // One task may be exported twice; two of one name are told apart by nothing.
+  // One task may be exported twice, but two different tasks with the same name are ambiguous.
   const [task, ...others] = new Set(tasks.filter((candidate) => candidate.name === name));
   if (!task) throw new ModuleProblem(missing(name, tasks), false);
   if (others.length > 0) {

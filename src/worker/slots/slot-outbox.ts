@@ -1,6 +1,6 @@
-// What a slot's main thread sends. Rows wait for company, at most 256 or 2 ms; every other message goes out
-// at once, behind the rows. Writing is synchronous as long as the pipe takes it, so it works while a task
-// holds the thread.
+// Sends the messages of a slot's main thread. Rows are batched for up to 256 rows or 2 ms. Any other message
+// flushes the rows and is sent immediately. Writes are synchronous while the pipe has room, so they work even
+// while a task blocks the thread.
 
 import type { Socket } from "node:net";
 import { encodeFrame } from "./frames.ts";
@@ -42,7 +42,7 @@ export class Outbox {
     this.#write(messages);
   }
 
-  /** Bytes the worker has not taken: a command's output waits when there are many. */
+  /** The bytes that the worker has not read yet. A command's output is paused while this is large. */
   get backlog(): number {
     return this.#socket.writableLength;
   }
@@ -51,7 +51,7 @@ export class Outbox {
     this.#socket.once("drain", go);
   }
 
-  /** Calls `done` when all is sent, or soon if the worker takes nothing. */
+  /** Calls `done` once everything is sent, or after a second if the worker is not reading. */
   end(done: () => void): void {
     this.flush();
     const timer = setTimeout(done, 1_000);

@@ -1,7 +1,7 @@
-// Output of attempts on its way to the worker. What user code prints with console.log or
-// process.stdout.write goes to the attempt that runs, exactly: it leaves in the same stream of messages as
-// the ends of attempts. What native code or a child process of a function writes to fd 1 or 2 itself is read
-// by the worker from the pipes, and counts for the attempt it believes to run.
+// Captures task output and sends it to the worker. Output from console.log and process.stdout.write shares a
+// message stream with the outcomes, so it is attributed to the right attempt. Native code and a function's
+// child processes write directly to fd 1 or 2. The worker attributes that output to the attempt it believes
+// is running.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Runner } from "./slot-runner.ts";
@@ -13,7 +13,7 @@ type WriteDone = (error?: Error | null) => void;
 const aliveMs = 100;
 const nothing = new Uint8Array(0);
 
-/** Sends what is printed, up to the limit per attempt; past it only, now and then, that it goes on. */
+/** Sends output up to the per-attempt limit. After that, occasional empty messages show activity. */
 export function createPrint(runner: Runner): Print {
   let seq = -1;
   let left = 0;
@@ -24,7 +24,7 @@ export function createPrint(runner: Runner): Print {
       left = limits.logBytesMax;
     }
     if (left >= 0) {
-      // One byte too many is sent, from which the worker knows that something was cut.
+      // Send one byte over the limit, so the worker can tell that the output was truncated.
       const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;
       left -= kept.length;
       runner.outbox.send({ kind: "log", seq, stream, bytes: kept });
@@ -56,7 +56,7 @@ function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): 
     return true;
   };
   stream.write = write as typeof stream.write;
-  // What is written to the descriptor itself waits for room in the pipe. Node has no public way to ask for this.
+  // Make direct writes to the descriptor block while the pipe is full. Node has no public API for this.
   const { _handle } = stream as { _handle?: { setBlocking?: (on: boolean) => void } };
   _handle?.setBlocking?.(true);
 }

@@ -1,4 +1,4 @@
-// The way of a result: short ones in rows, up to 64 KiB through the pipe, larger ones as files (W11).
+// Sends a result to the worker: short ones in rows, up to 64 KiB in a message, larger ones as files (W11).
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ export function endTooLarge(runner: Runner, attempt: Attempt, size: string): voi
   runner.end(attempt, endReasons.tooLarge.code, errorText({ name: "ResultTooLarge", message }));
 }
 
-/** JSON; throws a TypeError that says what it is when it is none, rather than losing it silently (P8). */
+/** Converts a result to JSON. Throws a TypeError for a value that JSON would silently lose. */
 export function serialise(result: unknown): string {
   if (result instanceof Map || result instanceof Set) {
     throw new TypeError(`it is a ${result.constructor.name}, which JSON would make empty`);

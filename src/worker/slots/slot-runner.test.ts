@@ -15,7 +15,7 @@ let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "skein-runner-"))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** What the module and the test share. */
+/** State shared by the module and the test. */
 interface Stage {
   readonly ran: unknown[];
   setUp: () => void;
@@ -52,7 +52,7 @@ function stageOf(): Stage {
   return stage;
 }
 
-/** A slot's main thread, without its process; `rows` resolves when so many have been said. */
+/** A slot's main thread without a process. `rows` resolves once that many rows are sent. */
 function slot(awaited: string) {
   const file = join(folder, "module.mjs");
   const wait = `new Promise((resolve) => { stage.setUp = resolve; stage.began(); })`;
@@ -66,7 +66,7 @@ function slot(awaited: string) {
   );
   const said = new PassThrough();
   const buffer = new RowBuffer();
-  // Of a socket it writes only.
+  // The outbox only writes to the socket.
   const outbox = new Outbox(said as unknown as Socket, buffer);
   const runner = new Runner(outbox, buffer, {
     wake: () => {},

@@ -1,9 +1,9 @@
-// The loop of a slot: attempts run one after the other, in the order given.
+// The main loop of a slot. It runs attempts one at a time, in the order given.
 //
-//   R1  Every attempt that came in leaves as a row, a value, outputs, or in `dropped` (X1).
-//   R2  An attempt that returns at once costs no promise, no timer and no message of its own.
-//   R3  The event loop turns at least every 5 ms unless user code holds it, so that drops and cancels are
-//       seen between short tasks.
+// - Every attempt leaves as a row, a value, outputs, or in `dropped`.
+// - A synchronous attempt needs no promise, timer, or message of its own.
+// - The loop yields at least every 5 ms unless user code blocks it, so drops and cancels are seen between
+//   short tasks.
 
 import { endReasons } from "../../protocol/model.ts";
 import type { Outbox } from "./slot-outbox.ts";
@@ -13,7 +13,7 @@ import type { AttemptTrace } from "./slot-trace.ts";
 import type { SlotAbort, SlotGive, SlotJob } from "./wire.ts";
 
 const turnMs = 5;
-/** In less time tasks cannot fill much memory. */
+/** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
 const betweenMs = 20;
 
 export interface Attempt {
@@ -24,11 +24,11 @@ export interface Attempt {
   readonly input: string;
   /** When the task's own code began, by performance.now(). */
   startedAt: number;
-  /** Why it has to end, once it has to. */
+  /** Set once the worker has asked to abort the attempt. */
   abort: SlotAbort | undefined;
-  /** Called when that is told. */
+  /** Called when that request arrives. */
   onAbort: ((abort: SlotAbort) => void) | undefined;
-  /** Its span, if its job is traced. */
+  /** The attempt's span, if the job is traced. */
   trace: AttemptTrace | undefined;
 }
 
@@ -38,10 +38,10 @@ export interface Performer {
 }
 
 export interface RunnerOptions {
-  /** An attempt begins after a while without one. */
+  /** Wakes the watchdog thread when an attempt starts after an idle period. */
   readonly wake: () => void;
   readonly performerOf: (job: SlotJob, runner: Runner) => Performer;
-  /** Called now and then when an attempt has ended and the next has not begun; may close the runner. */
+  /** Called periodically between attempts. It may close the runner. */
   readonly between: () => void;
 }
 
@@ -72,7 +72,7 @@ export class Runner {
     this.#between = options.between;
   }
 
-  /** The attempt that prints now: the one that runs, or the last one, whose leftovers may still print. */
+  /** The attempt that output is attributed to: the running one, or otherwise the last one. */
   get printing(): number {
     return this.#running?.seq ?? this.#lastSeq;
   }
@@ -132,7 +132,7 @@ export class Runner {
     this.#flushSoon();
   }
 
-  /** True for one that has to end before its own code began, while what it needs was awaited: it has ended now. */
+  /** Ends an attempt that was aborted during loading, setup, or validation. Returns whether it was aborted. */
   endsUnstarted(attempt: Attempt): boolean {
     if (!attempt.abort) return false;
     if (this.#running !== attempt) return true;
@@ -147,12 +147,12 @@ export class Runner {
     this.outbox.row(seq, code, 0, errorText({ name: "Cancelled", message }), now);
   }
 
-  /** What the attempt that runs is at: loading, setup, its own code. */
+  /** Sets the running attempt's phase. */
   enter(value: number): void {
     Atomics.store(this.#cells, cell.phase, value);
   }
 
-  /** The task's own code begins now: what came before (loading, setup) is not its run time. */
+  /** Starts the run phase. Loading and setup do not count as run time. */
   begin(attempt: Attempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
@@ -184,7 +184,7 @@ export class Runner {
     this.#ended(now, endReasons.succeeded.code);
   }
 
-  /** Nothing is started any more; what waits is dropped by the worker when this process is gone. */
+  /** Stops starting attempts. The worker drops the remaining ones after this process exits. */
   close(): void {
     this.#closed = true;
   }
@@ -195,7 +195,7 @@ export class Runner {
     this.#running = undefined;
     this.#now = now;
     if (this.#pumping) return;
-    // It ended later, from a promise: many such in a row must not keep the loop from turning.
+    // The attempt ended in a promise callback. A long chain of those must not starve the event loop.
     if (now < this.#turnEndsAt) this.#pump();
     else this.#pumpSoon();
   }
@@ -230,7 +230,7 @@ export class Runner {
   }
 
   #pause(): void {
-    // Nobody's end is to wait for what is done now.
+    // Flush first so that the check does not delay any outcome.
     this.outbox.flush();
     this.#between();
     this.#now = performance.now();
@@ -240,7 +240,7 @@ export class Runner {
   #start(attempt: Attempt): void {
     this.#running = attempt;
     attempt.startedAt = this.#now;
-    // One that ended while it was set up has left its phase behind.
+    // Reset the phase, in case the previous attempt ended during setup.
     this.enter(phase.run);
     Atomics.store(this.#cells, cell.seq, attempt.seq);
     if (Atomics.load(this.#cells, cell.awake) === 0) {
@@ -250,7 +250,7 @@ export class Runner {
     this.#performer?.perform(attempt);
   }
 
-  /** After a pump: rows do not wait for an attempt that takes its time. */
+  /** Flushes rows so that they do not wait for a slow attempt or for more work. */
   #rest(): void {
     if (this.#running) this.#flushSoon();
     else if (this.#queue.length === 0) {

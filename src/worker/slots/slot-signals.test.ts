@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { Trial } from "./slot-trial.fixture.ts";
 
-/** As a service manager does it: every process of the service gets the signal. */
+/** Signals every process, as a service manager does. */
 function stopService(...pids: (number | undefined)[]): void {
   for (const pid of pids) if (pid !== undefined) process.kill(pid, "SIGTERM");
 }

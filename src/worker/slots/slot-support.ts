@@ -1,4 +1,4 @@
-// What all slots of a worker share.
+// The services that all slots of a worker share.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -10,27 +10,27 @@ import type { SlotCode } from "./wire.ts";
 
 export type StoreSource = { readonly file: string } | { readonly bytes: Uint8Array };
 
-/** What may end the storing of a result before it is stored, and who hears why it waits. */
+/** Options for storing one result. */
 export interface StoreWishes {
   readonly signal?: AbortSignal;
   readonly patienceMs?: number;
   readonly onWaits?: (why: string) => void;
 }
 
-/** Keeps a result or output as a payload. A file is the caller's again (to remove) when it resolves. */
+/** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
 export type StoreResult = (
   source: StoreSource,
   encoding: "json" | "bytes",
   wishes: StoreWishes,
 ) => Promise<{ hash: string; size: number }>;
 
-/** An attempt that ran, and why its result is not stored yet; undefined: it is, or it is not wanted any more. */
+/** Reports why an attempt's result is not stored yet. An undefined `why` means that the wait is over. */
 export type OnUnstored = (
   attempt: { readonly job: number; readonly task: number; readonly attempt: number },
   why: string | undefined,
 ) => void;
 
-/** Outcomes that would name these hashes will not be told after all. */
+/** Releases payloads whose outcomes will not be reported after all. */
 export type ForgetResults = (hashes: readonly string[]) => void;
 
 export interface SlotSupport {
@@ -42,14 +42,14 @@ export interface SlotSupport {
   readonly memory: MemoryWatch;
   readonly pipes: RealPipes;
   readonly recycleAfter: number;
-  /** The worker was told to end. */
+  /** Whether the worker is draining. */
   readonly isLeaving: () => boolean;
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly onUnstored: OnUnstored;
   /**
-   * Rejects when the code cannot be had now, through no fault of the task. What a command reads on stdin is put into
-   * the slot's folder, and goes with it.
+   * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is
+   * unavailable, which is not the task's fault.
    */
   codeOf(job: JobDescriptor, folder: string): Promise<SlotCode>;
 }

@@ -1,12 +1,12 @@
-// The other thread of a slot. It never runs user code, so nothing a task does delays it. It
+// The watchdog thread of a slot. It never runs user code, so a task cannot delay it.
 //
-//   - kills the slot's process group, and the group of the command that runs, when the pipe on fd 4 closes:
-//     the worker is gone, however it died (W7);
-//   - tells the worker which attempt has been running for a while, which arms its timeouts (T2);
-//   - sends rows that the main thread did not get to send, because a task holds it (rows.ts).
+// - When the pipe on fd 4 closes, the worker is gone. The thread then kills the process groups of the slot
+//   and the running command (W7).
+// - It reports an attempt that has been running for a while, which starts the attempt's timeouts.
+// - It sends rows that the main thread could not send because a task is blocking it (rows.ts).
 //
-// The main thread sets cells in shared memory, which costs next to nothing per task, and this thread looks
-// at them every few milliseconds. It sleeps when nothing has run for half a second.
+// The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them
+// every 10 ms and sleeps after half a second without work.
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
@@ -49,7 +49,7 @@ function look(): void {
   setTimeout(look, lookMs);
 }
 
-/** False when an attempt began meanwhile: whoever sees the other's store last keeps this thread awake. */
+/** Returns false if an attempt just started. Both threads store before they load, so no wakeup is lost. */
 function fallAsleep(): boolean {
   Atomics.store(cells, cell.awake, 0);
   if (Atomics.load(cells, cell.seq) === 0) return true;
@@ -64,7 +64,7 @@ function lookAtAttempt(seq: number): void {
     seenAt = now;
     return;
   }
-  // Loading and setup come first and run follows, each with a notice of its own.
+  // Each phase (load, setup, run) gets its own notice.
   const phase = Atomics.load(cells, cell.phase);
   const said = seq * 4 + phase;
   if (seq === 0 || said === saidSeq) return;
@@ -82,7 +82,7 @@ function lookAtRows(): void {
   if (!unmoved || (epoch === sentEpoch && pending === sentPending)) return;
   const bytes = new Uint8Array(pending);
   bytes.set(rows.subarray(0, pending));
-  // Sent by the main thread while we copied: the copy may be torn, and is not needed.
+  // If the main thread sent the rows meanwhile, the copy may be torn and is not needed.
   if (Atomics.load(cells, cell.epoch) !== epoch) return;
   sentEpoch = epoch;
   sentPending = pending;

@@ -1,8 +1,8 @@
-// The span of an attempt, in the slot that runs it. A job without a traceparent has none, and costs nothing.
+// Creates an attempt's tracing span inside the slot. A job without a traceparent has no span and no overhead.
 //
-// The context of the submit comes with the job. If somebody traces in this process (lib/tracing.ts, or the user's
-// own module) the attempt is a span under it, active while the task's code runs, so that what the code traces is
-// under it in turn. If nobody does, the code is given the submit's own context.
+// The job carries the trace context of its submit. If tracing is enabled in this process (by lib/tracing.ts
+// or the user's module), the attempt becomes a child span that is active while the task runs. Otherwise the
+// task gets the submit's context.
 
 import { remoteContext, startSpan, parentOf, tracing } from "../../lib/tracing.ts";
 import { endReason } from "../../protocol/model.ts";
@@ -10,9 +10,9 @@ import { formatTraceparent, parseTraceparent } from "../../protocol/traceparent.
 import type { SlotJob } from "./wire.ts";
 
 export interface AttemptTrace {
-  /** What the task's code hands on. */
+  /** The context for the task's code to propagate. */
   readonly traceparent: string;
-  /** Runs it with the attempt's span active. */
+  /** Runs `code` with the attempt's span active. */
   run<T>(code: () => T): T;
   end(reason: number): void;
 }

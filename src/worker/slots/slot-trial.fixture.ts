@@ -1,4 +1,4 @@
-// Drives one slot and keeps what it says: for tests, which wait on conditions instead of on time.
+// Drives one slot and records its events, so tests can wait for conditions instead of sleeping.
 
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,18 +12,18 @@ import { createExecutor, type ExecutorOptions, type SlotExecutor } from "./execu
 import type { ProcessSlot } from "./process-slot.ts";
 import type { StoreSource } from "./slot-support.ts";
 
-/** Shorter than the runner's limit for a test, so that a wait in vain says what there was instead. */
+/** Shorter than the test timeout, so that a failed wait can report what happened instead. */
 const waitMs = 240_000;
 
 export interface TrialOptions {
-  /** Source of a module that exports tasks; `task(name, run, more)` is at hand in it. */
+  /** The source of a module that exports tasks. It can call `task(name, run, more)`. */
   readonly module?: string;
   readonly command?: Omit<Extract<Code, { kind: "command" }>, "kind">;
   readonly job?: Partial<JobDescriptor>;
   readonly executor?: Partial<ExecutorOptions>;
 }
 
-/** How one attempt ended, readable. */
+/** A decoded outcome. */
 export interface TrialEnd {
   readonly task: number;
   readonly attempt: number;
@@ -31,7 +31,7 @@ export interface TrialEnd {
   readonly micros: number;
   readonly logBytes: number;
   readonly stored: boolean;
-  /** Stored payloads that the value names inside. */
+  /** The stored payloads that the value refers to. */
   readonly payloads: readonly string[];
   // oxlint-disable-next-line typescript/no-explicit-any -- JSON, looked into by assertions
   readonly value: any;
@@ -119,7 +119,7 @@ export class Trial {
     );
   }
 
-  /** Gives them and waits until all that was given has ended. */
+  /** Gives one attempt per input and waits until all attempts have ended. */
   async run(...inputs: unknown[]): Promise<TrialEnd[]> {
     const from = this.ends.length;
     this.give(...inputs);
@@ -143,7 +143,7 @@ export class Trial {
     }
   }
 
-  /** What is in the log of a task's first attempt, once it has ended. */
+  /** The log of a task's first attempt, once it has ended. */
   async output(task: number, stream: "stdout" | "stderr" = "stdout"): Promise<string> {
     const chunks: Uint8Array[] = [];
     await new Promise<void>((resolve) => {

@@ -1,16 +1,16 @@
-// Why a command could not be started, in words, and with the exit code that shells, env and xargs give for it.
+// Explains why a command could not start, with the exit code that shells, env, and xargs would use.
 
 import { existsSync } from "node:fs";
 
 export interface StartFailure {
   readonly message: string;
-  /** 127: there is no such program. 126: there is one, and it cannot be executed. */
+  /** 127 if the program does not exist, 126 if it cannot be executed. */
   readonly exitCode: 126 | 127;
 }
 
 const pathCharsMax = 200;
 
-/** `folder` is the one that the job asks for; without it a command starts in an empty one of its own. */
+/** `folder` is the job's working directory, if it sets one. */
 export function startFailure(
   program: string,
   error: NodeJS.ErrnoException,

@@ -1,5 +1,5 @@
-// Tells the agent what runs, at most once every 50 ms: short tasks go by unseen, and the one that goes on is
-// told in the end.
+// Reports the running attempt to the agent at most once every 50 ms. Short attempts are skipped, but one that
+// keeps running is always reported.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Entry } from "./attempt-queue.ts";

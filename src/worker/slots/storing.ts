@@ -1,5 +1,5 @@
-// Results that are on their way to a master after their attempts have run. Whoever cancels such an attempt ends that
-// way, or it would hold its worker's amounts for as long as no master can store its result.
+// Tracks a slot's result uploads. Cancelling an attempt aborts its upload. Otherwise the attempt would hold
+// the worker's resources for as long as no master can store the result.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -19,12 +19,12 @@ interface Stored {
   readonly entry: Entry;
   readonly ending: AbortController;
   done: Promise<void>;
-  /** A master answered that it cannot store it. */
+  /** The leader responded that it cannot store the result. */
   waits: boolean;
   code: number | undefined;
 }
 
-/** With a run timeout that is nearly over a result is still tried for so long. */
+/** The minimum retry period, even if the run timeout has almost expired. */
 const patienceLeastMs = 10_000;
 
 export class Storing {
@@ -71,7 +71,7 @@ export class Storing {
     });
   }
 
-  /** Ends the way of one result. A worker that leaves gives up only those that wait for a master's disk. */
+  /** Aborts one upload. A drain aborts only uploads that the leader has failed to store. */
   cancel(task: number, attempt: number, code: number): void {
     for (const stored of this.#all) {
       const { given } = stored.entry;
@@ -87,7 +87,7 @@ export class Storing {
   }
 }
 
-/** A run timeout bounds the wait for a master that cannot store it, not the way of a result that moves. */
+/** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
 function patienceOf({ job }: Entry, micros: number): number {
   const { runMs } = job.timeouts;
   const left = runMs === 0 ? limits.storePatienceMs : runMs - micros / 1_000;

@@ -1,4 +1,4 @@
-// What a failed attempt carries as its value: a TaskError as JSON, never longer than the limit.
+// Encodes the value of a failed attempt: a TaskError as JSON, truncated to the size limit.
 
 import { inspect } from "node:util";
 import { limits } from "../../protocol/limits.ts";
@@ -17,7 +17,7 @@ export function errorBytes(error: TaskError): Uint8Array {
   return Buffer.from(errorText(error));
 }
 
-/** Whatever was thrown, with its causes at the end of the stack. */
+/** Converts any thrown value, and appends its causes to the stack. */
 export function toTaskError(thrown: unknown): TaskError {
   if (!isErrorLike(thrown)) {
     return { name: "Error", message: `not an Error was thrown: ${shortInspect(thrown)}` };
@@ -31,7 +31,7 @@ export function toTaskError(thrown: unknown): TaskError {
   };
 }
 
-/** An error that no retry will change: declared so by its name, or by itself. */
+/** Whether an error must not be retried, because the job lists its name or it has `final: true`. */
 export function isFinalError(thrown: unknown, finalErrors: readonly string[]): boolean {
   if (typeof thrown !== "object" || thrown === null) return false;
   const { name, final } = thrown as { name?: unknown; final?: unknown };
@@ -63,10 +63,7 @@ function stackOf(thrown: ErrorLike): string {
   return asWritten(text);
 }
 
-/**
- * As the user knows the code: lines are named from the project's folder, not from where this worker keeps the
- * bundle, and frames of the slot, which tell the user nothing, are left out.
- */
+/** Makes a stack's paths relative to the user's project and removes the slot's own frames. */
 function asWritten(stack: string): string {
   const lines = stack.split("\n").filter((line) => !ownFrame.test(line));
   return lines.map((line) => line.replace(bundleFolder, "")).join("\n");
@@ -83,7 +80,7 @@ function shortInspect(value: unknown): string {
   return inspect(value, { depth: 2, breakLength: Infinity }).slice(0, 1_000);
 }
 
-/** The stack goes first, then the tail, then the end of the message. */
+/** Shortens the stack first, then the tail, then the message. */
 function cutText(error: TaskError): string {
   let cut: TaskError = { ...error, name: error.name.slice(0, 200), cut: true };
   for (const field of ["stack", "tail", "message"] as const) {
@@ -96,7 +93,7 @@ function cutText(error: TaskError): string {
   return JSON.stringify(cut);
 }
 
-/** Shorter by so many bytes of JSON: of a tail the end is kept, of the rest the beginning. */
+/** Removes at least `excess` bytes of JSON from the start or the end of the text. */
 function shortened(text: string, excess: number, fromStart: boolean): string {
   let keep = text.length;
   const wanted = Math.max(0, jsonBytes(text) - excess);

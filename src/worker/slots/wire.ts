@@ -1,19 +1,19 @@
-// What a worker and a slot say to each other over fd 3: frames of 4 bytes length (big endian) and one
-// MessagePack array of messages. Attempts are known by a number that rises with every attempt a slot is
-// given, so that neither side ever looks up a task. Bytes of inputs and outcomes travel as blocks (W11).
+// The messages between a worker and a slot on fd 3. A frame is a 4-byte big-endian length and a MessagePack
+// array of messages. Attempts are identified by a per-slot sequence number, so neither side looks up tasks.
+// Inputs and outcomes are sent as blocks of bytes (W11).
 
 import type { CommandCode, Labels } from "../../protocol/model.ts";
 
-// ── the worker says ──────────────────────────────────────────────────────────────────────
+// ── worker to slot ───────────────────────────────────────────────────────────────────────
 
 export type SlotCode =
   | { readonly kind: "function"; readonly file: string }
   | (Omit<CommandCode, "pieces"> & {
-      /** What each attempt reads on stdin, from its beginning, in place of what `stdin` says. */
+      /** A file that every attempt reads from the start as its stdin. It overrides `stdin`. */
       readonly stdinFile?: string | undefined;
     });
 
-/** Whose attempts follow. Sent before the first ones, and again when a warm slot changes jobs. */
+/** The job of the attempts that follow. Sent first, and again when a warm slot switches jobs. */
 export interface SlotJob {
   readonly kind: "job";
   readonly job: string;
@@ -37,13 +37,13 @@ export interface SlotGive {
   readonly inputs: Uint8Array;
 }
 
-/** Take back up to `count` that have not started, the last first; answered by `dropped`. */
+/** Drops up to `count` unstarted attempts, newest first. The slot responds with `dropped`. */
 export interface SlotDrop {
   readonly kind: "drop";
   readonly count: number;
 }
 
-/** End one: a waiting one is answered by a row with `code`; of a running one the signal is aborted. */
+/** Aborts one attempt. A waiting attempt ends in a row with `code`. A running one has its signal aborted. */
 export interface SlotAbort {
   readonly kind: "abort";
   readonly seq: number;
@@ -53,26 +53,26 @@ export interface SlotAbort {
   readonly graceMs: number;
 }
 
-/** Nothing more comes: exit. */
+/** Tells the slot to exit. */
 export interface SlotStop {
   readonly kind: "stop";
 }
 
 export type ToSlot = SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop;
 
-// ── a slot says ──────────────────────────────────────────────────────────────────────────
+// ── slot to worker ───────────────────────────────────────────────────────────────────────
 
 export interface SlotReady {
   readonly kind: "ready";
 }
 
-/** The module is being loaded, or is loaded: a death in between is the module's doing. */
+/** Sent before and after loading the module. An exit in between is blamed on the module. */
 export interface SlotLoading {
   readonly kind: "loading";
   readonly on: boolean;
 }
 
-/** From the slot's other thread, over fd 4: this attempt has been at it for so long (see slot-thread.ts). */
+/** How long an attempt has been in its phase. The watchdog thread sends this on fd 4. */
 export interface SlotRunning {
   readonly kind: "running";
   readonly seq: number;
@@ -80,13 +80,13 @@ export interface SlotRunning {
   readonly forMs: number;
 }
 
-/** Ends of attempts: see rows.ts. */
+/** Outcomes of attempts (rows.ts). */
 export interface SlotRows {
   readonly kind: "rows";
   readonly bytes: Uint8Array;
 }
 
-/** A result that is to be stored: over 64 KiB it lies in a file. */
+/** A result to store as a payload. Above 64 KiB it is in a file. */
 export interface SlotValue {
   readonly kind: "value";
   readonly seq: number;
@@ -104,7 +104,7 @@ export interface SlotOutputs {
   readonly files: readonly { readonly name: string; readonly file: string }[];
 }
 
-/** Something was printed. */
+/** Captured output of an attempt. */
 export interface SlotLog {
   readonly kind: "log";
   readonly seq: number;
@@ -130,13 +130,13 @@ export interface SlotGroup {
   readonly pid: number;
 }
 
-/** While this attempt ran, the slot got a signal to end, and with it perhaps all processes of its service. */
+/** The slot got SIGTERM or SIGINT during this attempt, perhaps along with its whole service. */
 export interface SlotInterrupted {
   readonly kind: "interrupted";
   readonly seq: number;
 }
 
-/** The slot exits by itself: its state is not to be trusted any more. */
+/** The slot is about to exit on purpose. */
 export interface SlotLeaving {
   readonly kind: "leaving";
   readonly reason: string;
@@ -156,5 +156,5 @@ export type FromSlot =
   | SlotInterrupted
   | SlotLeaving;
 
-/** Results up to here travel through the pipe, larger ones as files (W11). */
+/** Results up to this size go through the pipe. Larger ones are passed as files. */
 export const pipeBytesMax = 64 * 1024;
