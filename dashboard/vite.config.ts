@@ -1,5 +1,5 @@
-// Builds the page into dist/dashboard, with a gzip beside each file. One script: a page whose master has died must not
-// have to load a part of itself from it.
+// Builds the page into dist/dashboard, with a gzipped copy of each file. There is only one script, because a
+// page cannot load further chunks after its master has died.
 
 import react from "@vitejs/plugin-react";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// The dashboard: what the cluster does, in a browser. Read next: routes.tsx, api/queries.ts, shell/shell.tsx.
+// The dashboard's entry point. Read next: routes.tsx, api/queries.ts, shell/shell.tsx.
 
 import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { RouterProvider } from "@tanstack/react-router";
@@ -21,7 +21,7 @@ const queries = new QueryClient({
       if (isUnauthorized(error)) noteLoggedOut();
     },
   }),
-  // The client tries again by itself, on other masters too.
+  // The client already retries and fails over.
   defaultOptions: { queries: { retry: false, staleTime: 500, refetchOnWindowFocus: true } },
 });
 

@@ -1,4 +1,4 @@
-// The addresses of the screens. All that a screen shows is in its address: what it filters, which tab is open.
+// Maps URLs to screens. A screen's filter and open tab are part of its URL.
 
 import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
 import { Events } from "./screens/events.tsx";

@@ -1,5 +1,5 @@
-// The page's only source of data: the client that programs use, with the session of this browser. When its master
-// falls silent it goes on with another one.
+// The page's only data source: Skein's regular client, with this browser's session. It fails over to another
+// master when its own stops responding.
 
 import { createClient, pageTransport, SkeinError } from "../../../src/client/index.ts";
 import type { Transport } from "../../../src/client/index.ts";
@@ -12,7 +12,7 @@ const send = pageTransport((): Record<string, string> => {
   return key === undefined ? {} : { "skein-page": key };
 });
 
-/** Notes whether masters answer, which, and what their clocks say. */
+/** A transport that records which master responds and what time its clock shows. */
 const watched: Transport = async (request) => {
   const asked = Date.now();
   try {
@@ -26,10 +26,10 @@ const watched: Transport = async (request) => {
   }
 };
 
-/** Queries are asked again anyway: a call that waits long would only hide that nobody answers. */
+/** Queries are refetched anyway, so longer retries would only hide an outage. */
 const retryMs = 4_000;
 
-/** For what would be done twice if somebody had to ask again: it is tried for longer, all the while under one key. */
+/** Retries for longer under one idempotency key, for actions that a second click would duplicate. */
 export const untilDone = { retryMs: 60_000 };
 
 export const client = createClient({ masters: [location.origin], transport: watched, retryMs });

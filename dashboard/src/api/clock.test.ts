@@ -15,6 +15,6 @@ test("a clock that is behind or ahead is known to within the answer's second", (
   const ahead = aheadAfter(0, second, second + 60_000, second + 60_050);
   expect(ahead).toBeGreaterThanOrEqual(-60_050);
   expect(ahead).toBeLessThanOrEqual(-59_000);
-  // Until it is set right.
+  // The offset shrinks again once the local clock is corrected.
   expect(aheadAfter(behind, second, second + 300, second + 350)).toBe(700);
 });

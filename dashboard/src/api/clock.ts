@@ -1,16 +1,17 @@
-// The master's clock, as far as its answers tell: what it says of times is compared with that, not with this machine's.
+// Estimates the master's clock, so that its timestamps are not compared with this machine's clock.
 //
-// An answer names the second in which it was written, and that was between the question and the answer. A difference is
-// believed until an answer contradicts it: so the numbers of a machine whose clock is right do not jump by a second.
+// The Date header gives the second in which a response was written, at some point between request and
+// response. The offset changes only when a response contradicts it, so times on a machine with a correct
+// clock do not jump by a second.
 
 let aheadMs = 0;
 
 export const masterNow = (): number => Date.now() + aheadMs;
 
-/** Since a moment of which a master told. */
+/** The time since one of the master's timestamps. */
 export const sinceMs = (at: string): number => Math.max(0, masterNow() - Date.parse(at));
 
-/** `date` as in the header of that name; `asked` and `answered` on this machine's clock. */
+/** `date` is the Date header. `asked` and `answered` are on this machine's clock. */
 export function noteDate(date: string | undefined, asked: number, answered: number): void {
   aheadMs = aheadAfter(aheadMs, Date.parse(date ?? ""), asked, answered);
 }

@@ -1,4 +1,4 @@
-// How long a job took, and still takes by its rate so far.
+// A job's elapsed time, and its remaining time at its rate so far.
 
 import type { JobView } from "../../../src/client/index.ts";
 import { sinceMs } from "./clock.ts";

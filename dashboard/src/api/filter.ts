@@ -1,6 +1,6 @@
-// The filter of a list as it stands in the address: terms with spaces between, `name:value`, `name:a,b`, `!name:value`,
-// `label.team=x`. The master parses it (src/protocol/filter.ts); here it is only taken apart into chips and put together
-// again, also when it is wrong: so that what is wrong can be taken away.
+// Edits the filter in a list's URL: space-separated terms such as `name:a,b`, `!name:value` and
+// `label.team=x`. The master does the real parsing. This file accepts invalid terms too, so that the user can
+// remove them.
 
 export interface Term {
   readonly text: string;
@@ -10,7 +10,7 @@ export interface Term {
 }
 
 export function termsOf(filter: string): Term[] {
-  // Spaces in quotes end no term.
+  // A quoted space does not end a term.
   const texts = filter.match(/(?:"(?:[^"\\]|\\.)*"?|[^\s"])+/gs) ?? [];
   return texts.map((text) => {
     const not = text.startsWith("!");
@@ -21,7 +21,7 @@ export function termsOf(filter: string): Term[] {
   });
 }
 
-/** As an option of the CLI; nothing where nothing is filtered. */
+/** Formats the filter as a CLI option, or as "" if it is empty. */
 export function filterOption(filter: string): string {
   return filter === "" ? "" : ` --filter '${filter.replaceAll("'", "'\\''")}'`;
 }
@@ -37,7 +37,7 @@ export function valuesOf(filter: string, name: string): readonly string[] {
   return termsOf(filter).find((term) => term.name === name && !term.not)?.values ?? [];
 }
 
-/** The filter with `name` set to any of the values; without them, without it. */
+/** Sets the term for `name` to these values. An empty list removes the term. */
 export function withValues(filter: string, name: string, values: readonly string[]): string {
   const others = termsOf(filter).filter((term) => term.name !== name || term.not);
   const added = values.length === 0 ? [] : [`${name}:${values.join(",")}`];

@@ -1,17 +1,17 @@
-// How old what the page shows is: noted by whoever hears a master, shown by the badge and the banner.
+// Tracks the age of the page's data, for the badge and the banner.
 
 import type { ClusterEventData } from "../../../src/client/index.ts";
 
 export interface Fresh {
-  /** Of when the newest news is, on this page's clock. */
+  /** When the newest data was current, on this page's clock. */
   readonly at: number;
   /** The host that answered last. */
   readonly master: string;
-  /** Journal index that the newest answer rests on. */
+  /** The highest journal index seen. */
   readonly index: number;
-  /** What the stream said last. */
+  /** The event stream's last tick. */
   readonly tick: ClusterEventData["tick"] | undefined;
-  /** Since when nobody answers; undefined while somebody does. */
+  /** When the masters stopped responding. Undefined while one responds. */
   readonly cutSince: number | undefined;
 }
 
@@ -25,7 +25,7 @@ function set(next: Fresh): void {
   for (const listener of listeners) listener();
 }
 
-/** After so long without a tick, answers alone say how old the page is. */
+/** After this long without a tick, the age is based on responses alone. */
 const tickLostMs = 3_000;
 
 export const freshness = {
@@ -33,12 +33,12 @@ export const freshness = {
     heardAt = Date.now();
     const ticks = heardAt - tickedAt < tickLostMs;
     const same = now.master === master && now.cutSince === undefined && now.index >= index;
-    // Twice a second is often enough for whoever looks.
+    // Update the display at most twice a second.
     if (same && (ticks || heardAt - now.at < 500)) return;
     const at = ticks ? now.at : heardAt;
     set({ ...now, at, master, index: Math.max(now.index, index), cutSince: undefined });
   },
-  /** The master's own word on how old its news may be. */
+  /** Records a tick, in which the master reports the age of its own state. */
   ticked: (tick: ClusterEventData["tick"]): void => {
     heardAt = tickedAt = Date.now();
     const at = heardAt - tick.ageMs;
@@ -47,7 +47,7 @@ export const freshness = {
   missed: (): void => {
     if (now.cutSince === undefined) set({ ...now, cutSince: Date.now() });
   },
-  /** A stream is being opened: silence counts from here. */
+  /** Restarts the silence timer when a stream is opened. */
   listens: (): void => {
     heardAt = Date.now();
   },

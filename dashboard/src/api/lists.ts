@@ -1,4 +1,4 @@
-// A page of a list, as the master is asked for it: the filter as it stands in the address, which the master reads.
+// Helpers for requesting and refetching paged lists.
 
 import { SkeinError } from "../../../src/client/index.ts";
 
@@ -16,10 +16,7 @@ export function listQuery(filter: string, limit: number, cursor: string | undefi
   };
 }
 
-/**
- * The least time between two answers of a list that somebody has scrolled far down: all its pages are asked for again, one
- * after the other, and so a list of 100,000 rows seldom is.
- */
+/** The minimum refetch interval of a list. It grows with the loaded pages, since all of them are refetched. */
 export function restOfPages(data: unknown): number {
   const { pages = [] } = (data ?? {}) as { readonly pages?: readonly unknown[] };
   return pages.length > 3 ? pages.length * pageRestMs : 0;
@@ -27,7 +24,7 @@ export function restOfPages(data: unknown): number {
 
 const pageRestMs = 1_500;
 
-/** The question is wrong, and stays so: it is not asked again until it is another one. */
+/** Whether the master rejected the query as invalid, so that repeating it is pointless. */
 export function isRefused(error: unknown): error is SkeinError {
   return error instanceof SkeinError && error.code === "bad_request";
 }

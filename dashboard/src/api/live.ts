@@ -1,6 +1,6 @@
-// One stream of events for each tab (docs/events.md). It tells which answers on the page are old, and those are asked for
-// again, a few times a second at most; and each second how old the master's news is. A tab that nobody sees has no stream:
-// a browser opens few connections to one host, and all tabs share them.
+// Keeps the page current with one event stream per tab (docs/events.md). Events mark queries as stale, and
+// those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
+// the browser's few connections to a host.
 
 import type { Query, QueryClient } from "@tanstack/react-query";
 import { useQueryClient } from "@tanstack/react-query";
@@ -14,7 +14,7 @@ import { isPaused, subscribePaused } from "./pause.ts";
 
 const topics = ["overview", "jobs", "timeline", "workers", "queues", "masters"];
 
-/** Which questions have another answer after a message: the first words of their keys. */
+/** The queries that each event makes stale, by the first element of their keys. */
 const tells: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
   overview: ["overview", "status", "series"],
   jobs: ["jobs"],
@@ -24,7 +24,7 @@ const tells: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>>
   masters: ["masters"],
   timeline: ["events"],
 };
-/** The least time between two answers, where it is not the usual one: these are large, or move slowly. */
+/** Longer minimum refetch intervals for responses that are large or change slowly. */
 const rests: Readonly<Record<string, number>> = {
   stream: 2_000,
   grid: 2_000,
@@ -34,16 +34,16 @@ const rests: Readonly<Record<string, number>> = {
 };
 const restMs = 400;
 const flushMs = 200;
-/** After a stream was given up. */
+/** The delay before a failed stream is reopened. */
 const againMs = 1_000;
-/** It ticks each second: after so long without any answer nobody is there. */
+/** The stream ticks every second, so this much silence means that the master is unreachable. */
 const silenceMs = 4_000;
 
 class Live {
   readonly #queries: QueryClient;
   #job: string | undefined;
   #stream: AbortController | undefined;
-  /** Queries whose answers are old. */
+  /** The hashes of stale queries. */
   readonly #old = new Set<string>();
   #flush: ReturnType<typeof setTimeout> | undefined;
 
@@ -51,7 +51,7 @@ class Live {
     this.#queries = queries;
   }
 
-  /** Until what it returns is called. */
+  /** Runs until the returned function is called. */
   start(): () => void {
     const look = () => (document.hidden ? this.#close() : this.#open());
     const watch = setInterval(() => {
@@ -70,7 +70,7 @@ class Live {
     };
   }
 
-  /** The job of the page. */
+  /** Also subscribes to the job that the page shows. */
   follow(job: string | undefined): void {
     if (job === this.#job) return;
     this.#job = job;
@@ -136,7 +136,7 @@ class Live {
   }
 }
 
-/** An answer under way may be older than the message: it is waited for, and then asked again. */
+/** A response in flight may predate the event, so the refetch waits until it has arrived. */
 function mayBeAsked({ queryKey, state }: Query): boolean {
   if (state.fetchStatus !== "idle") return false;
   const rest = Math.max(rests[String(queryKey[0])] ?? restMs, restOfPages(state.data));
@@ -145,7 +145,7 @@ function mayBeAsked({ queryKey, state }: Query): boolean {
 
 let live: Live | undefined;
 
-/** Of the frame: there is one. */
+/** Starts the stream. Only the shell calls this. */
 export function useLive(): void {
   const queries = useQueryClient();
   useEffect(() => {
@@ -154,7 +154,7 @@ export function useLive(): void {
   }, [queries]);
 }
 
-/** Of a screen that shows a job; `id` in full, when it is known. */
+/** Follows a job while its screen is shown. `id` must be the full id. */
 export function useLiveJob(id: string | undefined): void {
   const queries = useQueryClient();
   useEffect(() => {

@@ -1,4 +1,4 @@
-// Whether a master has said that this browser has no session.
+// Tracks whether a master has rejected this browser's session.
 
 import { onLogin } from "./session.ts";
 

@@ -1,4 +1,4 @@
-// A list that comes in pages, as its screen sees it: the rows so far, how many there are, and how to get more.
+// Flattens a paged query into the rows loaded so far, the total, and a function that loads more.
 
 import type { InfiniteData, UseInfiniteQueryResult } from "@tanstack/react-query";
 import { useCallback, useMemo } from "react";
@@ -11,7 +11,7 @@ export function usePages<Row>(
   const { data, hasNextPage, isFetchingNextPage, fetchNextPage } = list;
   const rows = useMemo(() => {
     const all = data?.pages.flatMap(({ items }) => items) ?? [];
-    // Between two answers a row may have moved from one page to the next.
+    // A row may have moved to the next page between two responses.
     return [...new Map(all.map((row) => [keyOf(row), row])).values()];
   }, [data, keyOf]);
   const more = useCallback(() => {

@@ -1,4 +1,4 @@
-// Whether the page asks again by itself. Paused, nothing moves until it is resumed; a reload shows the present.
+// Pauses and resumes automatic refetching. A reload always shows current data.
 
 import { focusManager } from "@tanstack/react-query";
 
@@ -9,7 +9,7 @@ export const isPaused = (): boolean => paused;
 
 export function setPaused(next: boolean): void {
   paused = next;
-  // As if nobody saw the page: intervals rest, and what is old is asked for at once when somebody does.
+  // Treat a paused page as hidden: intervals stop, and stale queries are refetched on resume.
   focusManager.setFocused(next ? false : undefined);
   for (const listener of listeners) listener();
 }

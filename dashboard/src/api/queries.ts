@@ -1,5 +1,5 @@
-// Every question that a screen asks, as a hook. What is shown stays while it is asked again: when the stream tells that
-// there is another answer (live.ts), and slowly without it.
+// A hook for each query of the screens. Data stays visible during a refetch. Events trigger refetches
+// (live.ts), with slow polling as a fallback.
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import type { Query } from "@tanstack/react-query";
@@ -8,11 +8,11 @@ import { client } from "./client.ts";
 import { isRefused, listQuery, restOfPages } from "./lists.ts";
 import type { TaskGrid } from "./types.ts";
 
-/** The stream tells when these change: this is for what it might have missed. */
+/** The polling interval for data that has events, in case one is missed. */
 const fallbackMs = 15_000;
-/** What no event tells: what workers report between batches, whether masters are there, reasons to wait. */
+/** The polling interval for data without events: worker reports, master liveness and reasons for waiting. */
 const untoldMs = 5_000;
-/** Of a list that somebody filters: what the master refused it would refuse again. */
+/** Polls a filtered list, unless the master has rejected the filter. */
 const unlessRefused = ({ state }: { readonly state: Pick<Query["state"], "error" | "data"> }) =>
   isRefused(state.error) ? false : Math.max(fallbackMs, restOfPages(state.data));
 
@@ -73,7 +73,7 @@ export const useTask = (job: string, task: number) =>
   useQuery({
     queryKey: ["task", job, task],
     queryFn: ({ signal }) => client.task(job, task, { signal }),
-    // Its progress is told by nobody else.
+    // Progress produces no events.
     refetchInterval: ({ state }) =>
       state.data?.state === "assigned" || state.data?.state === "running" ? 2_000 : fallbackMs,
   });
@@ -140,7 +140,7 @@ export const useWorkerAttempts = (worker: string) =>
     refetchInterval: untoldMs,
   });
 
-/** Lines of all its attempts, merged by time; more are asked for from where looking ended. */
+/** The lines of all the job's attempts, merged by time. */
 export const useJobLogs = (job: string, grep: string, live: boolean) =>
   useInfiniteQuery({
     queryKey: ["job logs", job, grep],
@@ -154,7 +154,7 @@ export const useJobLogs = (job: string, grep: string, live: boolean) =>
     },
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last) => last.nextCursor ?? undefined,
-    // What is printed makes no event.
+    // Output produces no events.
     refetchInterval: (query) =>
       isRefused(query.state.error) ? false : live ? untoldMs : fallbackMs,
     placeholderData: keepPreviousData,
@@ -170,7 +170,7 @@ export const useQueues = () =>
 export const useMasters = () =>
   useQuery({
     queryKey: ["masters"],
-    // The leader knows how the others are; while nobody leads, whoever answers tells what it knows.
+    // Only the leader knows the other masters' states. Without a leader, any master's view will do.
     queryFn: ({ signal }) =>
       client
         .masters({ signal, strong: true, retryMs: 3_000 })

@@ -1,5 +1,5 @@
-// Who this browser is to the cluster: a cookie that scripts cannot read, and a page key that belongs to this origin
-// alone (the master's login.ts, W3).
+// The browser's session: a cookie that scripts cannot read, and a page key that only this origin can read.
+// See src/master/api/login.ts.
 
 const keyName = "skein-page-key";
 
@@ -7,7 +7,7 @@ export function pageKey(): string | undefined {
   return localStorage.getItem(keyName) ?? undefined;
 }
 
-/** Uses a one-time code; throws in words when it is none. */
+/** Redeems a one-time code. Throws the master's message if the code is invalid. */
 export async function logIn(code: string): Promise<void> {
   const answer = await fetch("/v1/login", {
     method: "POST",
@@ -21,7 +21,7 @@ export async function logIn(code: string): Promise<void> {
   localStorage.setItem(keyName, said.key);
 }
 
-/** Through another tab: all of a browser have one session. */
+/** Calls the listener when another tab logs in. All tabs share one session. */
 export function onLogin(listener: () => void): void {
   addEventListener("storage", ({ key, newValue }) => {
     if (key === keyName && newValue !== null) listener();

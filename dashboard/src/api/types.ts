@@ -1,8 +1,8 @@
-// What the pictures are drawn from, beside the client's own views.
+// Types for the pictures, in addition to the client's views.
 
 import type { GridView } from "../../../src/client/index.ts";
 
-/** A grid whose bytes are unpacked: one of state for each cell. */
+/** A decoded grid, with one state byte per cell. */
 export interface TaskGrid extends Omit<GridView, "states"> {
   readonly states: Uint8Array;
 }

@@ -1,5 +1,5 @@
-// What is done to all jobs that fit a filter, by the master: it says how many those are, and changes them only if they
-// still are as many when it is told to.
+// Confirms a bulk action on all jobs that match a filter. A dry run counts the jobs, and the master acts only
+// if the count is still the same.
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
@@ -21,7 +21,7 @@ const does: Readonly<Record<Verb, (bulk: Bulk) => Promise<BulkView>>> = {
   retry: (bulk) => client.retryJobs(bulk, untilDone),
   cancel: (bulk) => client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
 };
-/** An empty filter is refused: it might have been forgotten. Here it was looked at. */
+/** Filters that mean "all jobs". The master refuses an empty filter, because it may be an oversight. */
 export const everything: Readonly<Record<Verb, string>> = {
   retry: "state:failed,cancelled",
   cancel: "state:unfinished",

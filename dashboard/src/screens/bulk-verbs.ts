@@ -1,4 +1,4 @@
-// What can be done to many jobs at once.
+// The bulk actions on jobs.
 
 export type Verb = "retry" | "cancel";
 

@@ -1,5 +1,5 @@
-// What is done to the jobs that were chosen: how many is said before, and what became of each after. All that fit the
-// filter are the master's to find (bulk-filter.tsx).
+// Bulk actions on the selected jobs, with a count before and the failures after. bulk-filter.tsx handles "all
+// jobs that match the filter".
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
@@ -27,7 +27,7 @@ interface Outcome {
   readonly trouble: string | undefined;
 }
 
-/** What was asked for: it stays as it was, whatever the list shows meanwhile. */
+/** A snapshot of the selection, which later changes to the list do not affect. */
 interface Request {
   readonly verb: Verb;
   readonly jobs: readonly JobView[];
@@ -52,7 +52,7 @@ export function BulkBar(props: {
     const jobs = chosen.filter(fits[verb]);
     setRequest({ verb, jobs, left: chosen.length - jobs.length });
   };
-  /** What has begun goes on, and is not offered again. */
+  /** An action that has started keeps running, so the selection is cleared to prevent a repeat. */
   const close = (begun: boolean) => {
     setRequest(undefined);
     setVerb(undefined);
@@ -168,7 +168,7 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   );
 }
 
-/** A few at a time, each with its own outcome. */
+/** Runs the action on four jobs at a time, and collects each outcome. */
 async function doAll(verb: Verb, jobs: readonly JobView[]): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   const waiting = jobs.map(({ id }) => id);

@@ -1,4 +1,4 @@
-// What happened, newest first: a row for each thing that a person wants to know.
+// The Events screen: the cluster's timeline, newest first.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { EventView } from "../../../src/client/index.ts";
@@ -104,7 +104,7 @@ function linkOf({ job, worker }: EventView): string | undefined {
   return worker === undefined ? undefined : `/workers/${encodeURIComponent(worker)}`;
 }
 
-/** In the sentences of the master; the row's own column has the id to copy. */
+/** Full job ids are shortened in the master's sentences. Another column links to the job. */
 const longId = /\b[0-9a-f]{16}\b/g;
 
 const signs = { info: "·", warn: "!", bad: "✕" } as const;

@@ -1,4 +1,4 @@
-// A tile for each worker: how much of it is in use. Its state is a sign and a border, its load a filling and a number.
+// A tile for each worker. A symbol and border show its state, and a fill and number show its load.
 
 import { Link } from "@tanstack/react-router";
 import type { OverviewView } from "../../../src/client/index.ts";

@@ -1,4 +1,4 @@
-// Which jobs wait for which: columns from left to right, an arrow for each dependency.
+// The Graph tab: job dependencies, laid out from left to right.
 
 import { Link } from "@tanstack/react-router";
 import type { JobGraphView, JobView } from "../../../src/client/index.ts";
@@ -86,7 +86,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
   );
 }
 
-/** In the column after the last one that it waits for. */
+/** Places each job one column after its rightmost dependency. */
 function placed({ nodes, edges }: JobGraphView): Map<string, Placed> {
   const column = new Map(nodes.map(({ job }) => [job, 0]));
   for (let round = 0; round < nodes.length; round++) {

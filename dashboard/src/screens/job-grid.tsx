@@ -1,4 +1,5 @@
-// Every task of a job as a cell, in order: a million fit on one screen. Where a cell stands for several, it shows the worst.
+// The Grid tab: a job's tasks as cells, in order. A cell that covers several tasks shows the worst state, so
+// a million tasks fit on one screen.
 
 import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useState } from "react";
@@ -84,7 +85,7 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
   );
 }
 
-/** As large as fits into about 480 pixels of height. */
+/** The largest cell size that keeps the grid about 480 pixels high. */
 function cellSize(cells: number, width: number): number {
   const size = Math.floor(Math.sqrt((Math.max(1, width) * 480) / Math.max(1, cells)));
   return Math.max(2, Math.min(18, size));
@@ -106,7 +107,7 @@ function drawCells({ context }: Canvas, states: Uint8Array, size: number, across
   if (size >= 9) drawCrosses({ context, width: 0, height: 0 }, states, size, across);
 }
 
-/** What failed has a shape as well as a colour. */
+/** Marks failed cells with a cross, so that color is not the only cue. */
 function drawCrosses({ context }: Canvas, states: Uint8Array, size: number, across: number): void {
   context.strokeStyle = themeColour("paper");
   context.lineWidth = 1.5;

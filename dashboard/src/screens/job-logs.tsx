@@ -1,4 +1,4 @@
-// Output of a job: of all its attempts merged by time, or one task at a time, those that failed first.
+// The Logs tab: all attempts merged by time, or one task at a time, starting with a failed one.
 
 import { useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
@@ -32,7 +32,7 @@ function OneTask({ job }: { readonly job: JobView }) {
   const [task, setTask] = useState<number>();
   const items = tasks.data?.pages[0]?.items ?? [];
   const first = items[0]?.task;
-  // It stays, whichever fails while it is read.
+  // Pin the selection, so that it does not change when another task fails.
   if (task === undefined && first !== undefined) setTask(first);
   if (!tasks.data) return <Loading what="tasks" />;
   if (task === undefined) return <Empty why="The job has no tasks yet." />;

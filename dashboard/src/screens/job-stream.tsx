@@ -1,5 +1,5 @@
-// The task stream: a row for each slot of a worker, a bar for each attempt, gaps where nothing ran. Drawn on canvas; the
-// tab "Tasks" says the same as a table.
+// The task stream: a row for each worker slot and a bar for each attempt, drawn on a canvas. The Tasks tab is
+// the text alternative.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
@@ -41,12 +41,12 @@ interface PictureProps {
   readonly isCompact: boolean;
 }
 
-/** A job that runs is asked again every other second. */
+/** A running job gets fewer bars, because it is refetched every two seconds. */
 const barsMax = { ended: 50_000, live: 20_000 } as const;
-/** While somebody zooms on nothing is asked for. */
+/** The debounce delay while the user zooms. */
 const standsMs = 150;
 
-/** Where the whole has too many attempts to show each, those of the time that is zoomed in on. */
+/** Fetches the zoomed range if the whole job has too many attempts to show individually. */
 function usePart(job: JobView, whole: StreamView, zoom: Range | undefined): StreamView | undefined {
   const isWanted = whole.cells !== null && zoom !== undefined;
   const [from, to] = [zoom?.from ?? 0, zoom?.to ?? 0].map((ms) => Math.round(whole.from + ms));
@@ -60,9 +60,9 @@ function usePart(job: JobView, whole: StreamView, zoom: Range | undefined): Stre
       return client.stream(job.id, { from, to, bars }, { signal });
     },
     placeholderData: keepPreviousData,
-    // Nothing of one is like another, and to compare them takes longer than to draw them.
+    // Responses share nothing, and comparing them takes longer than drawing them.
     structuralSharing: false,
-    // Each is as large as a page, and seldom looked at twice.
+    // Responses are large and rarely reused.
     gcTime: 5_000,
   });
   return isWanted ? part.data : undefined;
@@ -70,7 +70,7 @@ function usePart(job: JobView, whole: StreamView, zoom: Range | undefined): Stre
 
 const sightPx = 250;
 
-/** What of an element may be seen, in pixels from its top; it changes in steps, ahead of who scrolls. */
+/** The element's visible range plus a margin, in pixels from its top. It changes in steps. */
 function useSight(element: RefObject<HTMLElement | null>): Range {
   const [sight, setSight] = useState<Range>({ from: 0, to: innerHeight });
   useEffect(() => {
@@ -81,7 +81,7 @@ function useSight(element: RefObject<HTMLElement | null>): Range {
       setSight((before) => (before.from === from && before.to === to ? before : { from, to }));
     };
     look();
-    // Whatever it is that scrolls.
+    // Capture the event, so that any scrolling ancestor counts.
     document.addEventListener("scroll", look, { capture: true, passive: true });
     addEventListener("resize", look);
     return () => {
@@ -92,7 +92,7 @@ function useSight(element: RefObject<HTMLElement | null>): Range {
   return sight;
 }
 
-/** What of the stream is shown, and what the pointer does to that. */
+/** The zoom state of the picture, with its pointer and keyboard handlers. */
 function useView(
   { whole: stream, job, isCompact }: PictureProps,
   frame: RefObject<HTMLElement | null>,
@@ -202,7 +202,7 @@ function Picture(props: PictureProps) {
   );
 }
 
-/** A row of cells is a whole worker, in which its slots have to find room. */
+/** A row of cells is twice as high, because it holds all of a worker's slots. */
 function rowHeight({ lanes, cells }: StreamView, isCompact: boolean): number {
   const most = (isCompact ? 14 : 20) * (cells ? 2 : 1);
   return Math.max(

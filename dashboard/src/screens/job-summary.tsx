@@ -1,4 +1,4 @@
-// What became of a job, errors first: groups of failures that are alike, each with one to look at.
+// The Summary tab: why the job waits, its errors grouped by similarity, and a small task stream.
 
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../src/client/index.ts";

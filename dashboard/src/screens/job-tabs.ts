@@ -1,4 +1,4 @@
-// The ways to look at a job, as its address names them.
+// The tabs of the job screen, as they appear in its URL.
 
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "logs"] as const;
 export type JobTab = (typeof jobTabs)[number];

@@ -1,4 +1,4 @@
-// The tasks of a job as a table, failed ones a click away.
+// The Tasks tab: a job's tasks as a table that can be filtered by state.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { JobView, TaskView } from "../../../src/client/index.ts";

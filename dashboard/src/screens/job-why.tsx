@@ -1,4 +1,4 @@
-// Why nothing of a job runs: told of the first of its tasks that wait.
+// Explains why none of a job's tasks is running, using its first waiting task.
 
 import type { JobView } from "../../../src/client/index.ts";
 import { useTasks, useWhy } from "../api/queries.ts";

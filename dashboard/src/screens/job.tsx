@@ -1,4 +1,4 @@
-// One job: where it stands, and six ways to look at it.
+// The screen of one job: its header, actions and tabs.
 
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
@@ -37,7 +37,7 @@ export function Job() {
   const { job: asked } = useParams({ from: "/jobs/$job" });
   const { tab = "summary" } = useSearch({ from: "/jobs/$job" });
   const job = useJob(asked);
-  // The address may have the first digits only.
+  // The URL may hold only a prefix of the id.
   const id = job.data?.id ?? asked;
   useLiveJob(job.data?.id);
   useCli([

@@ -1,5 +1,4 @@
-// All jobs, newest first, in dense rows; filters as chips in the address; what is chosen can be retried or cancelled, with
-// the exact number said before.
+// The Jobs screen: all jobs, newest first, with filter chips and bulk actions.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
@@ -62,7 +61,7 @@ export function Jobs() {
 
 const idOf = ({ id }: JobView): string => id;
 
-/** Of one filter: with another one nothing is chosen yet, and nothing is new. */
+/** Keyed by the filter, so that a new filter resets the selection and the held rows. */
 function JobRows(props: {
   readonly filter: string;
   readonly rows: readonly JobView[];
@@ -72,7 +71,7 @@ function JobRows(props: {
   const { filter, rows, total, more } = props;
   const navigate = useNavigate();
   const [chosen, setChosen] = useState<ReadonlyMap<string, JobView>>(new Map());
-  // As they are now, or as they were when newer jobs took their place in what is loaded.
+  // Use each job's current row, or its view at selection if newer jobs have pushed it out.
   const jobs = useMemo(() => {
     const now = new Map(rows.map((job) => [job.id, job]));
     return [...chosen.values()].map((job) => now.get(job.id) ?? job);

@@ -1,4 +1,4 @@
-// In by a one-time code, which stands behind the # of the address; and what to do without one.
+// The login screen. It redeems the one-time code in the URL fragment, or explains how to get one.
 
 import { useEffect, useState } from "react";
 import { logIn } from "../api/session.ts";
@@ -9,7 +9,7 @@ export function Login() {
   useEffect(() => {
     const enter = () => {
       const code = location.hash.slice(1);
-      // The code leaves the address and the history before anything else happens.
+      // Remove the code from the URL and the history first.
       history.replaceState(null, "", "/login");
       if (code === "") {
         setTrouble("This address has no login code.");
@@ -22,7 +22,7 @@ export function Login() {
       );
     };
     enter();
-    // Another address of this kind, in the same tab, loads no page.
+    // Opening another login URL in this tab changes only the fragment and does not reload the page.
     addEventListener("hashchange", enter);
     return () => removeEventListener("hashchange", enter);
   }, []);

@@ -1,4 +1,4 @@
-// Masters: who leads, who stands by and how far behind, what can be lost; and giving the lead away.
+// The Masters screen: roles, lag, which failures the cluster survives, and step-down.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";

@@ -1,4 +1,4 @@
-// Lines of all attempts of a job, merged by time; the master looks for what is wanted of them.
+// The lines of all of a job's attempts, merged by time. The search runs on the master.
 
 import { useMemo, useState } from "react";
 import type { JobView, LogLineView } from "../../../src/client/index.ts";
@@ -70,10 +70,10 @@ function Find({ onFind }: { readonly onFind: (text: string) => void }) {
   );
 }
 
-/** A colour goes on in the lines that the same attempt prints after it. */
+/** Carries ANSI colors over to the next line of the same attempt and stream. */
 function linesOf(items: readonly LogLineView[]): Line[] {
   const styles = new Map<string, string>();
-  // Two masters may have cut a log otherwise: then a line is on two pages.
+  // Masters may have split a log differently, so a line can appear on two pages.
   const once = new Map(items.map((item) => [item.id, item]));
   return [...once.values()].map(({ at, task, attempt, stream, text }) => {
     const key = `${task} ${attempt} ${stream}`;

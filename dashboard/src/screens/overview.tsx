@@ -1,4 +1,4 @@
-// Is it healthy, how busy is it, what fails? The verdict first; then what moves, who works, what wants attention.
+// The Overview screen: the health verdict, rates, running jobs, problems and workers.
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
@@ -81,7 +81,7 @@ function Workers({ view: { workers } }: { readonly view: OverviewView }) {
   );
 }
 
-/** The worst alone where several things are wrong: all of them stand in their own card below. */
+/** The headline shows only the worst problem. A card below lists all of them. */
 function headlineOf({ attention, verdict }: OverviewView): string {
   const [worst, ...others] = attention;
   if (!worst) return verdict;

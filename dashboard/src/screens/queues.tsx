@@ -1,4 +1,4 @@
-// Queues: what waits in each, its share and limits, and a switch to pause it that asks why.
+// The Queues screen: each queue's backlog, share, limits and pause switch.
 
 import { Link } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
@@ -23,7 +23,7 @@ export function Queues() {
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
   const { items } = queues.data;
-  // Only who has something to run gets a share.
+  // Only queues with work get a share.
   const fair = wholePercents(items.map((queue) => (isBusy(queue) ? queue.weight : 0)));
   const now = wholePercents(items.map(({ assigned }) => assigned));
   return (
@@ -49,7 +49,7 @@ const isBusy = ({ waiting, assigned, paused }: QueueView): boolean =>
 
 function QueueCard(props: {
   readonly queue: QueueView;
-  /** Percents: by its weight among the queues with work, and of all tasks that run. */
+  /** In percent: `fair` by weight among the busy queues, and `now` of all assigned tasks. */
   readonly fair: number;
   readonly now: number;
 }) {

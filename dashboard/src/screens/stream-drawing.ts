@@ -1,4 +1,4 @@
-// The task stream on canvas: lanes, bars, the axis of time, and which bar is under a pointer.
+// Draws the task stream's lanes, bars and time axis, and finds the bar under the pointer.
 
 import type { StreamView } from "../../../src/client/index.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
@@ -28,16 +28,16 @@ export interface Scale {
   readonly left: number;
   readonly width: number;
   readonly rowPx: number;
-  /** Pixels from the top that are in sight, or nearly: of many workers most rows are not. */
+  /** The visible range plus a margin, in pixels from the top. Rows outside it are not drawn. */
   readonly sight: Range;
 }
 
-/** A stream as it stands on the page. Lanes of a part of the time stand in the rows of the whole: nothing jumps. */
+/** A stream with its layout. A zoomed part reuses the rows of the whole stream, so nothing jumps. */
 export interface Shown {
   readonly stream: StreamView;
-  /** Its beginning, in ms after the whole's. */
+  /** The start, in ms after the start of the whole stream. */
   readonly at: number;
-  /** Of each lane, in rows. */
+  /** The position and height of each lane, in rows. */
   readonly places: readonly Place[];
 }
 
@@ -50,14 +50,14 @@ export function shownWhole(stream: StreamView): Shown {
   return { stream, at: 0, places: stream.lanes.map((_, lane) => ({ top: lane, high: 1 })) };
 }
 
-/** `whole` is in cells, and so has one row for each worker: the slots of `part` share it. */
+/** `whole` consists of cells, so it has one row per worker. The worker's slots in `part` share that row. */
 export function shownPart(whole: StreamView, part: StreamView): Shown {
   const rows = new Map(whole.lanes.map(({ worker }, row) => [worker, row]));
   const slots = new Map<string, number>();
   for (const { worker } of part.lanes) slots.set(worker, (slots.get(worker) ?? 0) + 1);
   const places = part.lanes.map(({ worker, slot }): Place => {
     const high = 1 / (slots.get(worker) ?? 1);
-    // One that joined since the whole was asked for is out of sight until that is asked again.
+    // A worker that joined after `whole` was fetched stays hidden until the next fetch.
     return { top: (rows.get(worker) ?? -1) + slot * high, high };
   });
   return { stream: part, at: part.from - whole.from, places };
@@ -76,7 +76,7 @@ export function drawStream(
   if (end < to) drawCells(canvas, whole, scale, { from: Math.max(end, from), to });
   if (part) drawCells(canvas, part, scale, { from: begin, to: end });
   drawLanes(canvas, whole.stream, scale);
-  // Behind the bars: a line through one would look like a gap.
+  // Draw the axis first, because a grid line across a bar would look like a gap.
   drawAxis(canvas, scale);
   drawBars(canvas, part ?? whole, scale);
   if (!brush) return;
@@ -105,7 +105,7 @@ function drawLanes(
     if (worker === before) continue;
     before = worker;
     const y = at * rowPx + Math.max(rowPx, 12) / 2 + 1;
-    // Rows may be lower than letters: a line each would cross out the names.
+    // Rows may be shorter than the text, so a line for every row would cross out the names.
     if (y < nameY + 12) continue;
     context.fillStyle = line;
     context.fillRect(0, at * rowPx, width, 1);
@@ -121,8 +121,8 @@ function drawLanes(
 }
 
 /**
- * Where there are too many bars: for each worker and span of time how many ran, and the worst end. Those in `range` only,
- * beside which something else is drawn.
+ * Draws the cells within `range`. Cells replace bars when there are too many attempts. Each shows a worker's
+ * load and worst outcome in one time span.
  */
 function drawCells(
   { context }: Canvas,
@@ -152,7 +152,7 @@ function drawCells(
   rects.draw(context, left, right);
 }
 
-/** Rectangles by state, on whole pixels: one by one, or between pixels, tens of thousands take half as long again. */
+/** Batches rectangles by color and rounds them to whole pixels. Without this, drawing takes 50% longer. */
 class Rects {
   readonly #byTone = new Map<string, number[]>();
   readonly #ofState = pictureStates.map((state) => toneColour(state));
@@ -166,7 +166,7 @@ class Rects {
     list.push(left, top, Math.max(1, Math.round(x + wide) - left), bottom - top);
   }
 
-  /** What of them is between left and right. */
+  /** Draws the rectangles, clipped to `left` and `right`. */
   draw(context: CanvasRenderingContext2D, left: number, right: number): void {
     context.save();
     context.beginPath();
@@ -203,7 +203,7 @@ function drawBars({ context }: Canvas, { stream, at: begin, places }: Shown, sca
     const gap = lanePx > 6 ? 2 : lanePx > 4 ? 1 : 0;
     const x = xOf(start, scale);
     const wide = xOf(end, scale) - x;
-    // A hair between neighbours, where there is room for one.
+    // Leave one pixel between neighbors if there is room.
     const drawn = Math.max(1, wide > 3 ? wide - 1 : wide);
     rects.add(bars.state[at] ?? 0, x, place.top * rowPx + gap, drawn, lanePx - gap);
   }
@@ -236,7 +236,7 @@ function niceStep(least: number): number {
   return steps.find((step) => step >= least) ?? Math.ceil(least / 36e5) * 36e5;
 }
 
-/** The bar under a point: `y` in rows, `time` in ms after the whole's beginning. */
+/** Returns the bar under a point. `y` is in rows, and `time` in ms after the start of the whole stream. */
 export function barAt(
   { stream: { bars }, at: begin, places }: Shown,
   y: number,

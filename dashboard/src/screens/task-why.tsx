@@ -1,11 +1,11 @@
-// Why a task is where it is: the master's own sentences, as the CLI prints them.
+// Shows the master's explanation of a task's state, in the same sentences as `skein why`.
 
 import { Link } from "@tanstack/react-router";
 import type { WhyView } from "../../../src/client/index.ts";
 import { count } from "../ui/format.ts";
 import { Command, Loading, Name } from "../ui/parts.tsx";
 
-/** More than the sentence that stands under the task's name. */
+/** Whether the explanation has more to show than its verdict. */
 export const saysMore = (why: WhyView | undefined): boolean =>
   why !== undefined &&
   (why.reasons.some(({ text, workers }) => text !== why.verdict || workers.length > 0) ||
@@ -16,7 +16,7 @@ export const saysMore = (why: WhyView | undefined): boolean =>
 
 export function Why({ why }: { readonly why: WhyView | undefined }) {
   if (!why) return <Loading what="the reasons" />;
-  // One reason that says the same again is none.
+  // Hide the reasons if they only repeat the verdict.
   const isSaid = why.reasons.every(({ text }) => text === why.verdict);
   return (
     <>
@@ -60,7 +60,7 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
   );
 }
 
-/** What goes first, when it may start, and what would let it run. */
+/** Shows the task's place in line, its expected start, and the changes that would let it run. */
 function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
   return (

@@ -1,4 +1,4 @@
-// One task: in one line what became of it, then why, its attempts side by side, and what it printed.
+// The screen of one task: its state, error, attempts, explanation, input, result and output.
 
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
@@ -15,7 +15,7 @@ import { saysMore, Why } from "./task-why.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
-/** Another task is another page: the attempt that was chosen on this one means nothing there. */
+/** The key resets the selected attempt when the user moves to another task. */
 export function Task() {
   const { job, task } = useParams({ from: "/jobs/$job/$task" });
   return <TaskPage key={`${job}/${task}`} job={job} text={task} />;
@@ -137,7 +137,7 @@ function Head(props: {
   );
 }
 
-/** Attempts on one line of time, with their length to scale. */
+/** Draws the attempts to scale on a shared time axis. */
 function Attempts(props: {
   readonly attempts: readonly Attempt[];
   readonly chosen: number | undefined;
@@ -207,7 +207,7 @@ interface SaidError {
 function ErrorCard({ error, task }: { readonly error: unknown; readonly task: TaskDetailView }) {
   const { name, message, stack, exitCode, signal, tail, cut } = error as SaidError;
   const title = [name, message].filter((part) => part !== undefined && part !== "").join(": ");
-  // Its first line is the title.
+  // Drop the stack's first line if it repeats the title.
   const calls = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   const how =
     signal !== undefined

@@ -1,4 +1,4 @@
-// What a worker runs and ran: what is under way first, then what ended, newest first.
+// A worker's attempts: live ones first, then ended ones, newest first.
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { ListedAttemptView } from "../../../src/client/index.ts";

@@ -1,4 +1,4 @@
-// One worker: what it is, what it has to give, what it runs and ran; and taking it out of work.
+// The screen of one worker: its details, resources, attempts and actions.
 
 import { Link, useNavigate, useParams } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
@@ -127,7 +127,7 @@ function Since({ worker: { changed, reason } }: { readonly worker: WorkerDetailV
 
 type Ask = "none" | "drain" | "forget";
 
-/** What can be done to a worker in its state; what cannot be undone is asked for first. */
+/** Offers the actions that the worker's state allows. Irreversible ones need confirmation. */
 function Actions({ worker }: { readonly worker: WorkerDetailView }) {
   const { id, state } = worker;
   const [asks, setAsks] = useState<Ask>("none");

@@ -1,4 +1,4 @@
-// All workers: what each offers, what of it is in use, how it is.
+// The Workers screen: each worker's state, resources and load.
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { WorkerView } from "../../../src/client/index.ts";

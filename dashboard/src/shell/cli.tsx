@@ -1,4 +1,4 @@
-// "As CLI": what the screen shows, and each thing it can do, as commands. A screen names them while it is shown.
+// The dialog that shows the current screen as CLI commands. Each screen registers its own with `useCli`.
 
 import { createContext, useContext, useEffect, useState } from "react";
 import type { ReactNode } from "react";

@@ -1,4 +1,4 @@
-// The keyboard, on `?`. Single keys can be turned off (WCAG 2.1.4).
+// The keyboard help dialog, opened with `?`. Single-key shortcuts can be turned off (WCAG 2.1.4).
 
 import { Dialog } from "../ui/dialog.tsx";
 

@@ -1,4 +1,4 @@
-// Single keys of the whole page. They rest while something is typed, a dialog is open, or they are turned off.
+// Global single-key shortcuts. They are inactive in text fields and dialogs, and can be turned off.
 
 import { useEffect } from "react";
 
@@ -6,7 +6,7 @@ const kept = "skein-keys";
 export const keysAreOn = (): boolean => localStorage.getItem(kept) !== "off";
 export const turnKeys = (on: boolean): void => localStorage.setItem(kept, on ? "on" : "off");
 
-/** `actions` by key; "g x" is two keys after each other. */
+/** Binds `actions` to keys. "g x" is a sequence of two keys. */
 export function useKeys(actions: Readonly<Record<string, () => void>>, on: boolean): void {
   useEffect(() => {
     let before = "";

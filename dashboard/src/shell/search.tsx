@@ -1,4 +1,4 @@
-// Search: an id jumps at once; a word finds screens, jobs, workers and queues.
+// The search dialog. An id jumps to its job or task, and a word finds screens, jobs, workers and queues.
 
 import { useRouter } from "@tanstack/react-router";
 import { useQuery } from "@tanstack/react-query";

@@ -1,4 +1,4 @@
-// The frame of every screen: where one can go, whether the cluster is well, and how old that news is.
+// The frame around every screen: navigation, the cluster's health, and the age of the data.
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
@@ -50,7 +50,7 @@ function Frame() {
   const navigate = useNavigate();
   useEffect(() => applyTheme(theme), [theme]);
   useLive();
-  // Whoever else could answer is known before this page's master is gone.
+  // Learn the other masters now, so that the client can fail over if this one dies.
   useMasters();
   const actions = useMemo(
     () => ({
@@ -64,7 +64,7 @@ function Frame() {
     [navigate],
   );
   useKeys(actions, keysOn);
-  /** A dialog says that it closed a moment later: another may be open by then, and stays. */
+  /** A dialog's close event fires late, so it must not close another dialog that has opened since. */
   const closes = (one: Open) => () => setOpen((now) => (now === one ? "none" : now));
   return (
     <div className="frame">
@@ -186,7 +186,7 @@ function Freshness({ paused }: { readonly paused: boolean }) {
   );
 }
 
-/** A short stumble is no news. */
+/** A shorter outage gets no banner. */
 const bannerAfterMs = 2_500;
 
 function Banner({ paused }: { readonly paused: boolean }) {

@@ -1,4 +1,4 @@
-// Dark, light, or as the system says. Kept in this browser.
+// The color theme: dark, light or the system's. The choice is stored in this browser.
 
 export type Theme = "system" | "light" | "dark";
 const key = "skein-theme";
@@ -13,7 +13,7 @@ export function applyTheme(theme: Theme): void {
   localStorage.setItem(key, theme);
   if (theme === "system") delete document.documentElement.dataset["theme"];
   else document.documentElement.dataset["theme"] = theme;
-  // Pictures on canvas have their colours in them.
+  // Canvases must be redrawn in the new colors.
   dispatchEvent(new Event("skein-theme"));
 }
 

@@ -1,19 +1,19 @@
-// Lines of output as runs of text with a colour. Of ANSI only colours and bold are kept; every other control is
-// left out, and nothing is ever markup.
+// Splits a line of output into styled runs of text. Only ANSI colors and bold are kept. Other control
+// sequences are dropped, and no text is ever treated as markup.
 
 export interface Run {
   readonly text: string;
   readonly style: string;
 }
 
-/** What one line may cost a page. */
+/** Limits the number of elements that one line creates. */
 const runsMax = 100;
 
 const escape =
   // oxlint-disable-next-line no-control-regex
   /\u001b\[([\d;:]*)m|\u001b\[[\d;?]*[ -/]*[@-~]|\u001b\][^\u0007\u001b]*(?:\u0007|\u001b\\)?|\u001b[@-Z\\-_]|[\u0000-\u0008\u000b-\u001f\u007f]/g;
 
-/** `style` is what the line before has left on. */
+/** `style` is the style that the previous line left active. */
 export function runsOf(
   line: string,
   style = "",
@@ -35,7 +35,7 @@ export function runsOf(
   return { runs, style: now };
 }
 
-/** Some logs change their colour with every word, and say the same codes over and over. */
+/** A cache of style changes. Some logs repeat the same few codes for every word. */
 const known = new Map<string, string>();
 const knownMax = 1_000;
 

@@ -1,8 +1,8 @@
-// Canvas as the screens use it: sharp on any display, in the colours of the theme, drawn once a frame at most.
+// Canvas helpers: sharp on any display, in the theme's colors, and drawn at most once per frame.
 
 import { useEffect, useRef, useState } from "react";
 
-/** What a custom property of the theme is now; a canvas cannot read it. */
+/** Resolves a CSS custom property to a color, which a canvas cannot do itself. */
 export function themeColour(name: string): string {
   const probe = document.createElement("span");
   probe.style.color = `var(--${name})`;
@@ -12,7 +12,7 @@ export function themeColour(name: string): string {
   return color;
 }
 
-/** The width that the element has. */
+/** Tracks an element's width. */
 export function useWidth() {
   const ref = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
@@ -34,7 +34,7 @@ export interface Canvas {
   readonly height: number;
 }
 
-/** Calls `draw` when it has changed, and when the theme does. */
+/** Redraws the canvas when `draw`, the size or the theme changes. */
 export function useCanvas(width: number, height: number, draw: (canvas: Canvas) => void) {
   const ref = useRef<HTMLCanvasElement>(null);
   useEffect(() => {

@@ -1,16 +1,16 @@
-// Which columns of a table have room: those that matter least go first, so that none is cut.
+// Chooses the table columns that fit. The least important ones are dropped so that none is clipped.
 
 export interface Fitting {
-  /** Of CSS grid: pixels, or `minmax` with the least pixels first. */
+  /** A CSS grid track size: pixels, or `minmax` with a minimum in pixels. */
   readonly width: string;
-  /** Left out where the table is narrower than this many pixels; the highest goes first where room is short. */
+  /** The narrowest table, in pixels, that shows this column. The highest value is dropped first. */
   readonly from?: number;
 }
 
 const gapPx = 14;
 const paddingPx = 40;
 
-/** `besidePx`: what else stands in a row. */
+/** `besidePx` is the width of anything else in a row. */
 export function fitting<Column extends Fitting>(
   all: readonly Column[],
   tablePx: number,

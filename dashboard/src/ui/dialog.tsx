@@ -1,4 +1,4 @@
-// The browser's own modal dialog: it keeps the focus inside, closes on Escape, and gives the focus back.
+// Wraps the native modal dialog, which traps the focus, closes on Escape, and restores the focus.
 
 import { useEffect, useRef } from "react";
 import type { ReactNode } from "react";
@@ -16,7 +16,7 @@ export function Dialog(props: {
     const dialog = ref.current;
     if (open && !dialog?.open) {
       dialog?.showModal();
-      // The browser chooses the first button, which closes it.
+      // By default the browser would focus the Close button.
       dialog?.querySelector<HTMLElement>("input:not([type=checkbox])")?.focus();
     }
     if (!open && dialog?.open) dialog.close();

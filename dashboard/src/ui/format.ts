@@ -1,4 +1,4 @@
-// Numbers, times and sizes for people. What is exact stands in the title of whatever shows these.
+// Formats numbers, times and sizes. Components put the exact value in a tooltip.
 
 const grouped = new Intl.NumberFormat("en-US");
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
@@ -26,7 +26,7 @@ export function duration(ms: number): string {
   return two(Math.floor(h / 24), "d", Math.floor(h % 24), "h");
 }
 
-/** In one unit: for ages, whose exact value stands beside them on hover. */
+/** Formats an age in a single unit. */
 export function roughly(ms: number): string {
   const s = Math.floor(ms / 1_000);
   if (s < 90) return `${s} s`;
@@ -48,7 +48,7 @@ export function bytes(n: number): string {
 export const percent = (share: number): string =>
   `${share > 0 && share < 0.01 ? "<1" : Math.round(share * 100)} %`;
 
-/** Parts of one whole as whole percents that add up to 100; all 0 where there is nothing. */
+/** Rounds shares to whole percentages that add up to 100. If all parts are 0, so are the results. */
 export function wholePercents(parts: readonly number[]): number[] {
   const sum = parts.reduce((a, b) => a + b, 0);
   if (sum === 0) return parts.map(() => 0);
@@ -65,7 +65,7 @@ export function wholePercents(parts: readonly number[]): number[] {
   return whole;
 }
 
-/** An amount as thousandths: cpu 1500 is one and a half; memory counts MiB. */
+/** Formats an amount given in thousandths: cpu 1500 is 1.5. The unit of memory is MiB. */
 export function amount(name: string, thousandths: number): string {
   if (name === "memory") return bytes((thousandths / 1_000) * 2 ** 20);
   const value = thousandths / 1_000;

@@ -17,6 +17,6 @@ test("what is new waits, and what has left the list goes", () => {
 test("what is read stays when so much is new that it is no longer sent", () => {
   expect(hold("dcba", "fedc", true)).toBe("2 dcba");
   expect(hold("dcba", "jihg", true)).toBe("4 dcba");
-  // Older ones were loaded.
+  // Older rows were loaded.
   expect(hold("dc", "edcba", true)).toBe("1 dcba");
 });

@@ -1,12 +1,12 @@
-// What somebody who reads a list sees of it when it changes: what is new stands before the rows he knows, and waits.
+// Holds back new rows at the top of a list, so that the rows being read do not move.
 
 export interface Held<Row> {
   readonly rows: readonly Row[];
-  /** How many of those that came are not shown. */
+  /** The number of incoming rows that are not shown. */
   readonly held: number;
 }
 
-/** `isCut`: there are more rows than came. What is new has then pushed some out that he may be reading: they stay. */
+/** `isCut` means that `incoming` is only the start of the list. Rows pushed off its end then stay visible. */
 export function holdBack<Row>(
   shown: readonly Row[],
   incoming: readonly Row[],

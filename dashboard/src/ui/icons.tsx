@@ -1,4 +1,4 @@
-// The few pictures there are, drawn here: 16 by 16, in the colour of the text beside them.
+// The dashboard's icons: 16 by 16, in the current text color.
 
 const paths = {
   overview: "M2 9h4l2-6 3 10 2-4h1",

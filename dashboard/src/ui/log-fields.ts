@@ -1,13 +1,13 @@
-// Lines that a task wrote with `ctx.log`, and programs with loggers of that kind: JSON, shown as people read it.
+// Parses JSON log lines from `ctx.log` and similar loggers, for readable display.
 
 export interface LogFields {
   readonly level: string;
   readonly message: string;
-  /** What else stood in the line: `frame=7 shot=12`. */
+  /** The remaining fields: `frame=7 shot=12`. */
   readonly rest: string;
 }
 
-/** Undefined for a line that is none of these, or that is too long to be looked into. */
+/** Returns undefined if the line is not a structured log line, or is too long to parse. */
 export function fieldsOf(line: string): LogFields | undefined {
   if (!line.startsWith("{") || !line.endsWith("}") || line.length > longMax) return undefined;
   let said: Record<string, unknown>;

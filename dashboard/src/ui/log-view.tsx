@@ -1,4 +1,4 @@
-// What an attempt prints, as it comes. The end is followed while it is in sight; whoever scrolls up stays there.
+// Shows an attempt's output live. The view follows the end until the user scrolls up.
 
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, useState } from "react";
@@ -13,13 +13,13 @@ export interface Line {
   readonly stream: "stdout" | "stderr";
   readonly text: string;
   readonly style: string;
-  /** Who printed it, where that is not clear; else its number stands before it. */
+  /** The line's source in a merged log, shown instead of the line number. */
   readonly from?: string;
-  /** It was not printed: it says what is not here. */
+  /** Whether the line is a notice about missing output. */
   readonly missing?: boolean;
 }
 
-/** What a page asks for of one log, and what it keeps of it while more comes: the rest is a command away. */
+/** The page requests this many last lines and keeps twice as many. `skein logs` shows the rest. */
 const tail = limits.logTailLinesMax;
 const linesMax = 2 * tail;
 const charsMax = 16_000_000;
@@ -28,9 +28,9 @@ const flushMs = 150;
 
 interface LogState {
   readonly lines: readonly Line[];
-  /** There are lines before these. */
+  /** Whether earlier lines were left out. */
   readonly isCut: boolean;
-  /** What the log had, or may have had, and nobody has any more. */
+  /** Notices about output that is, or may be, lost. */
   readonly missing: readonly string[];
   readonly size: number;
   readonly done: boolean;
@@ -102,7 +102,7 @@ export function LogView(props: {
   );
 }
 
-/** Of output; the end stays in sight until somebody scrolls up. */
+/** A virtualized list of output lines. */
 export function Lines({
   lines,
   empty,
@@ -190,7 +190,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
       if (gathered.isNew && !isPaused()) setState(gathered.take());
     }, flushMs);
     const read = async () => {
-      // However long no master answers: the page says so, and the log goes on after that.
+      // Retry through any outage. The banner reports it, and the log resumes afterward.
       const retryMs = Infinity;
       const options = { attempt, follow: isLive, tail, retryMs, signal: stop.signal };
       for await (const record of client.logs(job, task, options)) {
@@ -206,7 +206,8 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
       clearInterval(timer);
       stop.abort();
     };
-    // Not isLive: a log that is followed ends by itself, and whoever reads it keeps his place.
+    // `isLive` is left out on purpose: a followed log ends by itself, and a reload would lose the scroll
+    // position.
   }, [job, task, attempt]);
   return state;
 }
@@ -214,7 +215,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
 export const shortened = (line: string): string =>
   line.length > lineMax ? `${line.slice(0, lineMax)} … (${count(line.length)} characters)` : line;
 
-/** Pieces of output become lines; of each stream the last one may be unfinished. */
+/** Assembles chunks of output into lines. The last line of each stream may be unfinished. */
 class Gathered {
   isNew = false;
   #lines: Line[] = [];
@@ -235,9 +236,9 @@ class Gathered {
     const lines = text.split("\n");
     this.#rest[stream] = lines.pop() ?? "";
     for (const line of lines) this.#push(stream, line);
-    // The master too takes a longer line for several.
+    // The master splits longer lines too.
     if (this.#rest[stream].length >= limits.logLineBytesMax) this.#endLine(stream);
-    // Of each stream one piece without a line end may have joined the next.
+    // Allow for one unfinished line per stream, which may have merged with the next.
     this.#isCut ||= this.#lines.length >= tail - 2;
     this.#dropFirst();
   }

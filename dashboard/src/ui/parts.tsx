@@ -1,4 +1,4 @@
-// Small things that many screens show.
+// Small components that many screens share.
 
 import { useEffect, useState } from "react";
 import type { ReactNode } from "react";
@@ -7,7 +7,7 @@ import { sinceMs } from "../api/clock.ts";
 import { count, exactTime, roughly, shortId } from "./format.ts";
 import { Icon } from "./icons.tsx";
 
-/** The present, once a second. */
+/** Returns the current time, and re-renders every second. */
 export function useNow(): number {
   const [now, setNow] = useState(Date.now);
   useEffect(() => {
@@ -17,9 +17,9 @@ export function useNow(): number {
   return now;
 }
 
-/** How long ago; the exact time on hover. */
+/** Shows a relative time, with the exact time on hover. */
 export function Ago({ at }: { readonly at: string | null }) {
-  // It is drawn anew each second.
+  // Re-render every second.
   useNow();
   if (at === null) return <span className="dim">–</span>;
   const ms = sinceMs(at);
@@ -30,7 +30,7 @@ export function Ago({ at }: { readonly at: string | null }) {
   );
 }
 
-/** Text that somebody else chose: it keeps its own direction and disturbs nothing beside it. */
+/** Shows user-supplied text, isolated so that its direction does not affect its neighbors. */
 export function Name({ text }: { readonly text: string }) {
   return (
     <bdi className="name" dir="auto" title={text}>
@@ -63,7 +63,7 @@ export function Copy({ text, label }: { readonly text: string; readonly label: s
   );
 }
 
-/** An id: short, in full on hover and when copied. */
+/** Shows a shortened id. The tooltip and the copy button have the full id. */
 export function Id({ id, what }: { readonly id: string; readonly what: string }) {
   return (
     <span className="id">
@@ -100,7 +100,7 @@ export function Card(props: {
   );
 }
 
-/** A name and what stands under or beside it, in a `<dl className="facts">`. */
+/** A name and its value in a `<dl className="facts">`. */
 export function Fact({ name, children }: { readonly name: string; readonly children: ReactNode }) {
   return (
     <div>
@@ -126,7 +126,7 @@ export function Labels({ labels }: { readonly labels: Readonly<Record<string, st
   );
 }
 
-/** How long a list is, and how much of it is here. */
+/** Shows a list's total and how many rows are loaded. */
 export function Loaded({ rows, total }: { readonly rows: number; readonly total: number }) {
   return (
     <span className="dim num">
@@ -135,7 +135,7 @@ export function Loaded({ rows, total }: { readonly rows: number; readonly total:
   );
 }
 
-/** Why there is nothing, and what to do. */
+/** An empty state, with its reason and a next step. */
 export function Empty({ why, children }: { readonly why: string; readonly children?: ReactNode }) {
   return (
     <div className="empty">
@@ -148,7 +148,7 @@ export function Empty({ why, children }: { readonly why: string; readonly childr
 export const messageOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-/** What was asked did not come: in the master's words. */
+/** Shows the error of a failed query. */
 export function Trouble({ error, what }: { readonly error: unknown; readonly what: string }) {
   const text = messageOf(error);
   const hint = error instanceof SkeinError ? (error.hint ?? "") : "";
@@ -159,7 +159,7 @@ export function Trouble({ error, what }: { readonly error: unknown; readonly wha
   );
 }
 
-/** What the master says of a filter that it cannot read. */
+/** Shows the master's message about an invalid filter. */
 export function Refused({ error }: { readonly error: SkeinError }) {
   return (
     <p className="trouble" role="alert">

@@ -1,4 +1,4 @@
-// A small line over time: SVG, with the value under the pointer in words.
+// An SVG sparkline that shows the value under the pointer.
 
 import { useId, useState } from "react";
 import type { PointerEvent } from "react";
@@ -6,7 +6,7 @@ import { clockTime } from "./format.ts";
 
 export interface SparkProps {
   readonly title: string;
-  /** The present value, large. */
+  /** The current value, shown in large type. */
   readonly value: string;
   readonly note?: string;
   readonly from: number;
@@ -14,7 +14,7 @@ export interface SparkProps {
   readonly points: readonly (number | null)[];
   readonly tone: "run" | "idle" | "bad" | "ok";
   readonly format: (value: number) => string;
-  /** Where the scale ends, if that is known. */
+  /** The top of the scale, unless a point exceeds it. */
   readonly max?: number;
 }
 
@@ -68,7 +68,7 @@ export function Spark(props: SparkProps) {
 
 type Scale = (value: number) => number;
 
-/** Runs of numbers; where one is missing the line is, too. */
+/** Splits the points at missing values, so that the line has gaps there. */
 function runsOf(points: readonly (number | null)[]): { at: number; value: number }[][] {
   const runs: { at: number; value: number }[][] = [[]];
   for (const [at, value] of points.entries()) {

@@ -1,4 +1,4 @@
-// States: always a word, a sign and a colour together, so that none of them is needed.
+// Shows each state as a word, a symbol and a color, so that no user depends on just one of them.
 
 import { count } from "./format.ts";
 
@@ -62,7 +62,7 @@ export interface Counts {
   readonly cancelled: number;
 }
 
-/** In the order of a bar, from what is done to what is still to come. */
+/** The order of a progress bar's segments, from done to pending. */
 export const barOrder = [
   "succeeded",
   "failed",
@@ -82,7 +82,7 @@ export function countsText(counts: Counts): string {
   return parts.length === 0 ? "no tasks yet" : parts.join(", ");
 }
 
-/** How many tasks are in which state, as one bar. */
+/** Shows task counts by state as one stacked bar. */
 export function StateBar({ counts, thick }: { readonly counts: Counts; readonly thick?: boolean }) {
   const text = countsText(counts);
   return (
@@ -96,7 +96,7 @@ export function StateBar({ counts, thick }: { readonly counts: Counts; readonly 
   );
 }
 
-/** The bar's legend: every number with its word. */
+/** The bar's legend, with each state's count. */
 export function StateLegend({ counts }: { readonly counts: Counts }) {
   return (
     <ul className="legend">

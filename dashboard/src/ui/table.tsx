@@ -1,5 +1,5 @@
-// A long list in rows of 28 pixels, of which only those in sight are drawn. While somebody reads further down, what is new
-// waits behind a pill: nothing moves under a pointer or a focus.
+// A virtualized table. While the user has scrolled down or has the focus inside, new rows wait behind a
+// button, so nothing moves under the pointer or the focus.
 
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useReducer, useRef } from "react";
@@ -12,7 +12,7 @@ import { holdBack } from "./held.ts";
 export interface Column<Row> {
   readonly id: string;
   readonly head: string;
-  /** Of CSS grid. */
+  /** A CSS grid track size. */
   readonly width: string;
   readonly end?: boolean;
   /** See columns.ts. */
@@ -26,17 +26,17 @@ export interface TableProps<Row> {
   readonly rows: readonly Row[];
   readonly keyOf: (row: Row) => string;
   readonly onOpen: (row: Row) => void;
-  /** Asked for when the last row comes into sight. */
+  /** Called when the user scrolls near the last row. */
   readonly more?: (() => void) | undefined;
   readonly total: number;
-  /** Whether a row is chosen, by its key; without it nothing can be chosen. */
+  /** The keys of the selected rows. Without it, rows cannot be selected. */
   readonly chosen?: { readonly has: (key: string) => boolean };
   readonly onChoose?: (row: Row) => void;
   readonly nameOf?: (row: Row) => string;
 }
 
 const rowPx = 28;
-/** The box to choose a row by, and the gap behind it. */
+/** The width of a row's checkbox and the gap after it. */
 const choicePx = 42;
 export function Table<Row>(props: TableProps<Row>) {
   const scroller = useRef<HTMLDivElement>(null);
@@ -160,7 +160,7 @@ function TableRow<Row>(props: {
   );
 }
 
-/** j, k and the arrows go from row to row. */
+/** Moves the focus between rows with j, k and the arrow keys. */
 function step(event: KeyboardEvent, scroller: HTMLElement | null): void {
   const by = { j: 1, ArrowDown: 1, k: -1, ArrowUp: -1 }[event.key];
   const inText = (event.target as HTMLElement).matches("input:not([type=checkbox])");
@@ -174,10 +174,7 @@ function step(event: KeyboardEvent, scroller: HTMLElement | null): void {
   next.scrollIntoView({ block: "nearest" });
 }
 
-/**
- * Rows as they come; but while somebody has scrolled down, or has the focus in them, those that are new wait. Who scrolls
- * draws often: rows are compared only when others have come.
- */
+/** Holds back new rows while the user reads. The result is memoized, because scrolling renders often. */
 function useHeld<Row>(
   { rows: incoming, total, keyOf }: TableProps<Row>,
   scroller: { readonly current: HTMLElement | null },

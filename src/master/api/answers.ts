@@ -1,5 +1,4 @@
-// What every JSON answer to a GET has in common: chosen fields, and an ETag by which a client that has it already is
-// told so without a body.
+// Features shared by all JSON responses to a GET: field selection, ETags and `Prefer: wait`.
 
 import { hash } from "node:crypto";
 import type { FastifyReply, FastifyRequest } from "fastify";
@@ -9,7 +8,7 @@ import { nearest } from "../../protocol/filter.ts";
 import type { Route } from "../../protocol/route.ts";
 import { isPacked } from "./packing.ts";
 
-/** Names of `fields=`, checked against what an item of the list has; undefined where all are wanted. */
+/** Returns the names in `fields=`, checked against the list's item schema. Undefined means all fields. */
 export function chosenFields(route: Route, query: unknown): readonly string[] | undefined {
   const { fields } = (query ?? {}) as { readonly fields?: string };
   const known = itemFields(route);
@@ -33,7 +32,7 @@ function itemFields({ answer }: Route): readonly string[] {
   return item instanceof z.ZodObject ? Object.keys(item.shape) : [];
 }
 
-/** The answer with nothing but these fields in its items. */
+/** Returns the response with only these fields in its items. */
 export function withFields(answer: unknown, fields: readonly string[] | undefined): unknown {
   if (fields === undefined) return answer;
   const { items, ...rest } = answer as { readonly items: readonly Record<string, unknown>[] };
@@ -41,7 +40,7 @@ export function withFields(answer: unknown, fields: readonly string[] | undefine
   return { items: chosen, ...rest };
 }
 
-/** Sets the ETag; true when the client has this very text, in the same coding, and is told so. */
+/** Sets the ETag. If the client already has this text in this encoding, sets status 304 and returns true. */
 export function isUnchanged(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -55,9 +54,9 @@ export function isUnchanged(
   return true;
 }
 
-/** Whether the client has what this ETag names, as `If-None-Match` says. */
+/** Whether `If-None-Match` matches this ETag. */
 export function hasAlready({ headers }: FastifyRequest, tag: string): boolean {
-  // Weak comparison (RFC 9110, 13.1.2): what a proxy has made weak is the same text.
+  // Weak comparison (RFC 9110, 13.1.2), because a proxy may have weakened the tag.
   const known = headers["if-none-match"]?.split(",").map((one) => one.trim().replace(/^W\//, ""));
   return known !== undefined && (known.includes(tag) || known.includes("*"));
 }

@@ -1,5 +1,5 @@
-// A master for tests of the API: the real loop, sessions, hub and doors, a journal and an archive in memory, and
-// workers that are nothing but requests to the loop. Real HTTP on loopback.
+// A master for API tests, served over real HTTP on loopback. The loop, sessions, hub and door are real. The
+// journal and archive are in memory, and workers are simulated by requests to the loop.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { request as httpRequest } from "node:http";
@@ -39,10 +39,9 @@ export const token = "secret-token-of-this-test";
 export interface Answered {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** As they were sent; `text` is unpacked. */
+  /** The raw body. `text` is decompressed. */
   readonly bytes: Buffer;
   readonly text: string;
-  // What a test looks into is its own business.
   readonly json: Record<string, unknown>;
 }
 
@@ -50,21 +49,21 @@ export interface Asked {
   readonly body?: string | Uint8Array;
   readonly type?: string;
   readonly headers?: OutgoingHttpHeaders;
-  /** Called with every piece as it comes. */
+  /** Called with each chunk as it arrives. */
   readonly onPiece?: (piece: Buffer) => void;
   readonly signal?: AbortSignal;
 }
 
 export interface Others {
   live: Standby[];
-  /** Where they listen. */
+  /** The other masters' addresses. */
   addresses?: string[];
   newsAgeMs: number;
-  /** Whom the lead was given to. */
+  /** The target of each step-down. */
   readonly stepsDown: (string | null)[];
 }
 
-/** What a worker of a test says of a task's attempt. */
+/** Returns the outcome that a fake worker reports for a task. */
 export type Answerer = (task: number, input: string) => Partial<OutcomeItem> & { text?: string };
 
 export class ApiWorld {
@@ -74,7 +73,7 @@ export class ApiWorld {
   readonly archive: MemoryArchive;
   readonly logs: InlineLogs;
   readonly usage: { journalBytes: number; share: number };
-  /** What the master believes of the others; a test changes it. */
+  /** This master's view of the other masters. Tests may change it. */
   readonly others: Others;
   readonly logged: { level: string; message: string; fields: LogFields }[];
   port = 0;
@@ -163,7 +162,7 @@ export class ApiWorld {
       wired.peers.stop("the test is over");
       wired.metrics.stop();
     };
-    // What follows a leader's own affairs is asked of a leader only.
+    // Most routes need a leader, so wait for the election.
     while (!wired.loop.leads) await new Promise((resolve) => setImmediate(resolve));
     return world;
   }
@@ -244,7 +243,7 @@ export class ApiWorld {
     );
   }
 
-  /** Submits a job of a command, one task for each input. */
+  /** Submits a command job with one task for each input. */
   async submit(inputs: readonly unknown[], more: object = {}, spec: object = {}): Promise<string> {
     const { status, json, text } = await this.post("/v1/jobs", {
       spec: { ...commandSpec, ...spec },
@@ -295,7 +294,7 @@ export class ApiWorld {
     });
   }
 
-  /** Ends every task that is assigned to the worker, until nothing is. */
+  /** Ends the tasks assigned to the worker until none are left. */
   async work(worker: number, job: string, answer: Answerer = echo): Promise<void> {
     for (;;) {
       const assigned = this.assigned(worker, job);
@@ -329,7 +328,7 @@ export class ApiWorld {
   }
 }
 
-/** A header that is undefined is not sent at all. */
+/** Omits headers whose value is undefined. */
 function defined(headers: OutgoingHttpHeaders): OutgoingHttpHeaders {
   return Object.fromEntries(Object.entries(headers).filter(([, value]) => value !== undefined));
 }
@@ -343,12 +342,12 @@ export function fullItem(item: Partial<OutcomeItem>): OutcomeItem {
   return { task: 0, attempt: 1, code: 0, micros: 1_500, logBytes: 0, ...item, value };
 }
 
-/** Until what is under way in this process has been done. */
+/** Waits a few turns for pending work in this process. */
 export async function settled(turns = 6): Promise<void> {
   for (let i = 0; i < turns; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Snapshots and history are no part of this; usage only says how much may be dispatched. */
+/** Wires a master without snapshots or history. Usage only limits dispatch. */
 function wireWithout(
   identity: LoopIdentity,
   own: Pick<Kept, "journal" | "archive" | "payloads">,
@@ -369,7 +368,7 @@ function wireWithout(
   });
 }
 
-/** Other masters are what a test says they are. */
+/** Fakes the leadership view from `others`. */
 function pretend({ loop }: Wired, others: Others): LeadershipView {
   return {
     stepDown(to, done) {

@@ -1,8 +1,8 @@
-// The HTTP API of a master: doors, then the routes of protocol/routes.ts. Read next: door.ts, bind.ts, submit.ts.
+// The HTTP API of a master: access checks first, then the routes of protocol/routes.ts.
 //
-//   H1. Nothing is answered, and no body is read, before the door has let the request in (D1).
-//   H2. Every answer waits until what it says is durable: handlers see the state through `ask` and `look`.
-//   H3. Every error is a problem document with the request's id; what the master did not expect is logged.
+// - No request is handled, and no body is read, before the door has admitted it.
+// - A response reports only durable state: handlers reach the state through `ask` and `look`.
+// - Every error is a problem document with the request's id. Unexpected errors are also logged.
 
 import { fastify } from "fastify";
 import type { FastifyInstance } from "fastify";
@@ -63,19 +63,19 @@ import { why } from "./why.ts";
 import { cordonWorker, drainWorker, forgetWorker, worker, workers } from "./workers.ts";
 
 export interface Api {
-  /** Not listening yet; its upgrades are the caller's, behind `checkDoor`. */
+  /** The server is not listening yet. The caller handles upgrades, after calling `checkDoor`. */
   readonly server: Server;
   readonly checkDoor: CheckDoor;
-  /** Ends streams and waits, and closes the server. */
+  /** Ends streams and long polls, and closes the server. */
   close(): Promise<void>;
 }
 
-/** The loop itself tells its callers after 5 s that it does not know (J3): this is for what it cannot tell. */
+/** A backstop. The loop itself normally reports an unknown outcome after 5 s. */
 const answerMsDefault = 12_000;
 export interface ApiOptions {
   readonly clock?: Clock;
   readonly answerMs?: number;
-  /** Where the dashboard's build is. */
+  /** The folder of the built dashboard. */
   readonly dashboardDir?: string;
 }
 
@@ -103,7 +103,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const checkOuter = counted(createOuterDoor(door), master);
   const answerProbe = createProbes(master);
   const app = createApp(master, { checkOuter, checkDoor, answerProbe, login, dashboard }, newId);
-  // What a batch can hold, beside what else is decided in the same turn.
+  // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
   addPacking(app);
   bindMetrics(app, context);
@@ -129,7 +129,7 @@ function requestIds(incarnation: string): () => string {
   return () => `${incarnation.slice(0, 8)}-${(++count).toString(36)}`;
 }
 
-/** Where the other masters' dashboards come from. */
+/** The origins that serve the other masters' dashboards. */
 function otherOrigins({ loop, identity }: Master): readonly string[] {
   return loop.peek(({ masters: all }) =>
     [...all.values()]
@@ -147,7 +147,7 @@ interface Front {
   readonly dashboard: Dashboard;
 }
 
-/** What is answered before routing; true when it was (door.ts, rules 1 to 4). */
+/** Runs the checks of door.ts and serves the paths that bypass routing. Returns true if it responded. */
 function answerAtDoor(
   { checkOuter, checkDoor, answerProbe, login, dashboard }: Front,
   newId: () => string,
@@ -168,7 +168,7 @@ function answerAtDoor(
   return true;
 }
 
-/** The door, and what it turned away in the metrics. */
+/** Wraps a check so that its refusals are counted in the metrics. */
 function counted(check: CheckDoor, { metrics }: Master): CheckDoor {
   return (request) => {
     const problem = check(request);
@@ -194,7 +194,7 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
       return createHttpServer(listener);
     },
     genReqId: newId,
-    // Queries and bodies are checked by the schemas of the routes.
+    // The routes' own schemas validate queries and bodies.
     routerOptions: { maxParamLength: 256 },
     frameworkErrors: (error, _request, reply) => {
       sendProblem(reply, new SkeinError("bad_request", error.message.slice(0, 300)));

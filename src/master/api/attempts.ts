@@ -1,5 +1,6 @@
-// GET …/attempts, of a job and of a worker: first what is under way, in the order of tasks, then what ended, newest
-// first, from the archive. An attempt that ends between two pages may so be on both, never on none.
+// GET /v1/jobs/:job/attempts and /v1/workers/:worker/attempts. Live attempts come first, in task order. Ended
+// attempts follow from the archive, newest first. An attempt that ends between two pages may appear twice,
+// but it is never skipped.
 
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../core/columns.ts";
 import { tasksOn } from "../../core/on-worker.ts";
@@ -43,7 +44,7 @@ export async function jobAttempts(
   return listAttempts(context, { job }, query);
 }
 
-/** Also of a worker that was forgotten, as long as the archive knows of it. */
+/** Also works for a removed worker, as long as the archive has its attempts. */
 export async function workerAttempts(
   context: ApiContext,
   { params, query }: Call<"workerAttempts">,
@@ -97,7 +98,7 @@ function placeOf(place: string | undefined): AttemptsPlace | undefined {
 
 interface LivePage {
   readonly items: ListedAttemptView[];
-  /** The cursor after them, where there are more. */
+  /** The next cursor, if there are more live attempts. */
   readonly more: string | undefined;
 }
 
@@ -120,7 +121,7 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
   });
 }
 
-/** By job and task, rising; of a single job from a task on. */
+/** Yields assigned tasks, ordered by job and task. `fromTask` applies only to the list of a single job. */
 function* assignedOf(state: State, of: Of, fromTask: number): Iterable<[job: Job, task: number]> {
   if ("job" in of) {
     const job = state.jobs.get(of.job);
@@ -176,13 +177,13 @@ async function endedViews(
   return views;
 }
 
-/** Of an attempt: its job. */
+/** The job that an attempt belongs to. */
 interface Owner {
   readonly id: string;
   readonly definition: string | null;
 }
 
-/** A job may be pruned from the archive between two calls; its number is all that is left then. */
+/** Falls back to the job's number if the job was pruned from the archive between two reads. */
 async function ownerOf(context: ApiContext, job: number): Promise<Owner> {
   try {
     return await seeJob(

@@ -1,4 +1,4 @@
-// What keeps work from running is said on the first screen, and a cluster is not called healthy while it does.
+// The overview reports anything that keeps work from running, and does not call such a cluster healthy.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { WorkerLoad } from "../../protocol/messages.ts";

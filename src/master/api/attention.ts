@@ -1,5 +1,6 @@
-// What keeps work from running, or will soon: said by `skein status`, the dashboard's first screen and `skein doctor`,
-// in the words that `skein why` has for one task. A cluster is healthy only if nothing of it holds.
+// Finds the problems that keep work from running, or soon will. `skein status`, `skein doctor` and the
+// dashboard's overview show them in the same words as `skein why`. A cluster is healthy only if there are
+// none.
 
 import { listed, explain } from "../../core/explain/explain.ts";
 import { stuckTasks } from "../../core/explain/stuck.ts";
@@ -13,15 +14,15 @@ import { rangesText } from "./lookup.ts";
 
 export interface Problem {
   readonly level: "warn" | "bad";
-  /** One sentence or two. */
+  /** One or two sentences. */
   readonly text: string;
-  /** A command that mends it, where there is one. */
+  /** A command that fixes the problem, if there is one. */
   readonly hint: string | null;
-  /** Where a dashboard shows more. */
+  /** The dashboard page with the details. */
   readonly link: string | null;
 }
 
-/** Of one kind: more of them tell nobody more. */
+/** The most problems that are reported of each kind. */
 const eachMax = 3;
 
 function bad(text: string, hint: string | null = null, link: string | null = null): Problem {
@@ -32,7 +33,7 @@ function warn(text: string, hint: string | null = null, link: string | null = nu
   return { level: "warn", text, hint, link };
 }
 
-/** What is wrong, the worst first as far as it is known. */
+/** Lists the cluster's problems, roughly worst first. */
 export function problemsOf(master: Master, state: State, time: number): Problem[] {
   const ailing = master.sessions.conditions.ailing(state);
   return [
@@ -76,7 +77,7 @@ function ofMaster(master: Master): Problem[] {
   return problems;
 }
 
-/** What the journal's engine warns of although it works. */
+/** Warnings from a journal engine that still works. */
 function ofEngine({ journal }: Master): Problem[] {
   return (journal.warnings ?? []).map(({ text, todo }) =>
     warn(`${text} ${todo}`, null, "/masters"),
@@ -115,7 +116,7 @@ function ofWorkers(state: State, time: number): Problem[] {
   return problems;
 }
 
-/** No worker is active. `resting`: those that are there, and were told to take nothing. */
+/** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
 function ofNone(state: State, resting: readonly string[]): Problem[] {
   const { waiting } = inQueues(state);
   const wait = waiting === 1 ? "1 task waits" : `${waiting} tasks wait`;
@@ -133,7 +134,7 @@ function ofNone(state: State, resting: readonly string[]): Problem[] {
   return [bad(text, "skein worker", "/workers")];
 }
 
-/** Those that can start nothing: alike ones in one sentence. */
+/** Reports workers that cannot start anything, grouped by cause. */
 function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Problem[] {
   const alike = new Map<string, string[]>();
   for (const [number, why] of ailing) {
@@ -147,7 +148,7 @@ function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Problem[] 
   });
 }
 
-/** Those that take work although they fail it. */
+/** Reports workers that keep taking work and failing it. */
 function ofFaults(
   { workerEnds }: Master,
   state: State,
@@ -170,14 +171,14 @@ function beingWorkers(ids: readonly string[]): string {
     : `${ids.length} workers (${listed(ids)}) are`;
 }
 
-/** Where the dashboard shows them. */
+/** The dashboard page for these workers. */
 function placeOf([id = "", ...others]: readonly string[]): string {
   return others.length === 0 ? `/workers/${encodeURIComponent(id)}` : "/workers";
 }
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
 
-/** Results of tasks that ran, which no master can store. */
+/** Reports task results that no master can store. */
 function ofResults({ sessions }: Master, state: State): Problem[] {
   const waiting = sessions.conditions.unstored(state);
   return waiting.slice(0, eachMax).flatMap(({ job: number, task, why }) => {
@@ -189,11 +190,11 @@ function ofResults({ sessions }: Master, state: State): Problem[] {
   });
 }
 
-/** Tasks that no worker will take, however long they wait. */
+/** Reports tasks that no worker will take, however long they wait. */
 function ofStuck(state: State, ailing: ReadonlyMap<number, string>, time: number): Problem[] {
-  // Of no worker at all is told already.
+  // A cluster without active workers has already been reported.
   if (![...state.workers.values()].some((worker) => worker.state === "active")) return [];
-  // Why workers ail is a problem of its own, and stands before this one.
+  // Omit why the workers are ailing: an earlier problem in the list gives that reason.
   const said = new Map([...ailing.keys()].map((number) => [number, ""]));
   return stuckTasks(state, ailing)
     .slice(0, eachMax)

@@ -1,4 +1,4 @@
-// Routes of the table, bound to their handlers: what comes in is validated here and nowhere else.
+// Binds the route table to its handlers, and validates each request against its route's schemas.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -13,17 +13,17 @@ import { answered, JsonText, rawRoutes } from "./handlers.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handlers.ts";
 import { schemaError } from "./problems.ts";
 
-/** A body of JSON that is no submit. */
+/** The body limit for all routes except submits and parts. */
 const jsonBytesMax = 64 * 1024;
 const jsonType = "application/json; charset=utf-8";
 
 export interface BindOptions {
   readonly submitBytesMax: number;
-  /** An answer that takes longer, beyond the wait that was asked for, is given up (P6). */
+  /** A request times out after this long, plus any wait that it asked for (P6). */
   readonly answerMs: number;
 }
 
-/** These take as long as their bytes do. */
+/** These routes have no timeout, because their duration depends on the amount of data. */
 const unbounded = new Set<RouteName>(["putPayload", "retryJob", "cancelJobs", "retryJobs"]);
 
 export function bindRoutes(
@@ -38,14 +38,14 @@ export function bindRoutes(
     submit: submitBytesMax,
     part: limits.partBytesMax,
   };
-  // The keys of the table are its names.
+  // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
     const route: Route = routes[name];
     app.route({
       method: route.method,
-      // A colon that begins no parameter is doubled for the router: jobs:cancel.
+      // The router needs a literal colon doubled, as in jobs:cancel.
       url: route.path.replace(/(?<!\/):/g, "::"),
-      // A stream has no length to tell, and nothing to say without its body.
+      // HEAD is pointless for a stream, which has no known length.
       exposeHeadRoute: route.method === "GET" && (route.gives === undefined || name === "payload"),
       bodyLimit: bytesMax[name] ?? jsonBytesMax,
       onRequest: checkType(route),
@@ -57,7 +57,7 @@ export function bindRoutes(
   }
 }
 
-/** Bodies stay bytes: what they mean is the route's to say. */
+/** Keeps bodies as bytes, so that each route can parse its own. */
 function addParsers(app: FastifyInstance): void {
   app.removeAllContentTypeParsers();
   for (const type of ["application/json", "application/x-ndjson"]) {
@@ -109,7 +109,7 @@ async function handle(
     request,
     reply,
   };
-  // The types of handlers follow the table, which the line above has followed at run time.
+  // The casts are safe: `call` was validated by the same table entry that types the handler.
   const answer = await (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>);
   if (answer === answered) return reply;
   reply.code(route.status ?? 200).header("content-type", jsonType);
@@ -118,7 +118,7 @@ async function handle(
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
 }
 
-/** What the query holds for the route itself; a wait may be asked for by a header instead. */
+/** Returns the query without `atLeast` and `strong`. `Prefer: wait` fills in a missing `wait`. */
 function ownQuery(route: Route, request: FastifyRequest, reply: FastifyReply): unknown {
   const { atLeast: _, strong: __, ...query } = request.query as Record<string, unknown>;
   const ms = preferredWaitMs(request);
@@ -131,7 +131,7 @@ function takesWait({ query }: Route): boolean {
   return query instanceof z.ZodObject && "wait" in query.shape;
 }
 
-/** Whoever waits for the journal does not wait for ever. A stream that has begun is answered already. */
+/** Times out a request that waits for the journal. A stream that has started is not affected. */
 function bounded(
   answer: Promise<unknown>,
   request: FastifyRequest,
@@ -171,7 +171,7 @@ function parse(
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** The JSON of a body; undefined when there is none. */
+/** Parses a JSON body. Returns undefined for an empty one. */
 export function json(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
   let value: unknown;
@@ -185,7 +185,7 @@ export function json(bytes: Uint8Array): unknown {
   throw new SkeinError("bad_request", `The body is nested deeper than ${depthMax} levels.`);
 }
 
-/** More would overflow the stack of whoever walks it. */
+/** Deeper nesting could overflow the stack of code that walks the value. */
 const depthMax = 256;
 
 function isDeeper(value: unknown, levels: number): boolean {

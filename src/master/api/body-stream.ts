@@ -1,11 +1,12 @@
-// The body of an answer that comes piece by piece: back-pressure, and a reader that goes.
+// A streamed response body that handles back-pressure and readers that disconnect.
 //
-//   B1. `write` resolves when more may be written; nothing piles up beyond what the socket holds.
-//   B2. No cork: Node 22 and 24 lose what is corked when `end` comes. Pieces are joined before they are written.
+// - `write` resolves when more may be written, so nothing piles up beyond the socket's buffer.
+// - The response is never corked, because Node 22 and 24 lose corked data on `end`. Callers join their chunks
+//   before writing them.
 
 import type { ServerResponse } from "node:http";
 
-/** Thrown out of a write when nobody reads any more. */
+/** Thrown by a write after the reader has disconnected. */
 export class ReaderGone extends Error {
   override readonly name = "ReaderGone";
 }
@@ -16,13 +17,13 @@ export class BodyStream {
   readonly #onStop = new Set<() => void>();
   #over = false;
   #begun = false;
-  /** True while something was written since the last look: see `quiet`. */
+  /** Whether anything was written since the last call to `quiet`. */
   #busy = false;
 
   constructor(response: ServerResponse, writeHead: () => void) {
     this.#response = response;
     this.#writeHead = writeHead;
-    // A reader that left while its answer was still being looked for closes no more.
+    // If the reader left while the handler was still working, "close" has already fired.
     if (response.destroyed) this.stop();
     else response.on("close", () => this.stop());
   }
@@ -31,7 +32,7 @@ export class BodyStream {
     return this.#over;
   }
 
-  /** Bytes that wait in this process. */
+  /** The number of bytes buffered in this process. */
   get waiting(): number {
     return this.#response.writableLength;
   }
@@ -40,7 +41,7 @@ export class BodyStream {
     return this.push(bytes) ? undefined : this.drained();
   }
 
-  /** Writes whatever waits already: whoever calls it looks at `waiting`. False when more should wait for `drained`. */
+  /** Writes without waiting, so the caller must watch `waiting`. Returns false when the buffer is full. */
   push(bytes: Uint8Array): boolean {
     if (this.#over) throw new ReaderGone("nobody reads any more");
     this.#head();
@@ -48,7 +49,7 @@ export class BodyStream {
     return bytes.length === 0 || this.#response.write(bytes);
   }
 
-  /** Only while something waits. Rejects when nobody reads any more. */
+  /** Call this only while bytes are buffered. Rejects if the reader disconnects. */
   drained(): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = () => {
@@ -62,7 +63,7 @@ export class BodyStream {
     });
   }
 
-  /** Nothing comes for a while: the reader gets at least the headers now. */
+  /** Sends the headers now. Call this before a wait for data. */
   begin(): void {
     if (this.#begun || this.#over) return;
     this.#head();
@@ -73,7 +74,7 @@ export class BodyStream {
     if (!this.#over) this.finish();
   }
 
-  /** Properly, though nobody may write any more. */
+  /** Ends the response cleanly, even after `stop`. */
   finish(): void {
     this.#head();
     this.#response.end();
@@ -85,14 +86,14 @@ export class BodyStream {
     this.#writeHead();
   }
 
-  /** True when nothing was written since it was asked before. */
+  /** Whether nothing was written since the previous call. */
   quiet(): boolean {
     const quiet = !this.#busy;
     this.#busy = false;
     return quiet;
   }
 
-  /** Called once when there is no reader any more, or the master stops. */
+  /** Calls the listener once, when the reader disconnects or the master stops. */
   onStop(listener: () => void): void {
     if (this.#over) listener();
     else this.#onStop.add(listener);

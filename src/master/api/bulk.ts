@@ -1,6 +1,6 @@
-// POST /v1/jobs:cancel, POST /v1/jobs:retry: one change to all jobs that fit a filter. What was looked at is what is
-// changed: the jobs are listed once, counted against what was expected, and then changed one by one, each with its own
-// answer. Nothing is undone: what failed is named, and the same request can be sent again.
+// POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter. The jobs are listed once,
+// checked against the expected count, and then changed one by one. There is no rollback: the response names
+// each failure, and the request can be repeated.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -12,9 +12,9 @@ import { requestKey } from "./request-key.ts";
 import { retry } from "./retry.ts";
 import type { KeyOf } from "./retry.ts";
 
-/** Requests that wait for the loop at one time: they share batches. */
+/** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 64;
-/** A retry reads inputs: not too many at once. */
+/** Retries run with less concurrency because each one reads its job's inputs. */
 const retriesAtOnce = 4;
 
 export async function cancelJobs(
@@ -40,7 +40,7 @@ export async function retryJobs(
   return changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
     const keyOf: KeyOf = (scope, content) => {
       const key = requestKey({ request, own: undefined, scope, content });
-      // One request makes many jobs: each has a key of its own, made of the one that was sent.
+      // One request creates many jobs, so each gets its own key, derived from the request's key.
       if (key === null) return null;
       const text = key.kind === "user" ? key.key : `${key.client}:${key.n}`;
       return { kind: "user", key: `${scope} all/${text}/${id}`, fingerprint: key.fingerprint };
@@ -71,7 +71,7 @@ async function fittingJobs(
     fitting.push(...page.items);
     cursor = page.nextCursor ?? undefined;
   } while (cursor !== undefined);
-  // Some may have ended between two pages.
+  // Some jobs may have ended between two pages.
   checkCount(fitting.length, expectedCount);
   return fitting;
 }

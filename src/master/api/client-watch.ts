@@ -1,5 +1,5 @@
-// Clients of open jobs (K1): a job that waits for more inputs must not wait for ever for a client that died.
-// A sign of life is any request that names the job; a stream that is open is one all the time.
+// Closes or cancels an open job whose client has gone silent, so that it does not wait forever for more
+// inputs (K1). Any request that names the job counts as a sign of life, and so does an open stream.
 
 import type { State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -17,9 +17,9 @@ export interface ClientWatchOptions {
 export class ClientWatch {
   readonly #o: ClientWatchOptions;
   readonly #silenceMs: number;
-  /** When the client of an open job was last heard. */
+  /** When each open job's client was last heard from. */
   readonly #heard = new Map<number, number>();
-  /** Open streams by job. */
+  /** The number of open streams for each job. */
   readonly #streams = new Map<number, number>();
   #cancelTimer = () => {};
 
@@ -29,7 +29,7 @@ export class ClientWatch {
     this.#schedule();
   }
 
-  /** A request named the job. Cheap, and nothing for a job that is not known to be open. */
+  /** Records a request that named the job. Does nothing unless the job is known to be open. */
   touch(job: number): void {
     if (this.#heard.has(job)) this.#heard.set(job, this.#o.clock.now());
   }
@@ -38,7 +38,7 @@ export class ClientWatch {
     this.#heard.set(job, this.#o.clock.now());
   }
 
-  /** A stream of the job is open until the function returned is called. */
+  /** Counts the job's client as alive until the returned function is called. */
   hold(job: number): () => void {
     this.#streams.set(job, (this.#streams.get(job) ?? 0) + 1);
     return () => {
@@ -64,7 +64,7 @@ export class ClientWatch {
   #look(): void {
     const { loop } = this.#o.master;
     if (loop.leads) loop.read(openJobs, (open) => this.#judge(open));
-    // What was heard while it led says nothing when it leads again.
+    // The times from this term would be stale when this master leads again.
     else this.#heard.clear();
   }
 
@@ -72,7 +72,7 @@ export class ClientWatch {
     const now = this.#o.clock.now();
     for (const job of this.#heard.keys()) if (!open.has(job)) this.#heard.delete(job);
     for (const [job, ifGone] of open) {
-      // Of a master that ran before this one: its client has the whole time from now on.
+      // A job that was opened under an earlier leader gets the full timeout, starting now.
       const heard = this.#heard.get(job) ?? now;
       this.#heard.set(job, this.#streams.has(job) ? now : heard);
       if (!this.#streams.has(job) && now - heard >= this.#silenceMs) this.#giveUp(job, ifGone);

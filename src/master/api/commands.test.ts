@@ -1,4 +1,4 @@
-// What the API says of the commands that jobs run.
+// How the API shows the commands that jobs run.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ApiWorld } from "./api-world.fixture.ts";

@@ -1,13 +1,12 @@
-// The dashboard's files, as `npm run build` leaves them in dist/dashboard. They hold no secret: whoever passes the
-// outer door gets them, and sees nothing of the cluster without a session (login.ts).
+// Serves the dashboard's files from dist/dashboard. They hold no secrets, so they need no token. The page
+// shows nothing about the cluster without a session (login.ts).
 //
-//   F1. Only files that the build left are served, by exact path; a screen's address gets index.html, and so does one
-//       that a person mistyped: the page says so. Everything else is the API's to answer, and so needs a token: nothing
-//       is decoded, joined or resolved here.
-//   F2. Files in /assets/ have a hash in their name and never change; index.html is asked for each time.
-//   F3. The page may load and connect to nothing but this master and, when it is cut off, the others. It runs no
-//       inline script and stands in no frame.
-//   F4. A missing build is said in words.
+// - Only built files are served, by exact path. Nothing is decoded, joined or resolved here.
+// - A screen's URL gets index.html. So does a mistyped URL in a browser, and the page reports the mistake.
+//   Every other request goes to the API and needs a token.
+// - Files in /assets/ have a hash in their name and never change. index.html is always revalidated.
+// - The page may connect only to the cluster's masters. It runs no inline script and cannot be framed.
+// - If the build is missing, the response explains how to make it.
 
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -22,10 +21,10 @@ const types: Readonly<Record<string, string>> = {
   ".css": "text/css; charset=utf-8",
   ".svg": "image/svg+xml",
 };
-/** The first step of every address that a screen has. */
+/** The first path segment of each screen's URL. */
 const screens = new Set(["", "login", "jobs", "workers", "queues", "masters", "events"]);
 
-/** The same of what the API and its probes have. */
+/** The first path segments that belong to the API, the probes and the assets. */
 const notScreens = new Set(["v1", "metrics", "livez", "readyz", "assets"]);
 
 interface File {
@@ -37,7 +36,7 @@ interface File {
 }
 
 export interface DashboardOptions {
-  /** Where the build is; beside this program unless given. */
+  /** The folder of the build. Defaults to dist/dashboard. */
   readonly dir?: string | undefined;
   /** Origins of the other masters. */
   readonly others: () => readonly string[];
@@ -53,7 +52,7 @@ export class Dashboard {
     this.#others = others;
   }
 
-  /** Answers what is the dashboard's; false for everything else. */
+  /** Returns false, without responding, if the request is not for the dashboard. */
   serve(request: IncomingMessage, response: ServerResponse): boolean {
     const { method, url = "" } = request;
     if (method !== "GET" && method !== "HEAD") return false;
@@ -72,7 +71,7 @@ export class Dashboard {
     return true;
   }
 
-  /** A build that is missing is looked for again. */
+  /** Caches the build once it exists. */
   #read(): ReadonlyMap<string, File> {
     if (!this.#files?.size) this.#files = readBuild(this.#dir);
     return this.#files;
@@ -133,7 +132,7 @@ function sayMissing(method: string, response: ServerResponse): void {
   response.end(method === "HEAD" ? undefined : text);
 }
 
-/** All files of the build: under a megabyte. */
+/** Reads the whole build into memory. It is smaller than a megabyte. */
 function readBuild(dir: string): ReadonlyMap<string, File> {
   const files = new Map<string, File>();
   if (!existsSync(join(dir, "index.html"))) return files;
@@ -156,7 +155,7 @@ function readBuild(dir: string): ReadonlyMap<string, File> {
   return files;
 }
 
-/** From dist/master/api as from src/master/api. */
+/** Finds dist/dashboard, whether this file runs from dist or from src. */
 function builtDir(): string {
   const beside = fileURLToPath(new URL("../../dashboard/", import.meta.url));
   const fromSource = fileURLToPath(new URL("../../../dist/dashboard/", import.meta.url));

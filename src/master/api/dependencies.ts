@@ -1,5 +1,5 @@
-// Jobs that a submit waits for: prefixes become ids, and those that have ended are named with how they did,
-// since they may leave the state before the submit is decided.
+// Resolves the jobs that a submit waits for. Prefixes become full ids. The final state of each ended job is
+// captured here, because the job may be retired before the submit is decided.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Dependency } from "../../protocol/model.ts";
@@ -8,11 +8,11 @@ import { findJob, seeJob } from "./lookup.ts";
 
 export interface ResolvedAfter {
   readonly after: readonly Dependency[];
-  /** Ended jobs: id → how. */
+  /** The final state of each ended job, by id. */
   readonly archived: ReadonlyMap<string, string>;
 }
 
-/** @throws SkeinError `unknown_dependency`, unless those that are gone are to be left out */
+/** @throws SkeinError `unknown_dependency`, unless `gone` is "leave out" */
 export async function resolveAfter(
   context: ApiContext,
   dependencies: readonly Dependency[],

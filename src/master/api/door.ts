@@ -1,18 +1,17 @@
-// The door (D1): who is let in. It is asked before routing, for unknown routes and upgrades too, and reads
-// nothing but headers: the body of a request that is refused is never read.
+// The door decides which requests are admitted (D1). It runs before routing, so it also covers unknown routes
+// and upgrades. It reads only headers: the body of a refused request is never read.
 //
-//   1. Host must be on the allow-list: a page whose name was rebound to this address is turned away.
-//   2. What a foreign web page sends is refused, whatever it brings. The dashboard of another master is not foreign:
-//      its origin is one of the addresses that masters have told the journal, and no other is told (CORS) that it
-//      may read an answer.
-//   3. Everything needs the token, safe methods too, or the session of a person in a browser: its cookie and its page
-//      key together (login.ts W3). Upgrades and new login codes need the token.
-//   4. Without any of them only the dashboard's own files (dashboard.ts), a login (login.ts) and the bare question
-//      whether this master lives and is ready (probes.ts: one word, nothing of the cluster) are answered, by exact
-//      address, before routing and so before anything is decoded: no other spelling of a route passes as one.
+// 1. The Host header must be on the allow-list. This defeats DNS rebinding.
+// 2. Requests from foreign web pages are refused, whatever credentials they carry. Another master's dashboard
+//    is not foreign, because the journal lists its origin. Only those origins get CORS headers.
+// 3. Every request, even a GET, needs the token or a browser session (both cookie and page key, see
+//    login.ts). Upgrades and new login codes always need the token.
+// 4. The only exceptions are the dashboard's files (dashboard.ts), login (login.ts) and the one-word probes
+//    (probes.ts). They are matched by exact URL before anything is decoded, so no other spelling of a route
+//    can pass as one of them.
 //
-// Tried in door.test.ts and login.test.ts: requests forged by other sites and by other ports of this host, rebound
-// names, stolen and planted cookies, codes used twice or late, other spellings of addresses.
+// door.test.ts and login.test.ts cover requests forged by other sites and other ports of this host, rebound
+// names, stolen and planted cookies, reused and expired codes, and alternative spellings of URLs.
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -23,12 +22,12 @@ import type { Login } from "./login.ts";
 
 export interface DoorOptions {
   readonly token: string;
-  /** Without ports. */
+  /** Host names without ports. */
   readonly allowedHosts: readonly string[];
   readonly newId: () => string;
-  /** Without it nobody comes in by a browser's session. */
+  /** If this is omitted, browser sessions are not accepted. */
   readonly login?: Pick<Login, "isOpen">;
-  /** Origins of the other masters; none unless given. */
+  /** The origins of the other masters. Defaults to none. */
   readonly others?: () => readonly string[];
 }
 
@@ -36,7 +35,7 @@ export type CheckDoor = (request: IncomingMessage) => Problem | undefined;
 
 const safeMethods = new Set(["GET", "HEAD", "OPTIONS"]);
 
-/** Says why a request is not let in; undefined when it is. */
+/** Creates the full check, which returns the problem for a refused request and otherwise undefined. */
 export function createDoor(options: DoorOptions): CheckDoor {
   const checkPlace = createOuterDoor(options);
   const token = Buffer.from(options.token);
@@ -49,7 +48,7 @@ export function createDoor(options: DoorOptions): CheckDoor {
   };
 }
 
-/** Rules 1 and 2 alone: for what needs no token. */
+/** Creates a check of only Host and Origin, for requests that need no token. */
 export function createOuterDoor(options: DoorOptions): CheckDoor {
   const hosts = new Set(options.allowedHosts.map((host) => host.toLowerCase()));
   const { others = () => [] } = options;
@@ -107,7 +106,7 @@ function checkToken(
     if (upgrade === undefined && login?.isOpen(request)) return undefined;
     return { code: "unauthorized", message: "The request carries no token." };
   }
-  // Its length is no secret; its characters are compared in constant time.
+  // The token's length is not secret. Its characters are compared in constant time.
   const given = Buffer.from(bearer.exec(authorization)?.[1] ?? "");
   if (given.length === token.length && timingSafeEqual(given, token)) return undefined;
   return { code: "unauthorized", message: "The request's token is not this cluster's." };
@@ -116,8 +115,8 @@ function checkToken(
 const bearer = /^Bearer +(\S+)$/i;
 
 /**
- * What lets the dashboard of another master read the answer. True when that was all it asked for. Only behind the
- * outer door: `others` has been asked there whether it is one.
+ * Sets the CORS headers for another master's dashboard. Returns true if it answered a preflight request. Call
+ * this only after the outer door has verified the origin.
  */
 export function shareWithOther(
   { method, headers }: IncomingMessage,
@@ -144,7 +143,7 @@ function shown(text: string | undefined): string {
   return text === undefined ? "(none)" : JSON.stringify(text.slice(0, 200));
 }
 
-/** Answers without reading the body; a connection that still carries one is closed. */
+/** Refuses a request without reading its body. If there is a body, the connection is closed. */
 export function turnAway(
   request: IncomingMessage,
   response: ServerResponse,

@@ -1,11 +1,11 @@
-// GET …/errors: what went wrong in a job, errors that are alike together. Failed attempts that were tried again count.
+// GET /v1/jobs/:job/errors: a job's errors, grouped by similarity. Failed attempts count even if retried.
 
 import type { ErrorGroupsView } from "../../protocol/picture-views.ts";
 import { iso } from "./views.ts";
 import type { ApiContext, Call } from "./handlers.ts";
 import { checkArchived, findJob } from "./lookup.ts";
 
-/** What one answer may cost: some tens of milliseconds of the archive's thread. */
+/** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
 const lookMax = 50_000;
 
 export async function errors(context: ApiContext, call: Call<"errors">): Promise<ErrorGroupsView> {

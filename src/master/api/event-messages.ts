@@ -1,5 +1,5 @@
-// Messages of the event stream as bytes (docs/events.md). JSON text has no line ends of its own, so that a message is
-// as many lines as it has fields.
+// Encodes the messages of the event stream (docs/events.md). Serialized JSON contains no newlines, so each
+// field of a message is one line.
 
 import type { Position } from "../../protocol/outcome-stream.ts";
 import { formatPosition } from "../../protocol/outcome-stream.ts";
@@ -8,7 +8,7 @@ import type { TimelineRow } from "../archive/archive.ts";
 import { isBefore } from "../archive/timeline-order.ts";
 import type { Master } from "../context.ts";
 
-/** Without `at` it does not move the position (S2). */
+/** A message without `at` has no `id:` and does not move the reader's position. */
 export function message(event: string, data: object, at?: Position): Buffer {
   const id = at === undefined ? "" : `id: ${formatPosition(at)}\n`;
   return Buffer.from(`${id}event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
@@ -29,11 +29,11 @@ export function eventView(row: TimelineRow): EventView {
   };
 }
 
-/** Rows that are sent to many: made into bytes once. */
+/** All timeline rows between two positions, encoded once for all readers. */
 export interface Chunk {
-  /** Behind this position … */
+  /** Exclusive. */
   readonly from: Position;
-  /** … up to this one there are these rows and no others. */
+  /** Inclusive. */
   readonly to: Position;
   readonly rows: readonly { readonly at: Position; readonly bytes: Buffer }[];
   readonly bytes: Buffer;
@@ -47,7 +47,7 @@ export function chunkOf(from: Position, to: Position, rows: readonly TimelineRow
   return { from, to, rows: made, bytes: Buffer.concat(made.map(({ bytes }) => bytes)) };
 }
 
-/** What of it is new to a reader that stands at `at`, which is not before its beginning. */
+/** Returns the part of the chunk after `at`, which must not be before `chunk.from`. */
 export function restOf(chunk: Chunk, at: Position): Buffer {
   if (!isBefore(chunk.from, at)) return chunk.bytes;
   return Buffer.concat(chunk.rows.filter((row) => isBefore(at, row.at)).map(({ bytes }) => bytes));
@@ -64,7 +64,7 @@ export function reset(view: ResetView, at: Position): Buffer {
 export function tickOf(master: Master): TickView {
   const { loop, identity, leadership, journal } = master;
   const { leads } = loop;
-  // A leader's state may be ahead of the journal: what it says of itself is not (M2).
+  // A leader's state may be ahead of the journal, so the tick reports the durable index.
   const leader = loop.peek((state) => state.leader?.id ?? null);
   return {
     index: loop.durableIndex,

@@ -1,6 +1,5 @@
-// Who reads events at this master, and what is pushed to them all (docs/events.md, S3 … S6). One read of the archive, one
-// look at the state and one piece of bytes for any number of readers; writes go out in slices, so that the loop is not
-// held up by them.
+// Pushes events to all readers at this master (docs/events.md). Any number of readers share one archive read,
+// one look at the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
 
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../../protocol/picture-views.ts";
@@ -19,13 +18,13 @@ import { Viewer } from "./event-viewer.ts";
 
 const pageRows = 500;
 const tickMs = 1_000;
-/** Between two pushes, and as much longer as there are readers. */
+/** The shortest interval between pushes. The interval grows with the number of readers. */
 const pushMs = 100;
 const pushMsPerViewer = 0.2;
-/** Readers that are written to before other work passes. */
+/** The number of readers that are written to before yielding to other work. */
 const slice = 50;
 
-/** A value's bytes, by what it is of: a list, or a job's number. */
+/** Encoded latest values, by list topic or job number. */
 type Values = Map<ListTopic | number, Buffer>;
 
 export class EventStreams {
@@ -38,10 +37,10 @@ export class EventStreams {
   #pushing = false;
   #rung = false;
   #changes = new Changes();
-  /** Up to here rows were pushed; undefined when nobody followed then. */
+  /** The position up to which rows were pushed. Undefined until a push finds a timeline reader. */
   #at: Position | undefined;
 
-  /** `brief`: the overview as readers of events get it. */
+  /** `brief` returns the value of the "overview" topic. */
   constructor(master: Master, brief: () => Promise<OverviewBrief>) {
     this.#master = master;
     this.#brief = brief;
@@ -51,7 +50,7 @@ export class EventStreams {
     return this.#viewers.size;
   }
 
-  /** From its place on this reader gets what it wants; returns what ends that. */
+  /** Adds a reader that starts at `at`. Returns a function that removes it. */
   add(body: BodyStream, wanted: Wanted, at: Position): () => void {
     const { archive } = this.#master;
     const viewer = new Viewer(
@@ -81,7 +80,7 @@ export class EventStreams {
     throw new SkeinError("overloaded", text, { retryAfter: 5 });
   }
 
-  /** What is so now, for one that begins, or has missed something. */
+  /** Returns the current value of each wanted topic, for a new reader. */
   async values(wanted: Wanted): Promise<readonly Buffer[]> {
     const overview = wanted.topics.has("overview") ? [await this.#overview()] : [];
     return [...(await this.#present(wanted)), ...overview];
@@ -128,7 +127,7 @@ export class EventStreams {
       this.#changes = new Changes();
       await this.#pushRows().catch((error: unknown) => {
         this.#failed(error);
-        // Each finds by itself whether it can go on.
+        // Each reader falls back to reading the archive itself.
         for (const viewer of this.#viewers) viewer.goOn();
       });
       const values = await this.#valuesOf(changes);
@@ -148,15 +147,15 @@ export class EventStreams {
   async #pushRows(): Promise<void> {
     const followers = [...this.#viewers].filter(({ wanted }) => wanted.topics.has("timeline"));
     if (followers.length === 0) return;
-    // Whoever stands elsewhere reads by itself.
+    // Start at the earliest reader. Any reader that falls behind reads the archive itself.
     this.#at ??= followers.map(({ at }) => at).reduce((a, b) => (isBefore(a, b) ? a : b));
     for (let more = true; more;) {
       const from = this.#at;
       const { rows, through, floor } = await this.#master.archive.timelineAfter(from, pageRows);
-      if (this.#at !== from) return; // all have left meanwhile
+      if (this.#at !== from) return; // all readers left during the read
       this.#at = through;
       more = rows.length === pageRows;
-      // What was pruned before it was read: each reader finds that by itself.
+      // If unread rows were pruned, an empty chunk makes each reader discover the gap itself.
       const chunk = isBefore(from, floor)
         ? chunkOf(through, through, [])
         : chunkOf(from, through, rows);
@@ -172,7 +171,7 @@ export class EventStreams {
     for (const [of, bytes] of values) if (wants(viewer.wanted, of)) viewer.value(bytes);
   }
 
-  /** Of what has changed and somebody wants. */
+  /** Encodes the values that have changed and that at least one reader wants. */
   async #valuesOf(changes: Changes): Promise<Values> {
     const wanted = [...this.#viewers].map((viewer) => viewer.wanted);
     const topics = listTopics.filter((topic) => wanted.some((one) => one.topics.has(topic)));
@@ -188,7 +187,7 @@ export class EventStreams {
     return new Map<ListTopic | number, Buffer>([...lists, ...(await this.#jobs(jobs))]);
   }
 
-  /** Lists are asked for anew. */
+  /** Returns the followed jobs' current views, and messages that make the reader refetch its lists. */
   async #present({ topics, jobs }: Wanted): Promise<readonly Buffer[]> {
     const lists = await look(this.#master, ({ index }) =>
       listTopics
@@ -198,7 +197,7 @@ export class EventStreams {
     return [...lists, ...(await this.#jobs([...jobs])).values()];
   }
 
-  /** Of those that have left the state too: their end is what a follower waits for. */
+  /** Includes retired jobs, because a follower is waiting to see them end. */
   async #jobs(numbers: readonly number[]): Promise<ReadonlyMap<number, Buffer>> {
     const live = await look(this.#master, ({ jobs }) =>
       numbers.flatMap((number) => jobs.get(number) ?? []).map(jobView),

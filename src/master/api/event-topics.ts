@@ -1,4 +1,4 @@
-// Topics of the event stream beside the timeline: what has changed since the last push, and how it is shown (S5).
+// Parses the topics of an event stream, and tracks which of them have changed since the last push.
 
 import type { Effect } from "../../core/effect.ts";
 import type { Note } from "../../core/note.ts";
@@ -12,7 +12,7 @@ import type { ChangedView } from "../../protocol/views.ts";
 export const listTopics = ["jobs", "workers", "queues", "masters"] as const;
 export type ListTopic = (typeof listTopics)[number];
 
-/** What one reader wants. */
+/** The subscriptions of one reader. */
 export interface Wanted {
   readonly topics: ReadonlySet<EventTopic>;
   readonly jobs: ReadonlySet<number>;
@@ -20,7 +20,7 @@ export interface Wanted {
 
 const jobPrefix = "job:";
 
-/** @throws SkeinError `bad_request`, or what `find` says of a job. */
+/** @throws SkeinError `bad_request`, or the error that `find` throws */
 export async function parseTopics(
   text: string,
   find: (ref: string) => Promise<number>,
@@ -47,17 +47,17 @@ export async function parseTopics(
   throw new SkeinError("bad_request", "topics: name at least one");
 }
 
-/** More than so many are not named. */
+/** If more items than this have changed, the message has `all` instead of their ids. */
 const namedMax = 200;
 
-/** What batches have changed since it was made. */
+/** Accumulates the changes of batches between two pushes. */
 export class Changes {
   readonly jobs = new Set<number>();
   readonly #workers = new Set<number>();
   readonly #workerIds = new Set<string>();
   readonly #queues = new Set<string>();
   #masters = false;
-  /** Nobody knows what has changed. */
+  /** Set when batches were missed, so anything may have changed. */
   all = false;
 
   batch(effects: readonly Effect[]): void {
@@ -75,7 +75,7 @@ export class Changes {
     else if ("job" in note) this.jobs.add(note.job);
   }
 
-  /** Undefined when nothing has. */
+  /** Returns undefined if nothing in the topic has changed. */
   of(topic: ListTopic, state: State): ChangedView | undefined {
     const ids = this.all ? undefined : this.#ids(topic, state);
     if (ids?.size === 0) return undefined;
@@ -103,7 +103,7 @@ export class Changes {
   }
 }
 
-/** One that has left the state meanwhile changes no more. */
+/** Maps numbers to ids. Skips items that have left the state, since they no longer change. */
 function named(numbers: Iterable<number>, id: (number: number) => string | undefined): Set<string> {
   const ids = new Set<string>();
   for (const number of numbers) {

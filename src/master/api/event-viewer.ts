@@ -1,5 +1,5 @@
-// One reader of a stream of events. It follows what is pushed to all while it stands where they stand; else it reads the
-// archive at its own pace until it does (E1, S4, S8 of docs/events.md).
+// One reader of the event stream. While it is caught up, it gets the chunks that are pushed to all readers.
+// Otherwise it reads the archive at its own pace until it catches up (E1).
 
 import type { Position } from "../../protocol/outcome-stream.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -15,15 +15,15 @@ export interface ViewerOptions {
   readonly body: BodyStream;
   readonly wanted: Wanted;
   readonly archive: Pick<Archive, "timelineAfter" | "added">;
-  /** Where those stand that follow; undefined when nobody does. */
+  /** The position of the shared push, if there is one. */
   readonly pushed: () => Position | undefined;
-  /** The latest values of what it wants, for one that has missed some. */
+  /** Returns the latest values of the reader's topics, after it has missed some. */
   readonly values: () => Promise<readonly Buffer[]>;
   readonly failed: (error: unknown) => void;
 }
 
 const pageRows = 500;
-/** With more than this before it, a reader gets no latest values: they would be old when it reads them. */
+/** A reader with a larger backlog gets no latest values, because they would be stale on arrival. */
 const valuesBytesMax = 64 * 1024;
 
 export class Viewer {
@@ -40,7 +40,7 @@ export class Viewer {
     this.#at = at;
   }
 
-  /** All rows up to here were sent. */
+  /** The position up to which all rows were sent. */
   get at(): Position {
     return this.#at;
   }
@@ -49,7 +49,7 @@ export class Viewer {
     return this.#o.body.over;
   }
 
-  /** Reads what is behind it, then follows. */
+  /** Catches up from the archive, then follows the shared push. */
   goOn(): void {
     if (this.#reading || this.over || !this.wanted.topics.has("timeline")) return;
     this.#reading = true;
@@ -78,13 +78,13 @@ export class Viewer {
       await body.write(chunk.bytes);
       this.#takes();
       const behind = isBefore(this.#at, pushed() ?? this.#at);
-      // Looked at and set in one turn: what is pushed from here on begins at or before where it stands.
+      // This check and the end of `#reading` share one turn, so no pushed chunk can fall between them.
       if (rows.length < pageRows && !behind) break;
     }
     this.#reading = false;
   }
 
-  /** What all are told. */
+  /** Receives a chunk of the shared push. */
   chunk(chunk: Chunk): void {
     if (this.#reading || this.over || !this.wanted.topics.has("timeline")) return;
     const tooMuch = this.#o.body.waiting > limits.readerBytesMax;
@@ -94,7 +94,7 @@ export class Viewer {
     this.push(rest);
   }
 
-  /** A latest value; a reader that is slow gets a newer one later. */
+  /** Sends a latest value. A slow reader skips it and gets a newer one later. */
   value(bytes: Buffer): void {
     if (this.over) return;
     if (this.#missed) return;
@@ -110,7 +110,7 @@ export class Viewer {
     for (const bytes of await values()) this.push(bytes);
   }
 
-  /** A sign of life: worth nothing to a reader that has others before it. */
+  /** Sends a heartbeat unless the reader has a large backlog. Disconnects a reader that is stuck. */
   tick(bytes: Buffer): void {
     if (this.over) return;
     if (this.#o.body.waiting === 0) this.#takes();

@@ -19,11 +19,10 @@ afterEach(async () => {
 
 interface Seen {
   readonly event: string;
-  // What a test looks into is its own business.
   readonly data: Record<string, unknown>;
 }
 
-/** Takes messages in the background, until the test is over. */
+/** Collects messages in the background until the test ends. */
 function follow(options: { topics?: string[]; after?: string } = {}): Seen[] {
   const seen: Seen[] = [];
   const { topics = ["timeline"], after } = options;
@@ -58,7 +57,7 @@ async function allRows(query = ""): Promise<EventView[]> {
   return (json["items"] as EventView[]).toReversed();
 }
 
-/** A stream as a browser would open it; not read until the test says so. */
+/** Opens a stream as a browser would, without reading it. */
 function open(path: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const asked = httpRequest({
@@ -77,7 +76,7 @@ function open(path: string, headers: Record<string, string> = {}): Promise<Incom
   });
 }
 
-/** The messages of a stream's beginning, until one of this kind has come. */
+/** Reads a stream's messages until one of this kind arrives. */
 async function messagesUntil(response: IncomingMessage, kind: string): Promise<string> {
   let text = "";
   for await (const piece of response) {
@@ -210,7 +209,7 @@ describe("the stream of the timeline", () => {
     const { archive, hub } = world.master;
     const nobody = { job: "", queue: "", master: "" };
     const more = { about: "worker.joined", level: "info", text: "unheard", worker: "w" } as const;
-    // As ground.ts feeds it.
+    // A master feeds the archive this way while it rebuilds its state.
     archive.add(archive.added + 1, 5, [{ kind: "note", ...more, ...nobody }]);
     hub.missed();
     await expect.poll(() => rowsIn(seen).map(({ text }) => text)).toEqual(["unheard"]);
@@ -313,7 +312,7 @@ describe("readers", () => {
     const texts: string[] = [];
     const { archive, hub } = world.master;
     const nobody = { job: "", queue: "", master: "" };
-    // More than sockets and limits hold; the wall clock goes on, so that rows are not bounded.
+    // Overflow the sockets and buffers. The wall clock advances, so the rows are not rate-limited.
     for (let n = 0; n < 400; n++) {
       const text = `${n} ${long}`;
       texts.push(text);

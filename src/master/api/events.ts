@@ -1,4 +1,4 @@
-// GET /v1/events: the timeline in pages, or a stream of it and of other topics. See docs/events.md.
+// GET /v1/events: a page of the timeline, or a stream of the timeline and other topics (docs/events.md).
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
@@ -63,7 +63,7 @@ async function follow(context: ApiContext, call: Call<"events">): Promise<Answer
     if (at.why !== undefined) {
       body.push(reset({ why: at.why, index: context.master.archive.added }, at.from));
     }
-    // First listen, then look: what changes in between is told.
+    // Subscribe before reading the current values, so that no change in between is missed.
     const leave = streams.add(body, wanted, at.from);
     try {
       for (const bytes of await streams.values(wanted)) if (!body.over) body.push(bytes);
@@ -82,7 +82,7 @@ function ended(body: BodyStream): Promise<void> {
 
 type Asked = { readonly at: Position | undefined } | { readonly garbage: true };
 
-/** @throws SkeinError `bad_request`: a browser cannot mend its Last-Event-ID, who writes `after` can. */
+/** A malformed `after` throws `bad_request`. A malformed Last-Event-ID does not: a browser cannot fix it. */
 function positionAsked({ query, request }: Call<"events">): Asked {
   const last = request.headers["last-event-id"];
   if (typeof last === "string" && last !== "") {
@@ -97,11 +97,11 @@ function positionAsked({ query, request }: Call<"events">): Asked {
 
 interface Begin {
   readonly from: Position;
-  /** Why it is not where the reader wanted to go on. */
+  /** Why the stream cannot resume at the requested position. */
   readonly why?: string;
 }
 
-/** S7; that rows are pruned is found when they are read. */
+/** Starts from now if the position cannot be resumed. Pruned rows are detected later, when they are read. */
 async function startAt(
   { master, reads }: ApiContext,
   { query }: Call<"events">,

@@ -1,4 +1,5 @@
-// GET /v1/tasks: tasks over all jobs in the state, those of the newest job first. It says what it does not look at.
+// GET /v1/tasks: tasks across all jobs in the state, newest job first. `partial` reports what was not
+// searched.
 
 import type { Job, State } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -58,7 +59,7 @@ function pageIn(master: Master, state: State, listing: Listing): Page<TaskView> 
   return { items, total, nextCursor, ...(said.length > 0 && { partial: said.join(" ") }) };
 }
 
-/** Jobs that may have such tasks, by number: with a worker only those that have something there. */
+/** Returns the jobs to search, in order. A worker filter narrows them to jobs with tasks on that worker. */
 function candidates(state: State, terms: readonly Term[]): Job[] {
   const all = [...state.jobs.values()];
   const onWorker = terms.find(({ field, not }) => field === "worker" && !not);

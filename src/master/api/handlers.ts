@@ -1,4 +1,4 @@
-// What a handler of a route is given and gives back, typed by the route table.
+// The arguments and return values of route handlers, typed by the route table.
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
@@ -16,15 +16,15 @@ export interface ApiContext {
   readonly master: Master;
   readonly clock: Clock;
   readonly login: Login;
-  /** Clients of open jobs (K1). */
+  /** Tracks whether the clients of open jobs are alive. */
   readonly watch: ClientWatch;
-  /** Streams and waits, to be ended when the master stops. */
+  /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
   readonly reads: Reads;
-  /** What the first page of the dashboard shows, made once for all who look. */
+  /** Returns the cached overview. */
   readonly overview: () => Promise<JsonText>;
-  /** Readers of events. */
+  /** The readers of the event stream. */
   readonly streams: EventStreams;
 }
 
@@ -37,9 +37,9 @@ type Parsed<Name extends RouteName, Part extends "params" | "query" | "body"> =
 export interface Call<Name extends RouteName> {
   readonly params: Parsed<Name, "params">;
   readonly query: Parsed<Name, "query">;
-  /** Undefined where the handler reads `bytes` itself: the routes in `rawRoutes`. */
+  /** Undefined for `rawRoutes`, whose handlers parse `bytes` themselves. */
   readonly body: Name extends RawRoute ? undefined : Parsed<Name, "body">;
-  /** The body as it came; empty when there is none, or when it is a stream. */
+  /** The raw body. Empty if there is none or if it is streamed. */
   readonly bytes: Uint8Array;
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
@@ -49,10 +49,10 @@ export interface Call<Name extends RouteName> {
 export const rawRoutes = ["submit", "part", "putPayload", "pushLogs"] as const;
 export type RawRoute = (typeof rawRoutes)[number];
 
-/** The handler has answered on the raw response. */
+/** A handler returns this after it has sent the response itself. */
 export const answered = Symbol("answered");
 
-/** An answer that is JSON already; as bytes where another thread made it. */
+/** A response that is already serialized. It holds bytes if another thread produced it. */
 export class JsonText {
   readonly text: string | Uint8Array;
   constructor(text: string | Uint8Array) {

@@ -1,4 +1,4 @@
-// The HTTP server itself: its limits, bytes that are no request, and how it stops.
+// The underlying HTTP server: its limits, its response to malformed requests, and its shutdown.
 
 import { createServer } from "node:http";
 import type { IncomingMessage, RequestListener, Server } from "node:http";
@@ -7,14 +7,14 @@ import { problemType } from "./problems.ts";
 
 const headerBytesMax = 16 * 1024;
 const headersMs = 10_000;
-/** How often slow requests are looked for. */
+/** How often the server checks for requests that have timed out. */
 const checkMs = 5_000;
-/** A whole payload on a slow line: half a megabyte a second. */
+/** Long enough for the largest payload at half a megabyte per second. */
 const requestMs = 20 * 60_000;
-/** Longer than any client keeps an idle connection, so that none is closed under a request. */
+/** Longer than any client's idle timeout, so the server never closes a connection as a request starts. */
 const keepAliveMs = 65_000;
 const connectionsMax = 4_096;
-/** Answers under way get this long when the master stops. */
+/** The grace period for responses in progress when the master stops. */
 const closeMs = 2_000;
 
 export function createHttpServer(listener: RequestListener): Server {
@@ -33,7 +33,7 @@ export function createHttpServer(listener: RequestListener): Server {
   return server;
 }
 
-/** Bytes that are no HTTP request. */
+/** Responds to bytes that are not a valid HTTP request. */
 export function clientErrorHandler(
   error: NodeJS.ErrnoException,
   socket: IncomingMessage["socket"],
@@ -65,7 +65,7 @@ export function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {
     const idle = setInterval(() => server.closeIdleConnections(), 20);
     const late = setTimeout(() => server.closeAllConnections(), closeMs);
-    // A server that never listened says so, and is closed all the same.
+    // A server that never listened reports an error here, which is harmless.
     server.close(() => {
       clearInterval(idle);
       clearTimeout(late);

@@ -1,10 +1,10 @@
-// Waiting for the end of a job, in the words of the hub.
+// Long polling: holds a request until its job ends.
 
 import type { ServerResponse } from "node:http";
 import type { HubListener } from "../hub.ts";
 import type { ApiContext } from "./handlers.ts";
 
-/** Why a wait is over; `gone`: nobody waits for the answer any more. */
+/** How a wait finished: the job "ended", the wait is "over" without that, or the client is "gone". */
 export type WaitEnd = "ended" | "over" | "gone";
 
 export interface JobWait {
@@ -15,8 +15,8 @@ export interface JobWait {
 }
 
 /**
- * Listens from now on, and calls `done` once. Whoever needs the job's end must look whether it had ended before
- * this was called. Returns a function that ends the wait without a call.
+ * Listens from now on and calls `done` once. The caller must check whether the job has already ended. Returns
+ * a function that cancels the wait without calling `done`.
  */
 export function awaitEnd(
   context: ApiContext,
@@ -39,7 +39,7 @@ export function awaitEnd(
   const unlisten = context.master.hub.listen(wait.job, {
     ...(onBlock && { onBlock }),
     onEnd: () => finish("ended"),
-    // It may have ended: whoever asks again is told.
+    // The job may have ended in the missed batches. The next read finds out.
     onMissed: () => finish("over"),
   });
   const leave = context.open.add(() => finish("over"));

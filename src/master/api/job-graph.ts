@@ -1,4 +1,4 @@
-// GET …/graph: the jobs that hang together with one, by who waits for whom.
+// GET /v1/jobs/:job/graph: the jobs that are connected to this one by dependencies.
 
 import { unended } from "../../core/commands/end-job.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -19,12 +19,12 @@ export async function graph(context: ApiContext, call: Call<"graph">): Promise<J
     context,
     number,
     (job, state) => around(state, job),
-    // What has left the state is shown alone: those it waited for are gone with it.
+    // A retired job is shown alone, because its dependencies have left the state too.
     (row) => ({ nodes: [nodeOfView(viewOfRow(row))], edges: [], partial: null }),
   );
 }
 
-/** All that can be reached over edges in either direction, nearest first. */
+/** Walks the edges breadth-first, in both directions. */
 function around(state: State, start: Job): JobGraphView {
   const waiting = waitingFor(state);
   const found = new Map<number, Job>([[start.number, start]]);
@@ -47,7 +47,7 @@ function around(state: State, start: Job): JobGraphView {
   return { nodes, edges: edges.filter(({ from }) => shown.has(from)), partial };
 }
 
-/** By the id of the job waited for. An ended job has no dependents any more, but those still name it. */
+/** Maps each job's id to its dependents. It uses their specs, because an ended job drops its own list. */
 function waitingFor(state: State): Map<string, Job[]> {
   const waiting = new Map<string, Job[]>();
   for (const job of state.jobs.values()) {

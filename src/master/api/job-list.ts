@@ -1,5 +1,5 @@
-// GET /v1/jobs: jobs in the order of their numbers. The archive knows every job, and how those that ended did; whether
-// one that has not ended is open, waiting or running is known to the state alone.
+// GET /v1/jobs: jobs ordered by number. The archive has every job and the final state of those that ended.
+// Only the state knows whether an unfinished job is open, waiting or running.
 
 import type { Job, State } from "../../core/state.ts";
 import { holds, labelOf, labelPrefix } from "../../protocol/filter.ts";
@@ -45,7 +45,7 @@ export async function listJobs(
   return { items, total: found.total, nextCursor };
 }
 
-/** What terms on the state leave of all states, and the other terms. */
+/** Splits a filter into the states that it allows and its remaining terms. */
 function splitStates(
   all: readonly Term[],
   only: readonly JobView["state"][],
@@ -89,7 +89,7 @@ async function findJobs(
   return { items: both.slice(0, asked.limit), total: unfinished.total + ended.total };
 }
 
-/** What the state still has is shown as it is now. */
+/** Lists jobs from the archive. A job that is still in the state gets its current view. */
 async function archivedJobs(
   { master }: ApiContext,
   asked: Asked,

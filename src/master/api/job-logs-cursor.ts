@@ -1,5 +1,5 @@
-// Where a reader of a job's merged log stands. What came to each master is counted there, and read once: so nothing is
-// passed over that comes late, however old it is, and whichever master is asked next. No clock is in it.
+// The cursor of a job's merged log. It counts arrivals at each master and does not depend on a clock. So a
+// line that arrives late is never skipped, however old it is and whichever master is asked next.
 
 import { z } from "zod";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -18,7 +18,7 @@ const cursorSchema = z.object({ of: z.string(), ...standingShape });
 
 export const start: Standing = { from: {}, to: null, after: null };
 
-/** A cursor belongs to the query that it was given for. */
+/** `of` binds the cursor to its query. */
 export function cursorOf({ from, to, after }: Standing, of: string): string {
   return Buffer.from(JSON.stringify({ of, from, to, after })).toString("base64url");
 }

@@ -6,7 +6,7 @@ import { encodeLogRecord } from "../../protocol/log-record.ts";
 import { ApiWorld, settled } from "./api-world.fixture.ts";
 
 let world: ApiWorld;
-/** Another master, of which only the logs matter. */
+/** A second master, used only for its logs. */
 let other: ApiWorld;
 let job: string;
 
@@ -36,7 +36,7 @@ const piece = (text: string, { task = 0, from = 0, at = 1_000, flags = 0 }: Said
   bytes: text === "" ? Buffer.alloc(0) : stdout(text),
 });
 
-/** A worker pushes to these masters. */
+/** Pushes output to these masters, as a worker would. */
 function push(text: string, said: Said = {}, masters = [world, other]): Promise<void> {
   return pushBody(encodePiece(piece(text, said), crc32), masters);
 }

@@ -7,11 +7,11 @@ import { cursorOf, standingOf, start } from "./job-logs-cursor.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { pushPauseMs } from "./push-logs.ts";
 
-/** One answer looks through for so long, and says from where to go on. */
+/** A request searches for at most this long, then returns a cursor. */
 const lookMs = 2_000;
-/** What is printed is here by then, where workers need not pause between two pushes. */
+/** Output reaches a master within this time, plus the workers' pause between pushes. */
 const lateMs = 2_000;
-/** Parts that are missing; of others there is a count. */
+/** The most missing parts that are named. The rest are counted. */
 const namedMax = 3;
 
 export async function jobLogs(
@@ -37,7 +37,7 @@ export async function jobLogs(
   while (more && items.size < limit) {
     const ask = { job, ...at, since, grep, stream, limit: limit - items.size };
     const page = await master.keptLogs.lines(ask);
-    // Masters may have cut a log otherwise, and have a line at two places.
+    // Masters may have split a log differently, so the same line can appear twice.
     for (const line of page.lines) items.set(lineId(line.place), line);
     for (const address of page.silent) silent.add(address);
     for (const words of page.missing) missing.add(words);
@@ -67,7 +67,7 @@ function partialOf(silent: readonly string[], missing: readonly string[]): strin
   return words.join("; ");
 }
 
-/** Of a query, short. */
+/** A short hash that identifies a query. */
 function nameOf(job: string, grep: string, since: number, stream: string): string {
   let hash = 7;
   for (const char of `${job} ${since} ${stream} ${grep}`) {

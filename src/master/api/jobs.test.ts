@@ -233,13 +233,13 @@ describe("a retry", () => {
   });
 });
 
-/** The journal retires a finished job at once, as it would when there are many. */
+/** Makes the master retire a finished job now. */
 async function retire(job: string): Promise<void> {
   const { loop } = world.master;
   const number = loop.peek((state) => state.jobNumbers.get(job) ?? 0);
   loop.peek((state) => {
     const found = state.jobs.get(number);
-    // Long ago: the next turn finds it due.
+    // Backdate the job's end, so that the next turn retires it.
     if (found) found.endedTime = state.time - limits.finishedMs - 1;
   });
   loop.poke();

@@ -1,4 +1,4 @@
-// Jobs: parts and close of an open one, one, cancel.
+// The routes of a single job: GET /v1/jobs/:job, its cancel, and the parts and close of an open job.
 
 import type { PartInput } from "../../core/commands/submit.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -37,7 +37,7 @@ export async function part(context: ApiContext, call: Call<"part">): Promise<Ans
   }
 }
 
-/** A part of a job that has left the state: told from its inputs in the archive whether it is the same. */
+/** Handles a part sent again for a retired job, by comparing it with the archived inputs. */
 async function archivedPart(
   context: ApiContext,
   job: number,
@@ -72,7 +72,7 @@ export async function cancelJob(context: ApiContext, call: Call<"cancelJob">): P
   return seeJob(context, job, jobView, viewOfRow);
 }
 
-/** The view of a job that has ended so long ago that nothing can change it. */
+/** Returns the job's view if it is retired, in which case nothing can change it. */
 function leftTheState(context: ApiContext, job: number): Promise<JobView | undefined> {
   return seeJob<JobView | undefined>(context, job, () => undefined, viewOfRow);
 }
@@ -82,7 +82,7 @@ export async function job(context: ApiContext, call: Call<"job">): Promise<JobVi
   const ms = call.query.wait ?? 0;
   const see = () => seeJob(context, number, wholeJobView, wholeViewOfRow);
   if (ms === 0) return see();
-  // First listen, then look: an end in between is heard.
+  // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
   const over = new Promise<void>((resolve) => {
     const wait = { job: number, ms, response: call.reply.raw };

@@ -1,5 +1,5 @@
-// A key that comes with another body: which job it stands for, since when, and what is different now. Most often
-// somebody has changed the code between two runs of a program.
+// Explains a `key_reused` error: which job the key belongs to, when it was submitted, and what differs now.
+// The usual cause is that the code changed between two runs of a program.
 
 import type { SubmitRequest } from "../../core/commands/submit.ts";
 import type { Refusal } from "../../core/refusal.ts";
@@ -10,7 +10,7 @@ import type { ApiContext } from "./handlers.ts";
 import { specOfRow } from "./job-rows.ts";
 import { seeJob } from "./lookup.ts";
 
-/** The refusal of a submit, with all that is known of the job behind its key. */
+/** Turns a refused submit into an error, with details about the job that owns the key. */
 export async function refusalOf(
   context: ApiContext,
   { spec, key }: SubmitRequest,
@@ -23,7 +23,7 @@ export async function refusalOf(
     number,
     (job) => ({ id: job.id, spec: job.spec, created: job.createdWall }),
     (row) => ({ id: row.id, spec: specOfRow(row), created: row.created }),
-  ).catch(() => undefined); // It has left the archive too: the refusal stands without it.
+  ).catch(() => undefined); // The job has left the archive too, so there are no details.
   if (!known) return toError(refusal);
   const { code } = known.spec;
   const own = JSON.stringify(key.key.slice(spec.namespace.length + 1));

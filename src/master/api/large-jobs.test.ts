@@ -1,4 +1,4 @@
-// Lists of a job that has more tasks than one answer looks at: what they ask for stands behind a million that succeeded.
+// Lists for a job with more tasks than one request scans. The matches come after a million succeeded tasks.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { endTask } from "../../core/tasks.ts";

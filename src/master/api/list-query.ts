@@ -1,6 +1,6 @@
-// What a list is asked: its filter, and where it goes on. A cursor is opaque to clients, and bound to its query:
-// it holds a hash of resource, filter and order, the place, and the wall clock that durations count from, so that
-// "younger than 2 h" means the same on every page.
+// Filters and cursors for all lists. A cursor is opaque to clients and bound to its query. It holds a hash of
+// the resource, filter and order, the place to resume, and the time of the first page. That time makes
+// "younger than 2 h" mean the same on every page.
 
 import { hash } from "node:crypto";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -17,23 +17,23 @@ export interface ListQuery {
 
 export interface ListScope {
   readonly resource: FilterResource;
-  /** What the list is of, besides: a job, a worker. */
+  /** The job or worker that the list belongs to. */
   readonly of?: string | number;
   readonly wall: number;
-  /** What a place looks like. */
+  /** The pattern of a valid place in this list. */
   readonly place: RegExp;
 }
 
 export interface Listing {
   readonly terms: readonly Term[];
   readonly limit: number;
-  /** Where the page before ended. */
+  /** Where the previous page ended. */
   readonly place: string | undefined;
-  /** The cursor of a page that goes on from a place. */
+  /** Returns the cursor that resumes at a place. */
   readonly next: (place: string) => string;
 }
 
-/** @throws SkeinError `bad_request`: a filter that says nothing, a cursor of something else */
+/** @throws SkeinError `bad_request` for an invalid filter, or a cursor from another query */
 export function readListing(query: ListQuery, scope: ListScope): Listing {
   const { limit, cursor, filter, sort } = query;
   const { resource, of = "", wall } = scope;
@@ -79,7 +79,7 @@ export interface Page<Item> {
   readonly partial?: string;
 }
 
-/** A page of a list that is short enough to be looked at whole: of all that fit, in the order of their places. */
+/** Cuts a page from a short list. `fitting` holds all matching items, sorted by place. */
 export function pageOf<Item, View>(
   fitting: readonly Item[],
   listing: Listing,

@@ -1,4 +1,4 @@
-// What all lists have in common: filters, cursors that are bound to their query, fields, ETags, Prefer.
+// Features shared by all lists: filters, cursors bound to their query, fields, ETags and Prefer.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
@@ -66,7 +66,7 @@ interface Listed {
   readonly reason: string | null;
 }
 
-/** All tasks that fit, from as many pages as it takes; each page says how many they are. */
+/** Collects the matching tasks from all pages, and checks each page's total. */
 async function pagesOf(job: string, filter: string, limit: string): Promise<Listed[]> {
   const found: Listed[] = [];
   const totals = new Set<unknown>();

@@ -1,4 +1,4 @@
-// Tasks of a job in the state that fit a filter, in their order: a page of them, and how many there are.
+// Lists and counts the tasks of a job in the state that match a filter.
 
 import type { Job, State } from "../../core/state.ts";
 import type { TaskView } from "../../protocol/views.ts";
@@ -9,10 +9,10 @@ import { liveTaskView } from "./tasks.ts";
 
 export interface LiveTasks {
   readonly items: TaskView[];
-  /** All that fit before this one were given; undefined when these were the last. */
+  /** The task at which the next page starts. Undefined on the last page. */
   readonly next: number | undefined;
   readonly total: number;
-  /** What is to be said of the total. */
+  /** A note that the total is only a lower bound. */
   readonly partial: string | undefined;
 }
 

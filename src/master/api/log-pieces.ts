@@ -1,5 +1,5 @@
-// The bytes of a log as its worker sends them. A reader that is slower than its worker has the worker stop, and go on
-// from where the reader is.
+// Streams a log from its worker. If the reader falls behind, the transfer stops and resumes once the reader
+// has caught up.
 
 import type { ServerResponse } from "node:http";
 import { limits } from "../../protocol/limits.ts";
@@ -9,10 +9,10 @@ import type { ApiContext } from "./handlers.ts";
 
 export type ResponseEvents = Pick<ServerResponse, "on" | "off">;
 
-/** Where the bytes of a log go: a body, or a search in front of one. */
+/** The destination of a log's bytes: a response body, or a search in front of one. */
 export type LogBody = Pick<BodyStream, "begin" | "onStop" | "write">;
 
-/** The bytes of one log, in order, no more of them in memory than a reader may keep waiting. */
+/** Delivers one log in order, and pauses the worker once more than `readerBytesMax` is buffered. */
 export class LogPieces {
   readonly #context: ApiContext;
   readonly #ask: LogAsk;
@@ -33,22 +33,22 @@ export class LogPieces {
     this.#follow();
   }
 
-  /** Whether the problem is that the worker is not here. */
+  /** Whether the transfer failed because the worker is not connected to this master. */
   get away(): boolean {
     return this.#away;
   }
 
-  /** What was taken ends here. */
+  /** The offset after the last byte received. */
   get next(): number {
     return this.#next;
   }
 
-  /** Resolves with the first word: a problem, or undefined when there is something to read or to wait for. */
+  /** Waits for the worker's first reply. Returns the problem, or undefined if the log can be read. */
   async begun(response: ResponseEvents): Promise<string | undefined> {
     if (this.#pieces.length > 0 || this.#ended) return this.#problem;
     const gone = () => this.#end("its reader has gone");
     response.on("close", gone);
-    // A followed log of an attempt that prints nothing has no first word: do not wait for it.
+    // A followed attempt that prints nothing sends no first reply, so the wait needs a timeout.
     const timer = this.#ask.follow ? setTimeout(() => this.#wake(), firstWordMs) : undefined;
     await this.#news();
     clearTimeout(timer);
@@ -56,7 +56,7 @@ export class LogPieces {
     return this.#pieces.length > 0 ? undefined : this.#problem;
   }
 
-  /** Resolves with why it is not whole, or nothing. */
+  /** Copies the log to `body`. Returns the reason if the copy is incomplete. */
   async copy(body: LogBody): Promise<string | undefined> {
     body.onStop(() => this.#end("its reader has gone"));
     for (;;) {

@@ -1,5 +1,5 @@
-// What of a log a reader wants: lines of one stream, that contain a text, since a time, the last ones. Takes records, gives
-// records of lines (kinds 5 and 6 of protocol/log-record.ts), each with the position from which a search goes on.
+// Filters a log by stream, text, time or tail length. It takes log records and writes one record per line
+// (kinds 5 and 6 in protocol/log-record.ts), each with the position at which a search can resume.
 
 import type { FoundRecord } from "../../protocol/log-record.ts";
 import { encodeLogMissing, encodeLogPicked, LogRecordReader } from "../../protocol/log-record.ts";
@@ -11,13 +11,13 @@ export interface LogWish {
   readonly stream: "stdout" | "stderr" | "both";
   readonly grep: string;
   readonly since: number;
-  /** Undefined: all of them. */
+  /** The number of last lines to send. Undefined means all lines. */
   readonly tail: number | undefined;
 }
 
-/** What the last lines may come to. */
+/** The memory limit for the tail. */
 const tailBytesMax = 8 * 1024 * 1024;
-/** So much is looked through before others have their turn. */
+/** The search yields to other work after this many bytes. */
 const turnBytes = 1024 * 1024;
 
 export class LogSearch implements LogBody {
@@ -28,7 +28,7 @@ export class LogSearch implements LogBody {
   readonly #cutter = new LineCutter();
   readonly #kept: Line[] = [];
   #keptBytes = 0;
-  /** Lines that the bound of memory took from the tail. */
+  /** The number of lines dropped from the tail because of its memory limit. */
   #lost = 0;
   #collecting: boolean;
   #sinceTurn = 0;
@@ -59,10 +59,10 @@ export class LogSearch implements LogBody {
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** What was there when the reader came has been seen: the last lines of it are known, and what follows is live. */
+  /** Sends the tail, once the existing log has been read. Later lines are sent as they arrive. */
   async caughtUp(): Promise<void> {
     if (!this.#collecting) return;
-    // A line that has no end yet is one of the last: it comes when it has.
+    // An unfinished line counts toward the tail and is sent when it is complete.
     const { stream, tail = 0 } = this.#wish;
     const halves = this.#cutter.openStreams.filter((one) => stream === "both" || one === stream);
     while (this.#kept.length > Math.max(0, tail - halves.length)) this.#dropFirst();

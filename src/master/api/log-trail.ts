@@ -1,10 +1,10 @@
-// One log for one reader, from whoever has it (docs/logs.md): this master's copy if it is whole; else the worker; else
-// this master's copy as far as it goes, or another master's. What nobody has is said.
+// Gets one log to one reader from the best source (docs/logs.md). In order of preference, the sources are
+// this master's complete copy, the worker, this master's partial copy, and the other masters' copies.
 //
-//   LT1  A position is sent once. A part that is missing is a record that says so, and where the log goes on.
-//   LT2  A log whose worker may still come, and have more, is cut and not ended: its reader asks again.
-//   LT3  A log that looks whole may have lost its end in a power cut, on every disk. The recorded end of the attempt says
-//        how much was printed.
+// - Each position is sent once. A gap becomes a record that reports it and gives the next position.
+// - If the worker may return with more output, the response is aborted, not ended, so the reader retries.
+// - A log that looks complete may have lost its end on every disk in a power failure. The attempt's recorded
+//   end holds the number of bytes printed, which reveals the loss.
 
 import type { SkeinError } from "../../protocol/errors.ts";
 import { encodeLogMissing, LogRecordReader } from "../../protocol/log-record.ts";
@@ -17,11 +17,11 @@ import { LogPieces } from "./log-pieces.ts";
 export interface Ran {
   readonly job: string;
   readonly attempt: number;
-  /** Its id; "" when nobody knows it any more. */
+  /** The worker's id, or "" if it is no longer known. */
   readonly worker: string;
-  /** It has not ended, as far as is known here. */
+  /** Whether the attempt is still assigned, as far as this master knows. */
   readonly live: boolean;
-  /** So many bytes it printed, by its recorded end; 0 when that is not known. */
+  /** The number of bytes printed, according to the attempt's recorded end. 0 if unknown. */
   readonly printed: number;
 }
 
@@ -30,11 +30,11 @@ export interface TrailOptions {
   readonly task: number;
   readonly from: number;
   readonly follow: boolean;
-  /** The worker's number; undefined when it is unknown here. */
+  /** The worker's number, if this master knows the worker. */
   readonly worker: number | undefined;
-  /** Whether the worker may come back: it is not lost. */
+  /** Whether the worker may reconnect, that is, it is neither lost nor gone. */
   readonly mayCome: () => Promise<boolean>;
-  /** There is nothing at all, and why. */
+  /** Creates the error for a log that no source has. */
   readonly nothing: (why: string, away: boolean) => Promise<SkeinError>;
 }
 
@@ -43,16 +43,16 @@ export class LogTrail {
   readonly #o: TrailOptions;
   readonly #silent = new Set<string>();
   #position: number;
-  /** The worker sends it. */
+  /** Set if the log comes from the worker. */
   #pieces: LogPieces | undefined;
   #first: LogBytes | null = null;
-  /** Of what was sent. */
+  /** Tracks record boundaries in the bytes sent. */
   readonly #records = new LogRecordReader();
-  /** Bytes that the attempt printed, of what was sent. */
+  /** The number of output bytes sent, without record framing. */
   #shown = 0;
   #saidMissing = false;
   #away = false;
-  /** Why the worker does not. */
+  /** Why the worker cannot send the log. */
   #why = "";
 
   constructor(context: ApiContext, options: TrailOptions) {
@@ -61,7 +61,7 @@ export class LogTrail {
     this.#position = options.from;
   }
 
-  /** Finds where the first bytes are. Resolves with what is known to be missing. @throws SkeinError when there is no log */
+  /** Finds the first source. Returns a note on any known gap. @throws SkeinError if there is no log */
   async begin(response: ResponseEvents): Promise<string | undefined> {
     if (await this.#ownWhole()) return undefined;
     const { from, worker, ran } = this.#o;
@@ -77,11 +77,11 @@ export class LogTrail {
       this.#away = pieces.away;
     }
     const { master } = this.#context;
-    // A leader may have the worker that this one has not.
+    // The leader may be connected to the worker even though this standby is not.
     if (ran.live && this.#away && !master.loop.leads) throw await this.#nothing();
     this.#first = await this.#next();
     if (!this.#first) {
-      // Its reader has what came before; only the end is not there.
+      // A resuming reader already has the earlier bytes, so only the end is missing.
       if (from === 0 || (await this.#o.mayCome())) throw await this.#nothing();
       return this.#endWords();
     }
@@ -90,12 +90,12 @@ export class LogTrail {
     return end === null ? this.#endWords() : undefined;
   }
 
-  /** Sent up to here. */
+  /** The offset after the last byte sent. */
   get position(): number {
     return this.#position;
   }
 
-  /** Resolves with true when the log is whole, or what is missing was said; else the reader is to be cut. */
+  /** Returns true if everything was sent or reported as missing. Otherwise the caller aborts the response. */
   async copy(to: LogBody): Promise<boolean> {
     const body = this.#watched(to);
     const isDone = await this.#copyAll(body);
@@ -103,7 +103,7 @@ export class LogTrail {
     return isDone;
   }
 
-  /** LT3. A reader that comes for the rest alone has seen how much there was before. */
+  /** Reports output lost in a power failure. The count works only if the log was read from its start. */
   async #sayLost(body: LogBody): Promise<void> {
     const { from, ran } = this.#o;
     const lost = ran.printed - this.#shown;
@@ -128,7 +128,7 @@ export class LogTrail {
     return true;
   }
 
-  /** Within a record nothing else can be said: the reader is cut, and asks from where that record begins. */
+  /** Tracks the records sent. A gap inside a record cannot be reported, so that reader must reconnect. */
   #watched(body: LogBody): LogBody {
     return {
       begin: () => body.begin(),

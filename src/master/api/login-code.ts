@@ -1,4 +1,4 @@
-// A one-time code for a browser (login.ts W1): whoever has the token may make one.
+// Creates a one-time login code for a browser (login.ts). The request needs the token.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -10,12 +10,12 @@ export async function loginCode(
 ): Promise<Answer<"loginCode">> {
   const { authorization, host = "" } = request.headers;
   if (!authorization) {
-    const message = "A browser's session makes no login codes (W5).";
+    const message = "A browser session cannot create login codes.";
     throw new SkeinError("unauthorized", message, { hint: "Run `skein ui`, which has the token." });
   }
   const code = login.newCode();
   reply.header("cache-control", "no-store");
   const expires = new Date(clock.wall() + limits.loginCodeMs).toISOString();
-  // The host by which this master was reached now is one by which it can be reached.
+  // Use the request's own host, which is known to reach this master.
   return { code, url: `http://${host}/login#${code}`, expires };
 }

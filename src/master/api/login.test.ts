@@ -1,4 +1,4 @@
-// The ways into the dashboard, attacked: a door is as good as what it keeps out.
+// Dashboard login, and the attacks that it must withstand.
 
 import { mkdtemp, mkdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -116,7 +116,7 @@ describe("a session", () => {
   test("opens the API by cookie and page key together, and by neither alone", async () => {
     const { cookie, "skein-page": key } = await session();
     expect(await knock({ cookie, "skein-page": key })).toBe(200);
-    // What another program on another port of this host is sent by the browser, and could use as it likes:
+    // The browser sends the cookie to every port of this host, so it must be useless alone.
     expect(await knock({ cookie })).toBe(401);
     expect(await knock({ "skein-page": key })).toBe(401);
     const second = await session();
@@ -208,7 +208,7 @@ describe("the dashboard of another master", () => {
     });
     expect([status, answered["access-control-allow-origin"]]).toEqual([200, other]);
     expect(answered["access-control-allow-credentials"]).toBe("true");
-    // Of the coding too, which nothing of this may hide.
+    // CORS must not overwrite the Vary entry for compression.
     expect(answered["vary"]).toBe("origin, accept-encoding");
   });
 

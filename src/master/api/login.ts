@@ -1,17 +1,17 @@
-// A person in a browser: a one-time code becomes a session, which every master of the cluster knows.
+// Browser login: exchanges a one-time code for a session that every master of the cluster accepts.
 //
-//   W1. A code is 24 random bytes, known to the master that made it alone, kept as a hash, good for one use within
-//       `loginCodeMs`. It travels in the fragment of an address: no request line, log or Referer has it.
-//   W2. A session is a cookie and a page key. Both are HMACs by the cluster's token over when the session ends
-//       and a nonce, so that any master checks them and none keeps a list. They are compared in constant time.
-//   W3. The cookie alone opens nothing. Cookies do not tell ports apart: whatever else listens on this host is
-//       sent it by the browser. The page key lies in the page's own storage, which belongs to one port, and comes in
-//       a header, which no form and no image can send and no foreign page may.
-//   W4. The cookie is HttpOnly, SameSite=Strict and named after the cluster, so that the clusters of one host do not
-//       log each other out. Of several cookies of that name any that is good counts: another program
-//       on this host can add one, and cannot lock anybody out with it.
-//   W5. A session makes no codes and opens no sockets: who has only a browser cannot prolong it. It ends by its
-//       time, by `POST /v1/logout` (in that browser), or with the token.
+// - A code is 24 random bytes, valid once within `loginCodeMs`. Only the master that made it knows it, as a
+//   hash. It travels in a URL fragment, so it never appears in a request line, a log or a Referer.
+// - A session is a cookie plus a page key. Both are HMACs of the expiry and a nonce, keyed by the cluster's
+//   token, so any master can verify them without keeping a list. They are compared in constant time.
+// - The cookie alone grants nothing, because a browser sends it to every port of this host. The page key is
+//   kept in the page's storage, which belongs to one port. It travels in a header that forms, images and
+//   foreign pages cannot send.
+// - The cookie is HttpOnly and SameSite=Strict. It is named after the cluster, so clusters on one host do not
+//   log each other out. Any valid cookie of that name is accepted, so another program on this host cannot
+//   lock the user out by planting one.
+// - A session cannot create codes or open sockets, so a browser cannot extend it. It ends when it expires, on
+//   `POST /v1/logout` (in that browser), or when the token changes.
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -41,7 +41,7 @@ export class Login {
   readonly #token: string;
   readonly #clock: Clock;
   readonly #cookieName: string;
-  /** When each code ends on the monotonic clock, by its hash. */
+  /** Each code's expiry on the monotonic clock, by the code's hash. */
   readonly #codes = new Map<string, number>();
 
   constructor({ token, clock }: LoginOptions) {
@@ -60,10 +60,10 @@ export class Login {
     return code;
   }
 
-  /** Uses a code up; undefined when it was none, or none any more. */
+  /** Redeems a code. Returns undefined if it is unknown, used or expired. */
   open(code: string): Session | undefined {
     this.#forgetOld();
-    // The look-up is by hash: how long it takes says nothing of a code.
+    // The lookup is by hash, so its timing reveals nothing about a code.
     if (!this.#codes.delete(hashOf(code))) return undefined;
     const expires = this.#clock.wall() + limits.loginMs;
     const body = `${expires.toString(36)}.${randomBytes(16).toString("base64url")}`;
@@ -71,7 +71,7 @@ export class Login {
     return { cookie: this.#cookie(value, limits.loginMs), key: this.#key(body), expires };
   }
 
-  /** Whether cookie and page key belong to one session that has not ended (W2, W3). */
+  /** Whether the cookie and the page key belong to the same unexpired session. */
   isOpen({ headers }: Pick<IncomingMessage, "headers">): boolean {
     const { cookie = "", [pageKeyHeader]: key } = headers;
     if (typeof key !== "string") return false;
@@ -91,7 +91,7 @@ export class Login {
     return isOurs && isItsPage && Number.parseInt(expires, 36) > this.#clock.wall();
   }
 
-  /** Answers `POST /v1/login` and `POST /v1/logout`, which need no session; false for everything else. */
+  /** Serves `POST /v1/login` and `POST /v1/logout`, which need no session. Otherwise returns false. */
   serve(request: IncomingMessage, response: ServerResponse, instance: () => string): boolean {
     const { method, url } = request;
     if (method !== "POST" || (url !== loginPath && url !== logoutPath)) return false;
@@ -148,7 +148,7 @@ function hashOf(code: string): string {
   return createHash("sha256").update(code).digest("hex");
 }
 
-/** In constant time; lengths are no secret. */
+/** Compares in constant time. Lengths are not secret. */
 function isEqual(given: string, right: string): boolean {
   const [a, b] = [Buffer.from(given), Buffer.from(right)];
   return a.length === b.length && timingSafeEqual(a, b);
@@ -167,7 +167,7 @@ function codeIn(text: string): string | undefined {
 async function readBody(request: IncomingMessage): Promise<string> {
   const pieces: Buffer[] = [];
   let size = 0;
-  // A request without an encoding gives buffers.
+  // A request without an encoding yields buffers.
   for await (const piece of request as AsyncIterable<Buffer>) {
     size += piece.length;
     if (size > bodyBytesMax) throw new SkeinError("too_large", "This is no login code.");

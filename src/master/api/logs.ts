@@ -1,4 +1,5 @@
-// GET …/logs: what an attempt printed, from whoever has it (log-trail.ts), or what of it is looked for (log-search.ts).
+// GET /v1/jobs/:job/tasks/:task/logs: the output of one attempt. log-trail.ts finds the bytes, and
+// log-search.ts filters them.
 
 import { attemptOf, stateOf, workerOf } from "../../core/columns.ts";
 import type { State } from "../../core/state.ts";
@@ -26,7 +27,7 @@ export async function logs(context: ApiContext, call: Call<"logs">): Promise<Ans
   const mayCome = () => look(context.master, (state) => isComing(state, worker));
   const trail = (from: number, follow: boolean) => {
     const nothing = async (why: string, away: boolean) => {
-      // After an election workers come one by one, and one that fell silent may still come back.
+      // Workers reconnect one by one after an election, and a silent worker may still return.
       const waits = away && context.master.loop.leads && (await mayCome());
       if (waits) return new SkeinError("worker_away", sentence(why));
       return notThere(context, ran, params.task, why);
@@ -42,7 +43,7 @@ export async function logs(context: ApiContext, call: Call<"logs">): Promise<Ans
     });
   };
   const follow = query.follow === "1";
-  // The last lines are known when all is read that is there; only then what comes is followed.
+  // The tail is known only after the existing log has been read, so following starts after that.
   const first = trail(query.from, follow && tail === undefined);
   const lacks = await first.begin(reply.raw);
   const type = "application/octet-stream";
@@ -66,7 +67,7 @@ export async function logs(context: ApiContext, call: Call<"logs">): Promise<Ans
   });
 }
 
-/** What is not whole must not look so: the reader's connection is cut, and it can go on from there. */
+/** Aborts an incomplete response, so that the reader notices and resumes. */
 function cutUnless(body: BodyStream, whole: boolean): void {
   if (!whole) body.stop();
 }

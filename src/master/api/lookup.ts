@@ -1,5 +1,4 @@
-// Which job a reference names: its id, or the beginning of one that only one job has. Jobs in the state come
-// first, retired ones are found in the archive.
+// Finds a job by its id or a unique prefix, first in the state and then in the archive.
 
 import type { Job, State } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -11,7 +10,7 @@ import type { ApiContext } from "./handlers.ts";
 const idLength = 16;
 const matchesMax = archiveLimits.jobsMatchedMax;
 
-/** The number of the one job meant. */
+/** Returns the job's number. The lookup also counts as a sign of life from the job's client. */
 export async function findJob(context: ApiContext, ref: string): Promise<number> {
   const number = await numberOf(context, ref);
   context.watch.touch(number);
@@ -48,7 +47,7 @@ function matchesIn(state: State, ref: string): Map<string, number> {
   return found;
 }
 
-/** What `see` says of a job in the state, or `seeRow` of one that has left it. */
+/** Calls `see` if the job is in the state, and otherwise `seeRow` with its archived row. */
 export async function seeJob<T>(
   context: ApiContext,
   number: number,
@@ -66,7 +65,7 @@ export async function seeJob<T>(
   return seeRow(row);
 }
 
-/** What this master's archive lost is said to be gone: not to be unfinished, and never to come (A6). */
+/** Throws `archive_gone` if this master's archive lacks the job, whose results would never arrive. */
 export async function checkArchived({ master }: ApiContext, job: number): Promise<void> {
   const { lacks } = master.archive;
   if (lacks.length === 0 || (await master.archive.job(job)).length > 0) return;
@@ -74,7 +73,7 @@ export async function checkArchived({ master }: ApiContext, job: number): Promis
   throw new SkeinError("archive_gone", text);
 }
 
-/** Said of what is read from an archive that was not there from the beginning. */
+/** Returns the `partial` note for reads from an archive that lacks some batches. */
 export function lackingPart({ lacks }: Pick<Archive, "lacks">): string | undefined {
   if (lacks.length === 0) return undefined;
   return `This master's archive lacks what was recorded in batches ${rangesText(lacks)}.`;

@@ -1,5 +1,4 @@
-// What is asked of many things at once, or of one from all sides: bulk changes, attempts, tasks of all jobs, one
-// worker, one queue.
+// Bulk changes, attempt lists, tasks across jobs, and the details of one worker or queue.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
@@ -110,7 +109,7 @@ describe("attempts", () => {
       "1.2 assigned",
       "3.1 assigned",
       "2.1 failed",
-      // Of one batch.
+      // These ended in the same batch.
       "0.1 succeeded",
       "1.1 failed",
     ]);

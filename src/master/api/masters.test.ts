@@ -30,7 +30,7 @@ beforeEach(() => {
   world.others.stepsDown.length = 0;
 });
 
-/** As if another master led, in the eyes of this one. */
+/** Runs `then` while this master believes that another one leads. */
 async function whileAnotherLeads<T>(then: () => Promise<T>): Promise<T> {
   const { loop } = world.master;
   const own = loop.peek((state) => state.leader);
@@ -148,7 +148,7 @@ describe("POST /v1/masters/step-down", () => {
   });
 });
 
-describe("a read (L5)", () => {
+describe("a read", () => {
   const reads = ["/v1/status", "/v1/jobs", "/v1/nothing", "/v1/payloads/" + "0".repeat(64)];
   test.each(reads)("%s says what its answer rests on", async (path) => {
     const { headers } = await world.get(path);
@@ -195,7 +195,7 @@ describe("a read (L5)", () => {
     let asked = 0;
     let holds = true;
     const held: (() => void)[] = [];
-    // Others than reads may ask too: each gets its own answer.
+    // Callers other than reads may ask for the head too, so each call gets its own response.
     journal.head = () => {
       asked++;
       return new Promise((resolve) => {
@@ -215,7 +215,7 @@ describe("a read (L5)", () => {
       for (let i = 0; i < 20; i++) all.push(ask());
       await expect.poll(() => arrived, patient).toBeGreaterThanOrEqual(21);
       await settled(50);
-      // All wait by now; one that is slower than that costs one more question.
+      // All reads should be waiting by now. A slower one costs one more call.
       holds = false;
       for (const answer of held) answer();
       expect(new Set(await Promise.all(all))).toEqual(new Set([503]));

@@ -1,4 +1,4 @@
-// Masters: who leads, who stands by and how far behind, and giving the lead away.
+// The routes under /v1/masters: the list of masters with their roles and lag, and step-down.
 
 import type { State } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -18,7 +18,7 @@ export async function masters({ master }: ApiContext): Promise<Answer<"masters">
   }));
 }
 
-/** All that ever joined, by id, as this master sees them: only the leader knows who stands by. */
+/** Lists every master that ever joined, sorted by id. Only the leader knows which ones are standing by. */
 export function mastersIn(master: Master, state: State): MasterView[] {
   const standbys = new Map(master.peers.live().map((standby) => [standby.id, standby]));
   const known = new Map(state.masters);
@@ -73,7 +73,7 @@ export async function stepDown(
 ): Promise<Answer<"stepDown">> {
   const { loop, identity } = master;
   if (!loop.leads) {
-    // Whoever asks again, because the answer was lost, is told that it is done.
+    // A client that retries after a lost response learns that the step-down is done.
     const { term, leader } = await look(master, (state) => state);
     if (body.term === undefined || body.term >= term || !leader) throw notLeading(master);
     return { id: leader.id, term: body.term, to: body.to ?? null, done: true };

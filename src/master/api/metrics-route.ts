@@ -1,5 +1,5 @@
-// GET /metrics: what Prometheus scrapes. In no table and no OpenAPI: its format is Prometheus's own. It needs the
-// token (bearer_token_file), as everything does that tells of the cluster.
+// GET /metrics, for Prometheus. It has its own format, so it is not in the route table or the OpenAPI
+// document. Like all cluster data, it needs the token (bearer_token_file).
 
 import type { FastifyInstance } from "fastify";
 import { Registry } from "../metrics/registry.ts";

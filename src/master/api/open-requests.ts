@@ -1,4 +1,4 @@
-// Requests that are answered late: streams and waits. When the master stops, each is told to come to an end.
+// Tracks streams and long polls, so that they can be ended when the master stops.
 
 export class OpenRequests {
   readonly #stops = new Set<() => void>();
@@ -8,7 +8,7 @@ export class OpenRequests {
     return this.#closing;
   }
 
-  /** `stop` is called once when the master stops; returns a function that takes it back. */
+  /** Calls `stop` once when the master stops. Returns a function that unregisters it. */
   add(stop: () => void): () => void {
     if (this.#closing) queueMicrotask(stop);
     else this.#stops.add(stop);

@@ -1,4 +1,4 @@
-// The document of this API, and the page made of it.
+// The OpenAPI document and the reference page.
 
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
@@ -9,7 +9,7 @@ import { openApi } from "./openapi.ts";
 describe("the OpenAPI document", () => {
   it("is valid OpenAPI 3.1, and has every route once", async () => {
     const document = openApi("1.2.3");
-    // The validator writes into what it is given.
+    // The validator modifies its argument.
     const { valid, errors } = await new Validator().validate(structuredClone(document));
     expect(errors ?? []).toEqual([]);
     expect(valid).toBe(true);

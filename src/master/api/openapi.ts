@@ -1,4 +1,4 @@
-// This API as OpenAPI 3.1, made from the very schemas that validate.
+// GET /v1/openapi.json: the OpenAPI 3.1 document, generated from the schemas that validate requests.
 
 import { z } from "zod";
 import { errorKinds } from "../../protocol/errors.ts";
@@ -12,7 +12,7 @@ type Json = Readonly<Record<string, unknown>>;
 
 export function openApi(version: string): Json {
   const paths: Record<string, Record<string, unknown>> = {};
-  // The keys of the table are its names.
+  // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
     const route: Route = routes[name];
     const path = route.path.replace(/\/:([a-z]+)/g, "/{$1}");
@@ -94,7 +94,7 @@ function hasTag({ method, answer }: Route): boolean {
   return method === "GET" && answer !== undefined;
 }
 
-/** What a number becomes says more than the text it is sent as; what a word becomes does not. */
+/** Prefers the parsed type, such as a number. Falls back to the input type if a transform hides it. */
 function parameterSchema(field: z.ZodType): Json {
   const schema = jsonSchema(field, "output");
   return Object.keys(schema).length > 0 ? schema : jsonSchema(field, "input");
@@ -157,7 +157,7 @@ function isText(type: string): boolean {
   return type.includes("json") || type.startsWith("text/");
 }
 
-/** What every answer rests on (L5). */
+/** The headers that show how fresh a response is. */
 const stampHeaders: Json = Object.fromEntries(
   Object.entries({
     "Skein-Term": "The term of the leader that this master has applied last",

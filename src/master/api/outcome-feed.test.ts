@@ -10,7 +10,7 @@ test("a block and the end that are recorded while the archive is read come in th
   const reading = new Promise<void>((resolve) => {
     asked = resolve;
   });
-  // An archive that is slow: it looked before the batch, and answers after it.
+  // A slow archive, which reads before the batch and responds after it.
   const archive = {
     job: async () => [],
     blocks: () =>
@@ -18,7 +18,7 @@ test("a block and the end that are recorded while the archive is read come in th
         answer = resolve;
         asked();
       }),
-  } as unknown as Archive; // only these two are asked
+  } as unknown as Archive; // the feed calls only these two
   const after = { index: 0, n: 0 };
   const master = { archive, hub };
   const feed = new OutcomeFeed({ master, job: 1, after, follow: true, onWait: () => {} });
@@ -42,7 +42,7 @@ test("what was recorded without a ring is found once the feed is told that it mi
     job: async () => ended,
     blocks: async (_job: number, after: { index: number }) =>
       recorded.filter(({ index }) => index > after.index),
-  } as unknown as Archive; // only these two are asked
+  } as unknown as Archive; // the feed calls only these two
   let waits = () => {};
   const waiting = new Promise<void>((resolve) => {
     waits = resolve;
@@ -57,7 +57,7 @@ test("what was recorded without a ring is found once the feed is told that it mi
   });
   const first = feed.next();
   await waiting;
-  // As when the master's state was built anew from the journal: nobody rang.
+  // The hub reports no blocks while the master rebuilds its state from the journal.
   recorded = [{ index: 7, n: 0, block }];
   ended = [{ state: "succeeded", endedIndex: 7 }];
   hub.missed();

@@ -1,6 +1,6 @@
-// Blocks of one job after a position: from the archive as fast as the reader takes them, then live from the hub
-// (E1). It listens before it reads, and what came meanwhile waits, up to a limit: past it all of it is dropped,
-// and the feed goes on from the archive. So no block is lost and none comes twice.
+// Yields a job's outcome blocks after a position: first from the archive at the reader's pace, then live from
+// the hub (E1). The feed subscribes before it reads, and buffers live blocks meanwhile. If the buffer
+// overflows, the feed drops it and returns to the archive. So every block is delivered once.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
@@ -10,7 +10,7 @@ import type { Master } from "../context.ts";
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }
   | { readonly kind: "end"; readonly at: Position; readonly state: FinalState }
-  /** All there is by now; only without `follow`. */
+  /** The feed has caught up and `follow` is off, or it was stopped. */
   | { readonly kind: "idle" };
 
 export interface FeedOptions {
@@ -18,7 +18,7 @@ export interface FeedOptions {
   readonly job: number;
   readonly after: Position;
   readonly follow: boolean;
-  /** Called before the feed waits for news. */
+  /** Called before the feed waits for more blocks. */
   readonly onWait: () => void;
 }
 
@@ -54,14 +54,14 @@ export class OutcomeFeed {
     });
   }
 
-  /** What comes next. After `stop` it is `idle`. */
+  /** Returns the next item, or `idle` after `stop`. */
   async next(): Promise<FeedItem> {
     while (!this.#stopped) {
       if (!this.#looked) await this.#lookForEnd();
       const behind = this.#behind;
       const blocks = behind ? await this.#readOn() : this.#live();
       if (blocks.length > 0) return { kind: "blocks", blocks };
-      // What was heard while the archive was read comes before the end that was heard with it.
+      // Blocks that were buffered during the archive read must be delivered before the job's end.
       if (behind || this.#behind) continue;
       if (this.#end) return { kind: "end", ...this.#end };
       if (!this.#o.follow) break;
@@ -80,17 +80,17 @@ export class OutcomeFeed {
     this.#wake();
   }
 
-  /** An end that was recorded before this feed listened; a later one is heard. */
+  /** Checks whether the job ended before this feed subscribed. The hub reports any later end. */
   async #lookForEnd(): Promise<void> {
     this.#looked = true;
     const [row] = await this.#o.master.archive.job(this.#o.job);
     if (!row || row.state === null || row.endedIndex === null) return;
-    // The archive keeps the batch, not the entry: nothing of the job comes after it in that batch.
+    // The archive records only the batch of the end. No entry of the job follows the end in that batch.
     const n = this.#at.index === row.endedIndex ? this.#at.n : 0;
     this.#end ??= { at: { index: row.endedIndex, n }, state: row.state };
   }
 
-  /** A page of the archive. When there is none, all that is missing has been heard. */
+  /** Reads a page from the archive. An empty page means that all later blocks come from the hub. */
   async #readOn(): Promise<readonly RecordedBlock[]> {
     if (this.#dropped) {
       this.#waiting = [];

@@ -1,4 +1,4 @@
-// An outcome as JSON for people and programs without the SDK. Values are put in as the text they are.
+// Renders outcomes as JSON for clients without the SDK. Values are inserted verbatim.
 
 import { endReason } from "../../protocol/model.ts";
 import type { EndReason, StoredPayload, TaskError } from "../../protocol/model.ts";
@@ -9,7 +9,7 @@ export function reasonOf(code: number): EndReason {
   return endReason(code & ~storedBit);
 }
 
-/** What a stored value names; undefined for one that is inline. */
+/** Returns the reference to a stored value, or undefined for an inline value. */
 export function storedOf({ code, value }: Pick<OutcomeItem, "code" | "value">) {
   return (code & storedBit) === 0 ? undefined : (decodeStored(value) satisfies StoredPayload);
 }
@@ -28,7 +28,7 @@ export function outcomeLine(item: OutcomeItem): string {
   return item.value.length === 0 ? `${known}}` : `${known},"value":${textOf(item.value)}}`;
 }
 
-/** The error of an outcome that is no success; its reason's words where it brought none. */
+/** Returns the error of an unsuccessful outcome. Falls back to the text of its end reason. */
 export function errorOf({ code, value }: Pick<OutcomeItem, "code" | "value">): TaskError {
   const error = value.length === 0 || (code & storedBit) !== 0 ? undefined : parsed(value);
   if (typeof error === "object" && error !== null && "message" in error) return error as TaskError;
@@ -36,7 +36,7 @@ export function errorOf({ code, value }: Pick<OutcomeItem, "code" | "value">): T
   return { name, message: text };
 }
 
-/** Values come from slots, which send JSON; one that is not is shown as the text it is. */
+/** Parses a value from a slot. Invalid JSON is returned as a string. */
 export function parsed(value: Uint8Array): unknown {
   const text = textOf(value);
   try {

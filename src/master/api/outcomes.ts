@@ -1,8 +1,9 @@
-// GET …/outcomes: how tasks ended, in the order recorded. Blocks go to an SDK as they were journaled; with
-// Accept: application/x-ndjson each outcome is a line:
+// GET /v1/jobs/:job/outcomes: task outcomes in the order recorded. The SDK gets the journal's blocks
+// verbatim. With Accept: application/x-ndjson, each outcome is one line:
 //
 //   {"task":3,"attempt":1,"state":"succeeded","reason":"succeeded","runMs":1.5,"value":…}
-//   or "error":{…} in place of "value"; or "stored":{hash,size,encoding} where the value is a payload.
+//
+// A failure has "error":{…} instead of "value", and a stored value has "stored":{hash,size,encoding}.
 
 import type { FastifyRequest } from "fastify";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -24,12 +25,12 @@ const pulseMs = 15_000;
 const linesType = "application/x-ndjson";
 const start = { index: 0, n: 0 };
 
-/** How a stream looks on the wire. */
+/** A wire format of the stream. */
 interface Format {
   readonly type: string;
   readonly blocks: (blocks: readonly RecordedBlock[]) => Uint8Array;
   readonly end: (end: Extract<FeedItem, { kind: "end" }>) => Uint8Array;
-  /** Undefined where nothing can be said that a reader would not take for an outcome. */
+  /** The heartbeat. Undefined if a reader would mistake any bytes for an outcome. */
   readonly pulse: Uint8Array | undefined;
 }
 
@@ -45,7 +46,7 @@ export async function outcomes(
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
   const follow = query.follow === "1";
-  // A follower that misses the end record asks another master, or this one again, from where it was.
+  // A clean end is safe: a follower that gets no end record resumes at any master.
   const options = { reply, type: format.type, whenStopped: "end" } as const;
   return stream(context, options, async (body) => {
     const { master } = context;
@@ -81,9 +82,9 @@ async function copy(feed: OutcomeFeed, format: Format, body: BodyStream): Promis
 }
 
 function beat(body: BodyStream, format: Format): void {
-  // Every write is of whole records, so a pulse falls between two.
+  // Every write holds whole records, so a heartbeat never splits one.
   if (!format.pulse || body.over || !body.quiet() || body.waiting > 0) return;
-  // A reader that goes just now is noticed by the write of the next record.
+  // If the reader has just disconnected, the next write notices.
   body.write(format.pulse)?.catch(() => {});
 }
 
@@ -94,7 +95,7 @@ const blockFormat: Format = {
   pulse: encodeRecord({ kind: "pulse" }),
 };
 
-/** A block record without the block, which follows as it is. */
+/** Encodes a block record's header. The block itself follows verbatim. */
 function blockHead({ index, n, block }: RecordedBlock): Uint8Array {
   const writer = new ByteWriter(32);
   writer.byte(1);
@@ -108,7 +109,7 @@ const lineFormat: Format = {
   type: linesType,
   blocks: (blocks) => Buffer.from(blocks.map(linesOf).join("")),
   end: () => new Uint8Array(0),
-  // Every line is JSON: an empty one would end many a reader.
+  // Every line must be JSON. An empty line would break many readers.
   pulse: undefined,
 };
 

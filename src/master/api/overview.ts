@@ -1,5 +1,4 @@
-// GET /v1/overview and /v1/series: what a dashboard's first page shows. One answer is made for all who look within half
-// a second: a thousand viewers cost what one does.
+// GET /v1/overview and /v1/series: the data for the dashboard's first screen.
 
 import { shownState } from "../../core/commands/worker.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -20,7 +19,7 @@ const sharedMs = 500;
 const workersMax = 1_000;
 const runningMax = 20;
 const failingMax = 5;
-/** Newest jobs that are looked at for these; in a long line others run, which workers know. */
+/** The number of newest jobs that are scanned. Older running jobs are found through their workers. */
 const jobsLooked = 10_000;
 
 interface Made {
@@ -28,7 +27,7 @@ interface Made {
   readonly text: JsonText;
 }
 
-/** Makes the answer anew when the last one is older than half a second. */
+/** Caches the overview for half a second, so a thousand viewers cost the same as one. */
 export class Overview {
   readonly #master: Master;
   readonly #clock: Clock;
@@ -44,7 +43,7 @@ export class Overview {
     return (await this.#make()).text;
   }
 
-  /** For streams: without what is a list. */
+  /** The overview without its lists, for the event stream. */
   async brief(): Promise<OverviewBrief> {
     const { workers, running: _r, failing: _f, attention: _a, ...rest } = (await this.#make()).view;
     return { ...rest, workers: { total: workers.total } };
@@ -59,7 +58,7 @@ export class Overview {
       (view) => ({ view, text: new JsonText(JSON.stringify(view)) }),
     );
     this.#made = made;
-    // Who asks next asks anew.
+    // Do not cache a failure.
     made.catch(() => (this.#made = undefined));
     return made;
   }
@@ -107,7 +106,7 @@ function workersOf(state: State): OverviewView["workers"] {
   return { total: all.length, items };
 }
 
-/** Jobs that run, of the newest and of all that workers have; and the newest in which something failed. */
+/** Finds the running jobs, and the newest jobs with failed tasks. */
 function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "failing"> {
   const newest = newestJobs(state);
   const onWorkers = [...state.workers.values()].flatMap(({ active }) =>
@@ -148,7 +147,7 @@ function failedIn({ counts }: Job["tasks"]): number {
   return counts[taskState.failed] ?? 0;
 }
 
-/** By the rate at which its tasks have ended so far; nobody knows how much an open job will have. */
+/** Extrapolates from the job's rate so far. An open job has no estimate, because its size is unknown. */
 function etaOf(job: Job, wall: number): number | null {
   const rest = unended(job);
   const done = job.tasks.count - rest;

@@ -1,5 +1,5 @@
-// Lines of inputs become parts as the core takes them: at most 256 KiB each, cut at line ends (K1). Lines are
-// counted and measured, and looked at no further (K2).
+// Splits input lines into parts of at most 256 KiB, at line ends (K1). Lines are counted and measured, but
+// never parsed.
 
 import { crc32 } from "node:zlib";
 import type { PartInput } from "../../core/commands/submit.ts";
@@ -15,7 +15,7 @@ interface Cut {
   readonly count: number;
 }
 
-/** `payloads` are what the lines name, booked with the first part. */
+/** `payloads` are the hashes that the lines refer to. They are recorded with the first part. */
 export function toParts(lines: Uint8Array, payloads: readonly string[]): PartInput[] {
   const whole = withLineEnd(lines);
   return cutLines(whole).map(({ from, to, count }, i) => {
@@ -24,7 +24,7 @@ export function toParts(lines: Uint8Array, payloads: readonly string[]): PartInp
   });
 }
 
-/** One part, as its client cut it. */
+/** Validates a part that the client has already cut. */
 export function toPart(lines: Uint8Array, payloads: readonly string[]): PartInput {
   const whole = withLineEnd(lines);
   const cuts = cutLines(whole);
@@ -50,7 +50,7 @@ function cutLines(bytes: Uint8Array): Cut[] {
   let start = 0;
   let count = 0;
   let task = 0;
-  // Byte by byte: on short lines this is several times as fast as a search for each line end.
+  // On short lines, a byte loop is several times faster than searching for each newline.
   for (let i = 0; i < bytes.length; i++) {
     if (bytes[i] !== newline) continue;
     checkLine(bytes, start, i, task);

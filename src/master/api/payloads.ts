@@ -1,4 +1,4 @@
-// Stored payloads: bytes in by their hash, bytes out, whole or a range.
+// PUT and GET /v1/payloads/:hash: uploads and downloads of stored payloads, with range support.
 
 import type { IncomingMessage } from "node:http";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -16,9 +16,9 @@ export async function putPayload(
   context: ApiContext,
   call: Call<"putPayload">,
 ): Promise<Answer<"putPayload">> {
-  // However full the disk is: results come this way too, and they are never refused (J7).
+  // Disk usage is not checked here: results also use this route, and they are never refused (J7).
   const { master } = context;
-  // What names it is decided by the leader, which must have it then.
+  // The leader must have a payload before it can write an entry that refers to it.
   if (!master.loop.leads) throw notLeading(master);
   const { hash } = call.params;
   const request = call.request.raw;
@@ -34,7 +34,7 @@ export async function putPayload(
   return { hash, size };
 }
 
-/** The body; leaving it early does not tear the connection, so that the answer still gets through. */
+/** Yields the body. Stopping early keeps the connection open, so an error response can still be sent. */
 async function* bodyOf(request: IncomingMessage): AsyncGenerator<Uint8Array> {
   for await (const chunk of request.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
 }
@@ -46,7 +46,7 @@ export async function payload(
   const { master } = context;
   const { request, reply } = call;
   const { hash } = call.params;
-  // Another master asks for what is on this disk: two that both lack it must not ask each other for ever.
+  // A peer is served only from this disk. Otherwise two masters that lack it would ask each other forever.
   const { payloads, copies } = master;
   const source = request.headers[fromPeerHeader] === undefined ? copies : payloads;
   const size = await source.size(hash);
@@ -70,7 +70,7 @@ export async function payload(
   const headers = {
     "content-length": end - start,
     "accept-ranges": "bytes",
-    // The bytes of a hash never change; they are anybody's, so a browser must not show them as a page.
+    // A hash's bytes never change. They are untrusted, so a browser must not render them.
     "cache-control": immutable,
     "content-disposition": "attachment",
     etag: tag,
@@ -89,23 +89,23 @@ export async function payload(
   const options = { reply, type, status: range ? 206 : 200, headers };
   return stream(context, options, async (body) => {
     body.onStop(() => read.stream.destroy());
-    // A stream without an encoding gives buffers.
+    // A stream without an encoding yields buffers.
     for await (const piece of read.stream) await body.write(piece as Buffer);
   });
 }
 
-/** Not every master has every payload (A1), but the leader has those that are named. */
+/** A standby may lack a payload, so it redirects to the leader, which has every payload in use. */
 function missing(master: Master, message: string): SkeinError {
   return master.loop.leads ? new SkeinError("not_found", message) : notLeading(master);
 }
 
 interface Range {
   readonly start: number;
-  /** One past the last. */
+  /** Exclusive. */
   readonly end: number;
 }
 
-/** One range of bytes (RFC 9110); what is no such range is ignored, as the standard asks. */
+/** Parses a single byte range. Anything else is ignored, as RFC 9110 specifies. */
 export function parseRange(
   header: string | undefined,
   size: number,

@@ -1,8 +1,8 @@
-// What masters read of each other's logs (docs/logs.md): from this master's own disk only.
+// The routes by which masters read each other's logs (docs/logs.md). They use only this master's disk.
 //
-//   GET /v1/peer/logs?ask=       bytes of a log from a position, or of what comes next behind a hole
-//   GET /v1/peer/log-lines?ask=  lines of a job, a page
-//   GET /v1/peer/given-log-lines?ask=  which of some lines a follower has had from here
+//   GET /v1/peer/logs?ask=             a log's bytes from a position, or the next bytes after a gap
+//   GET /v1/peer/log-lines?ask=        a page of a job's lines
+//   GET /v1/peer/given-log-lines?ask=  which of these lines a follower already got from this master
 
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";

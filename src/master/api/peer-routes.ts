@@ -1,11 +1,11 @@
-// What masters read of each other, beside the API of clients: files for one that starts anew (A6). Behind the same
-// door, in no table and no OpenAPI, since nobody else needs them.
+// The routes by which a new master copies another master's files (A6). They need the token. Clients do not
+// use them, so they are not in the route table or the OpenAPI document.
 //
-//   GET /v1/peer/snapshot       the newest that verifies; a range goes on where a copy was cut
-//   GET /v1/peer/archive        as of now, made for this answer
+//   GET /v1/peer/snapshot       the newest valid snapshot; a range resumes an interrupted copy
+//   GET /v1/peer/archive        a copy of the archive, made for this request
 //   GET /v1/peer/history        {"files": [{name, first, last, bytes}]}
-//   GET /v1/peer/history/:file  one of them
-//   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest batch that is durable here
+//   GET /v1/peer/history/:file  one of those files
+//   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
 
 import { createReadStream } from "node:fs";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -56,7 +56,7 @@ async function send(
       if (start === end) return;
       const source = createReadStream(file, { start, end: end - 1, highWaterMark: pieceBytes });
       body.onStop(() => source.destroy());
-      // A stream without an encoding gives buffers.
+      // A stream without an encoding yields buffers.
       for await (const piece of source) await body.write(piece as Buffer);
     });
   } finally {

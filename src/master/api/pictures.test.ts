@@ -29,7 +29,7 @@ async function sixTasks(): Promise<{ job: string; worker: number }> {
   const worker = await world.register("w1");
   const job = await world.submit([1, 2, 3, 4, 5, 6]);
   await expect.poll(() => world.assigned(worker, job).length).toBe(4);
-  // As long as they say that they ran: nothing runs before it was submitted.
+  // Wait for as long as the tasks claim to have run, so that none appears to start before the submit.
   const began = Date.now();
   await expect.poll(() => Date.now() - began).toBeGreaterThan(40);
   await world.report(worker, job, [

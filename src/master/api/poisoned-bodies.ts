@@ -1,5 +1,5 @@
-// Bodies at which the master stumbled: the same one is refused at the edge for a minute (L1), so that a client
-// that tries again does not make it stumble again.
+// Remembers request bodies that caused an internal error. The same body is refused for a minute (L1), so a
+// retrying client cannot make the master rebuild its state over and over.
 
 import { hash } from "node:crypto";
 import type { Clock } from "../../lib/clock.ts";
@@ -23,7 +23,7 @@ export class PoisonedBodies {
     throw new SkeinError("request_poisonous", "The master stumbled at this very request before.");
   }
 
-  /** Remembers the body if this is how the loop says that it stumbled. */
+  /** Remembers the body if `error` is an internal error. */
   note(body: Uint8Array, error: unknown): void {
     if (!(error instanceof SkeinError) || error.code !== "internal") return;
     const now = this.#clock.now();

@@ -1,12 +1,12 @@
-// Is it alive, may it be asked: GET /livez and /readyz, for whoever starts and stops masters. Answered before
-// routing, so that they say nothing of the cluster in their headers and need nothing but this process.
+// GET /livez and /readyz, for supervisors. They are served before routing, so they depend only on this
+// process and their headers reveal nothing about the cluster.
 //
-//   /livez    the process's loop turns: it answers
-//   /readyz   it leads or follows a leader, its state is fresh, its archive can be written, it is not leaving
+//   /livez    the event loop is running
+//   /readyz   the master leads or follows a leader, is up to date, can write its archive, and is not stopping
 //
-// The bare question, without a token, is answered by one word: whoever starts masters has none to ask with (door.ts,
-// rule 4). A token that it brings must be right, and then /readyz says what is wrong; with ?verbose, which needs it,
-// both say what was looked at.
+// A probe without a token gets a one-word response, because a supervisor usually has no token. If a token is
+// sent, it must be valid, and /readyz then lists the failed checks. With a token and ?verbose, both probes
+// list all checks.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { limits } from "../../protocol/limits.ts";
@@ -15,7 +15,7 @@ import { freshLeader } from "../leading/not-leading.ts";
 
 export interface Check {
   readonly name: string;
-  /** What is wrong; undefined: nothing is. */
+  /** Undefined if the check passed. */
   readonly trouble: string | undefined;
 }
 
@@ -27,7 +27,7 @@ export type AnswerProbe = (
   isKnown: boolean,
 ) => boolean;
 
-/** Answers the probes, of who is not known only the bare question; false for every other request. */
+/** Creates a handler that returns false for other requests. `isKnown` means that the caller is authenticated. */
 export function createProbes(master: Probed): AnswerProbe {
   return (request, response, isKnown) => {
     if (isKnown ? !isProbe(request) : !isBare(request)) return false;

@@ -1,5 +1,5 @@
-// Every error of the API leaves here: as a problem document (RFC 9457), with the request's id, never with a
-// stack. What nobody expected is logged under the same id.
+// Sends API errors as problem documents (RFC 9457), with the request's id and never with a stack trace.
+// Unexpected errors are logged under the same id.
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
@@ -20,12 +20,12 @@ export function sendProblem(reply: FastifyReply, error: SkeinError, status?: num
     reply
       .code(status ?? problem.status)
       .header("content-type", problemType)
-      // As bytes: to text Fastify would add a charset, which this type does not have.
+      // Send bytes. For a string, Fastify would add a charset, which this media type does not have.
       .send(Buffer.from(JSON.stringify(status === undefined ? problem : { ...problem, status })))
   );
 }
 
-/** On a response that is no longer Fastify's. */
+/** Sends a problem on a response that Fastify does not manage. */
 export function sendRawProblem(
   response: ServerResponse,
   error: SkeinError,
@@ -48,7 +48,7 @@ export function createErrorHandler(log: Log) {
       const { id: requestId, method, url } = request;
       log.error("a request failed", { requestId, method, url, error: known?.cause ?? error });
     }
-    // The sender's body may still be under way: what follows it on this connection would be misread.
+    // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
     sendProblem(reply, known ?? new SkeinError("internal", "The master could not do this."));
   };
@@ -59,7 +59,7 @@ function withInstance(error: SkeinError, instance: string): SkeinError {
   return new SkeinError(code, message, { ...details, hint, instance });
 }
 
-/** Fastify's own errors in our words. */
+/** Translates Fastify's errors. Returns undefined for an unexpected error. */
 function toSkeinError(error: unknown): SkeinError | undefined {
   if (error instanceof SkeinError) return error;
   if (!(error instanceof Error)) return undefined;
@@ -74,7 +74,7 @@ function toSkeinError(error: unknown): SkeinError | undefined {
   return new SkeinError("bad_request", error.message);
 }
 
-/** What a schema refused, field by field. */
+/** Turns a failed validation into an error that lists the invalid fields. */
 export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
   const fields = error.issues.slice(0, 20).map((issue) => ({
     pointer: issue.path.map((step) => `/${escaped(String(step))}`).join(""),
@@ -85,7 +85,7 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
   return new SkeinError(code, message, { fields });
 }
 
-/** As a step of a JSON pointer (RFC 6901). */
+/** Escapes a segment of a JSON pointer (RFC 6901). */
 function escaped(step: string): string {
   return step.replaceAll("~", "~0").replaceAll("/", "~1");
 }

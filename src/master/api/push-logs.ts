@@ -1,10 +1,10 @@
-// POST /v1/worker-logs: what attempts printed, from the worker that ran them (docs/logs.md).
+// POST /v1/worker-logs: receives the output of attempts from their worker (docs/logs.md).
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Answer, ApiContext, Call } from "./handlers.ts";
 
-/** With so many workers as there are they make at most 500 bodies a second. */
+/** Limits all workers together to 500 pushes per second. */
 const msPerWorker = 2;
 
 export async function pushLogs(
@@ -12,7 +12,7 @@ export async function pushLogs(
   { request }: Call<"pushLogs">,
 ): Promise<Answer<"pushLogs">> {
   const { store } = master.keptLogs;
-  // Long before submits are: a log is worth less than anything else here (J7).
+  // Logs are refused long before submits, because they are the least valuable data on the disk.
   const { share } = master.usage();
   if (share >= limits.refuseLogsAt) {
     const percent = Math.floor(share * 100);
@@ -27,7 +27,7 @@ export async function pushLogs(
   return { pieces, afterMs: pushPauseMs(master) };
 }
 
-/** Between two pushes of a worker. */
+/** How long a worker must wait between two pushes. */
 export function pushPauseMs({ loop }: ApiContext["master"]): number {
   return loop.peek((state) => state.workers.size) * msPerWorker;
 }
@@ -35,7 +35,7 @@ export function pushPauseMs({ loop }: ApiContext["master"]): number {
 async function bodyOf(request: AsyncIterable<unknown>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
-  // A stream without an encoding gives buffers.
+  // A stream without an encoding yields buffers.
   for await (const chunk of request as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
     if (bytes > limits.logPushBytesMax) {
@@ -44,6 +44,6 @@ async function bodyOf(request: AsyncIterable<unknown>): Promise<Uint8Array> {
     }
     chunks.push(chunk);
   }
-  // In memory of its own: it goes to another thread.
+  // Copy into an unshared buffer, because the bytes go to another thread.
   return new Uint8Array(Buffer.concat(chunks));
 }

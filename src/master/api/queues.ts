@@ -1,4 +1,4 @@
-// Queues: named lines that jobs wait in.
+// The routes under /v1/queues: list queues, show one, and change its settings.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { holds } from "../../protocol/filter.ts";
@@ -9,7 +9,7 @@ import { queueView } from "./views.ts";
 import type { Answer, ApiContext, Call } from "./handlers.ts";
 import { pageOf, readListing } from "./list-query.ts";
 
-/** By code units: the order must not depend on where the master runs. */
+/** Sorts by code unit, so that the order does not depend on the master's locale. */
 export async function queues(
   { master, clock }: ApiContext,
   { query }: Call<"queues">,
@@ -76,7 +76,7 @@ export async function setQueue(
   throw noSuchQueue(params.queue);
 }
 
-/** Without the fields that were not sent: they keep their values. */
+/** Omits the settings that were not sent, so that they keep their values. */
 function given(settings: {
   readonly [Key in keyof QueueSettings]?: number | undefined;
 }): Partial<QueueSettings> {

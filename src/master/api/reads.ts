@@ -1,12 +1,12 @@
-// Reads at any master (L5): what an answer rests on stands in its headers, and whoever asks may ask for more.
+// Read consistency at any master (L5). Headers show how fresh a response is, and a client can ask for more.
 //
-//     Skein-Term, Skein-Index   the term and the batch that this master has applied
-//     Skein-Age-Ms              how old its news may be, in ms; of a leader: since its last good append
-//     Skein-Position            that batch, named beyond doubt (src/core/elections.ts)
-//     ?atLeast=INDEX            answer when that batch is applied here: reads after own writes, at any master
-//     ?strong=true              only the leader answers, after the journal has said that it still leads
+//     Skein-Term, Skein-Index   the last term and batch that this master has applied
+//     Skein-Age-Ms              how stale its state may be; on a leader, the time since its last append
+//     Skein-Position            the full position of that batch
+//     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
+//     ?strong=true              only the leader responds, after the journal confirms that it still leads
 //
-// When that is so decides read-gate.ts; here is what HTTP makes of it.
+// `ReadGate` decides when a read may proceed. This file maps that to HTTP.
 
 import type { IncomingHttpHeaders } from "node:http";
 import { containsPosition, positionOf } from "../../core/elections.ts";
@@ -53,7 +53,7 @@ export class Reads {
     };
   }
 
-  /** Until the answer may be what was asked for. @throws SkeinError `stalled`, `not_leading` */
+  /** Waits until the state is as fresh as requested. @throws SkeinError `stalled`, `not_leading` */
   ready(wish: ReadQuery): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#gate.ready(wish, (not) => (not ? reject(this.#errorOf(not)) : resolve()));
@@ -61,8 +61,9 @@ export class Reads {
   }
 
   /**
-   * Whoever has seen what this journal does not contain is told so once: nothing that it asks for may be taken for what it
-   * means. @throws SkeinError `older_copy`, `stalled`, `not_leading`
+   * Refuses a client that has seen a batch that this journal does not contain. An older copy was restored in
+   * that case, so the request could be misinterpreted. @throws SkeinError `older_copy`, `stalled`,
+   * `not_leading`
    */
   async checkSeen({ headers }: { readonly headers: IncomingHttpHeaders }): Promise<void> {
     const seen = parsePositionText(headers[seenHeader]);
@@ -72,12 +73,12 @@ export class Reads {
     await this.#check(seen.index, isHere);
   }
 
-  /** A stream that is to go on behind a batch which never was would be silent for ever. Throws the same. */
+  /** Refuses to resume a stream after a nonexistent batch, where it would hang. Throws like `checkSeen`. */
   async checkReached(index: number): Promise<void> {
     await this.#check(index, () => index <= this.#master.loop.durableIndex);
   }
 
-  /** Only a leader can say that a batch never was: others may be behind, or may not lead yet. */
+  /** Only a confirmed leader can conclude that a batch does not exist. Any other master may just be behind. */
   async #check(index: number, isHere: () => boolean): Promise<void> {
     if (isHere()) return;
     const { loop, leadership } = this.#master;

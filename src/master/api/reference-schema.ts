@@ -1,4 +1,4 @@
-// A JSON schema as nested lists of names and types, for the reference page.
+// Renders a JSON schema as nested lists of names and types, for the reference page.
 
 export interface JsonSchema {
   readonly type?: string | readonly string[];
@@ -18,7 +18,7 @@ export interface JsonSchema {
   readonly oneOf?: readonly JsonSchema[];
 }
 
-/** Deeper than any of ours; a schema that names itself would not end. */
+/** Deeper than any of our schemas. The limit guards against a recursive schema. */
 const depthMax = 8;
 
 export function schemaHtml(schema: JsonSchema, depth = 0): string {
@@ -38,7 +38,7 @@ function fieldHtml(name: string, field: JsonSchema, of: JsonSchema, depth: numbe
   return `<li><code>${escape(name)}</code> ${type}${optional}${text}${schemaHtml(field, depth + 1)}</li>`;
 }
 
-/** The object that has fields: itself, what an array holds, or the one alternative that is one. */
+/** Finds the object schema with the fields: this schema, its items or values, or one of its alternatives. */
 function innerOf(schema: JsonSchema): JsonSchema {
   if (schema.properties) return schema;
   if (schema.items) return innerOf(schema.items);
@@ -67,7 +67,7 @@ export function typeText(schema: JsonSchema): string {
 }
 
 function rangeText({ minimum, maximum }: JsonSchema): string {
-  // What is only as large as numbers are says nothing.
+  // Omit bounds that are only the limits of a safe integer.
   const from = minimum !== undefined && minimum > Number.MIN_SAFE_INTEGER ? minimum : undefined;
   const to = maximum !== undefined && maximum < Number.MAX_SAFE_INTEGER ? maximum : undefined;
   if (from === undefined && to === undefined) return "";

@@ -1,4 +1,4 @@
-// How the reference page looks: light and dark as the reader's system is, without anything from elsewhere.
+// The style sheet of the reference page. It follows the system's color scheme and loads nothing external.
 
 export const referenceStyle = `
 :root{color-scheme:light dark;--bg:#fff;--fg:#1b1f24;--soft:#57606a;--line:#d8dee4;--code:#f3f5f7;--link:#0550ae;

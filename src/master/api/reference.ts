@@ -1,5 +1,5 @@
-// GET /v1/reference: the API as one page for people, made from the OpenAPI document by the templates below. It needs
-// nothing from anywhere else and runs no script: its policy forbids both.
+// GET /v1/reference: the API as one HTML page, generated from the OpenAPI document. Its content security
+// policy forbids scripts and external resources.
 
 import { hash } from "node:crypto";
 import { errorCauses } from "../../protocol/error-causes.ts";
@@ -48,7 +48,7 @@ const policy = [
   "frame-ancestors 'none'",
 ].join("; ");
 
-/** The handler of one version; the page is made when it is asked for first. */
+/** Creates the handler. The page is rendered on the first request. */
 export function reference(version: string): Handler<"reference"> {
   let page: string | undefined;
   return async (_context, { request, reply }) => {
@@ -63,7 +63,7 @@ export function reference(version: string): Handler<"reference"> {
 }
 
 export function referencePage(version: string): string {
-  // The document is made of the route table by openapi.ts, which has these shapes.
+  // The cast is safe: openapi.ts builds the document with these shapes.
   const { paths } = openApi(version) as {
     readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   };
@@ -183,7 +183,7 @@ function article({ method, path, operation }: Entry): string {
 ${parameterTable(parameters)}${bodies.join("")}${answers.join("")}</article>`;
 }
 
-/** Said once, above. */
+/** The About section describes these parameters once for all routes. */
 const common = new Set(["atLeast", "strong", "If-None-Match"]);
 
 function parameterTable(all: readonly Parameter[]): string {

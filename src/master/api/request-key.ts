@@ -1,4 +1,4 @@
-// Idempotency keys as they arrive (K8): numbered ones of our own clients, anything else from a user.
+// Reads a request's idempotency key (K8): either a numbered key from Skein's client, or a user's own text.
 
 import { hash } from "node:crypto";
 import type { FastifyRequest } from "fastify";
@@ -11,11 +11,11 @@ const reserved = `An Idempotency-Key of your own may not begin with "${clientKey
 
 export interface KeySource {
   readonly request: FastifyRequest;
-  /** A user's own key in the body: it wins. */
+  /** A user's key from the body. It takes precedence over the header. */
   readonly own: string | undefined;
-  /** What a user's key is valid within, beside others of the same name: namespace and route. */
+  /** The namespace and route within which a user's key is unique. */
   readonly scope: string;
-  /** What the same key must always come with. */
+  /** The content that must be identical whenever the key is used again. */
   readonly content: Uint8Array;
 }
 
@@ -40,7 +40,7 @@ function headerKey(request: FastifyRequest): string | undefined {
       `An Idempotency-Key has at most ${keyCharsMax} characters.`,
     );
   }
-  // The draft standard has it quoted.
+  // The draft standard puts the key in quotes.
   return header.length > 1 && header.startsWith('"') && header.endsWith('"')
     ? header.slice(1, -1)
     : header;

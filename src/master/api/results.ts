@@ -1,12 +1,12 @@
-// GET …/results: a line for each task, in their order. A result is its JSON, as the slot sent it; a stored one is
-// put in its place. A line that begins with "@" is no result, and no JSON, so that no reader takes it for one:
+// GET /v1/jobs/:job/results: one line per task, in task order. A result is the JSON that the slot sent, and a
+// stored result is inlined. Any other line starts with "@", so no JSON parser can mistake it for a result:
 //
-//   @{"task":3,"state":"failed","reason":"error","error":{…}}      it has none, and never will
-//   @{"task":3,"state":"failed","gone":true, …}                    it succeeded, and its result was lost since
-//   @{"task":4,"state":"unfinished"}                               it has none yet (without follow=1)
-//   @{"stored":{"hash":…,"size":…,"encoding":"bytes"}}             it is bytes: GET /v1/payloads/{hash}
+//   @{"task":3,"state":"failed","reason":"error","error":{…}}      the task will never have a result
+//   @{"task":3,"state":"failed","gone":true, …}                    it succeeded, but its result was lost
+//   @{"task":4,"state":"unfinished"}                               it has no result yet (without follow=1)
+//   @{"stored":{"hash":…,"size":…,"encoding":"bytes"}}             a binary result: GET /v1/payloads/{hash}
 //
-// So line n is always of task from + n. With follow=1 each line waits for its task to end.
+// So line n always belongs to task `from` + n. With follow=1, each line waits for its task to end.
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { archiveLimits } from "../archive/archive.ts";
@@ -20,9 +20,9 @@ import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { errorOf, reasonOf, storedOf } from "./outcome-json.ts";
 
 const pageBytes = 512 * 1024;
-/** Whoever wants one result reads one line: so the first page is short. */
+/** The first page is short, because a client may want only one result. */
 const firstPage = 16;
-/** A follower looks no more often than this. */
+/** The shortest interval between a follower's reads. */
 const lookMs = 20;
 const newline = Buffer.from("\n");
 const nothing = Buffer.from("null");
@@ -47,7 +47,7 @@ export async function results(
   });
 }
 
-/** Rings when outcomes of a job were recorded. */
+/** Wakes a follower when outcomes of its job are recorded. */
 class Bell {
   readonly follow: boolean;
   readonly #unlisten: () => void;
@@ -66,12 +66,12 @@ class Bell {
       : () => {};
   }
 
-  /** Call before looking: what is recorded from here on rings. */
+  /** Call this before reading, so that outcomes recorded during the read are noticed. */
   arm(): void {
     this.#rung = false;
   }
 
-  /** Resolves once it has rung since it was armed, and not too soon. */
+  /** Waits until the bell has rung since `arm`, and then for `lookMs`. */
   async heard(): Promise<void> {
     if (!this.#rung && !this.#stopped) {
       await new Promise<void>((resolve) => {
@@ -131,7 +131,7 @@ class ResultLines {
     );
   }
 
-  /** Lines of tasks from `first`; returns the first task that is still to come. */
+  /** Adds the lines of tasks from `first` on. Returns the first task that has no line yet. */
   async #page(first: number, count: number, ended: boolean): Promise<number> {
     const query = { from: first, count, bytesMax: pageBytes };
     const page = await this.#context.master.archive.results(this.#job, query);
@@ -159,11 +159,11 @@ class ResultLines {
     this.#lines.push(Buffer.from(`@${JSON.stringify(note)}\n`));
   }
 
-  /** A stored result in its place, piece by piece. */
+  /** Streams a stored result into its line. */
   async #putIn(task: number, stored: { readonly hash: string }): Promise<void> {
     const read = await this.#context.master.copies.read(stored.hash);
     if (!read) {
-      // The leader has it (A1): before the first byte this is told, later the reader is cut and comes back.
+      // The leader has the payload. The client is redirected, or disconnected if the response has started.
       if (!this.#context.master.loop.leads) throw notLeading(this.#context.master);
       const reason = "payload_gone";
       const error = { name: reason, message: "it is gone" };
@@ -172,7 +172,7 @@ class ResultLines {
     }
     for await (const piece of read.stream) {
       await this.#flush();
-      this.#lines.push(asOneLine(piece as Buffer)); // a stream without an encoding gives buffers
+      this.#lines.push(asOneLine(piece as Buffer)); // a stream without an encoding yields buffers
     }
     this.#lines.push(newline);
   }
@@ -184,7 +184,7 @@ class ResultLines {
   }
 }
 
-/** Line ends in JSON stand between its tokens only: spaces do as well. */
+/** Replaces newlines with spaces. This is safe because JSON has raw newlines only between tokens. */
 function asOneLine(piece: Buffer): Buffer {
   for (let at = piece.indexOf(10); at >= 0; at = piece.indexOf(10, at + 1)) piece[at] = 32;
   return piece;

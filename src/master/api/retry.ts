@@ -1,5 +1,6 @@
-// POST …/retry: a new job of the inputs whose tasks did not succeed (K3). A large one is made in parts, and closed
-// at the end; the same key finds it again and goes on where it was, because its parts are always the same.
+// POST /v1/jobs/:job/retry: creates a new job from the inputs of the tasks that did not succeed (K3). A large
+// job is submitted in parts and then closed. The parts are deterministic, so a repeated request with the same
+// key resumes the same job.
 
 import { crc32 } from "node:zlib";
 import type { PartInput, SubmitRequest } from "../../core/commands/submit.ts";
@@ -24,7 +25,7 @@ import { traceSubmit } from "./submit-trace.ts";
 import type { TraceHeader } from "./submit-trace.ts";
 import { checkRoom, newJobId, securePayloads } from "./submit.ts";
 
-/** Parts that are sent with the submit: well below what a batch holds. */
+/** The number of parts sent with the submit. They fit easily into one batch. */
 const partsAtOnce = 4;
 
 interface Source {
@@ -40,12 +41,12 @@ export async function retryJob(context: ApiContext, call: Call<"retryJob">): Pro
   return retry(context, number, { keyOf, trace: request.headers["traceparent"] });
 }
 
-/** The idempotency key of a request within a scope, for a content. */
+/** Returns the request's idempotency key for a scope and content. */
 export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
 
 export interface RetryRequest {
   readonly keyOf: KeyOf;
-  /** What is retried now is of this trace, not of that of what failed. */
+  /** The new job belongs to this request's trace, not to the failed job's. */
   readonly trace: TraceHeader;
 }
 
@@ -81,7 +82,7 @@ export async function retry(
   const decision = await decisionFor(context, request, source, { first, open: !first.done });
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
   const { job } = await ask(master, decision, bytes);
-  // The same key may name one that was made whole long ago.
+  // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
   return seeJob(context, job, jobView, viewOfRow);
 }
@@ -96,11 +97,11 @@ async function decisionFor(
   { id, spec }: Source,
   { first, open }: { readonly first: Some; readonly open: boolean },
 ): Promise<SubmitRequest> {
-  // Tasks are numbered anew, so pairs by number fit no more; and those they were of have ended.
+  // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = spec.after.filter(({ mode }) => mode === "all");
-  // Those that the archive has forgotten have ended, too.
+  // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
-  // What is gone is found out by the decision.
+  // The decision itself detects missing payloads.
   await context.master.copies.secure(first.items.flatMap(({ payloads }) => payloads));
   const scope = `${spec.namespace} retry`;
   const content = Buffer.from(`retry ${id}`);
@@ -152,7 +153,7 @@ async function some(parts: AsyncGenerator<PartInput>, most: number): Promise<Som
 
 // ── inputs of what did not succeed ───────────────────────────────────────────────────────
 
-/** Each part also names what its commands read on stdin. */
+/** Yields the inputs to retry. Each part also lists `pieces`, the payloads that commands read on stdin. */
 async function* failedParts(
   archive: Archive,
   job: number,

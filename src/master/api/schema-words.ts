@@ -1,10 +1,10 @@
-// What a schema refused, as a sentence about the field: "retry.attempts must be at least 1".
+// Turns a validation issue into a sentence about the field: "retry.attempts must be at least 1".
 
 import type { z } from "zod";
 
 type Issue = z.core.$ZodIssue;
 
-/** What is wrong with the field, to stand after its name: "must be at least 1", "is missing". */
+/** Returns the words that follow the field's name: "must be at least 1", "is missing". */
 export function detailOf(issue: Issue): string {
   switch (issue.code) {
     case "too_small":
@@ -23,10 +23,10 @@ export function detailOf(issue: Issue): string {
   }
 }
 
-/** The first thing that is wrong, as a sentence; `what` is where the field stands: "The body". */
+/** Returns the issue as a full sentence. `what` names the part of the request, such as "The body". */
 export function sentenceOf(what: string, issue: Issue): string {
   const detail = detailOf(issue);
-  // What is said of a job is best known without the field that holds it all.
+  // Users know a job's options without the "spec." prefix.
   const path = issue.path[0] === "spec" ? issue.path.slice(1) : issue.path;
   if (issue.code === "unrecognized_keys") {
     const names = issue.keys.map((key) => [...path, key].join("."));

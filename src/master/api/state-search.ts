@@ -1,11 +1,12 @@
-// Finds tasks of a job by their state, as fast as memory is read: what a list asks for may stand behind millions of others.
+// Finds a job's tasks by state with a fast byte search, because a match may come after millions of other
+// tasks.
 
 import type { Columns } from "../../core/state.ts";
 import { taskState } from "../../protocol/model.ts";
 
 export class StateSearch {
   readonly #tasks: Columns;
-  /** Of each byte that is looked for: where it stands next, as far as that is known. */
+  /** The next known position of each wanted state byte. */
   readonly #places = new Map<number, number>();
 
   constructor(tasks: Columns, states: readonly number[]) {
@@ -19,7 +20,7 @@ export class StateSearch {
     }
   }
 
-  /** The first task from there on that is in one of the states; the count of tasks where none is. */
+  /** Returns the first matching task at or after `from`, or the task count if there is none. */
   next(from: number): number {
     const { state, count } = this.#tasks;
     if (this.#places.has(state[from] ?? 0)) return Math.min(from, count);
@@ -37,7 +38,7 @@ export class StateSearch {
   }
 }
 
-/** Assigned tasks from one on, rising. */
+/** Yields the assigned tasks at or after `from`, in order. */
 export function* assignedFrom(tasks: Columns, from: number): Generator<number> {
   const search = new StateSearch(tasks, [taskState.assigned]);
   for (let task = search.next(from); task < tasks.count; task = search.next(task + 1)) yield task;

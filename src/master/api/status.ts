@@ -1,4 +1,4 @@
-// GET /v1/status: the cluster in one answer. What is wrong comes first, in a sentence with what to do.
+// GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
 import { lasting } from "../../core/explain/forecast.ts";
 import type { State, Worker } from "../../core/state.ts";
@@ -87,7 +87,7 @@ export function jobCounts(state: State): StatusView["jobs"] {
   return { unfinished, finished: state.totals.submitted - unfinished };
 }
 
-/** Of all jobs there ever were: what has ended comes from totals, what has not from the jobs that have not. */
+/** Counts the tasks of all jobs ever submitted: ended tasks from the totals, the rest from unfinished jobs. */
 function countTasks(state: State): TaskCounts {
   const { succeeded, failed, cancelled } = state.totals;
   const sum = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded, failed, cancelled };

@@ -1,5 +1,5 @@
-// A handler's answer that comes piece by piece, and how it ends: by the handler, its client, or the end of the master.
-// One that is not whole is cut, not ended: its reader sees that something is missing.
+// Runs a streamed response until the handler finishes, the client disconnects, or the master stops. An
+// incomplete response is aborted, not ended, so that the reader notices.
 
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyReply } from "fastify";
@@ -14,18 +14,18 @@ export interface StreamOptions {
   readonly type: string;
   readonly status?: number;
   readonly headers?: OutgoingHttpHeaders;
-  /** The master stops: what the reader should see. Cut unless the format shows where a stream ends. */
+  /** How the response closes when the master stops. Use "end" only if the reader can detect an early end. */
   readonly whenStopped?: "end" | "cut";
 }
 
-/** Answers with what `produce` writes. */
+/** Responds with the bytes that `produce` writes. */
 export async function stream(
   context: ApiContext,
   options: StreamOptions,
   produce: (body: BodyStream) => Promise<void>,
 ): Promise<typeof answered> {
   const { reply, type, status = 200, headers = {}, whenStopped = "cut" } = options;
-  // Too late: the request has been given up.
+  // The request has already timed out.
   if (reply.sent) return answered;
   reply.hijack();
   const response = reply.raw;
@@ -41,7 +41,7 @@ export async function stream(
     await produce(body);
     body.end();
   } catch (error) {
-    // Nothing was sent yet: it can still be said what is wrong.
+    // If nothing has been sent yet, the error can still be the response.
     if (error instanceof SkeinError && !response.headersSent && !body.over) {
       sendRawProblem(response, error, reply.request.id);
     } else if (!(error instanceof ReaderGone)) {

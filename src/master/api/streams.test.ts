@@ -154,7 +154,7 @@ describe("a feed whose reader is slow", () => {
     const feed = new OutcomeFeed({ master: world.master, job, after, follow: true, onWait() {} });
     const seen: number[] = [];
     for (let i = 1; seen.length < batches; i++) {
-      // The reader takes one page, then fifteen batches come at once: more than it may keep waiting.
+      // The reader takes one page. Then fifteen batches arrive at once and overflow its buffer.
       for (let n = 0; n < 15; n++) if (archive.added < from + batches - 1) add(archive.added + 1);
       const item = await feed.next();
       if (item.kind === "blocks") seen.push(...item.blocks.map(({ index }) => index));
@@ -242,7 +242,7 @@ describe("results", () => {
     const job = await world.submit([0, 1]);
     await settled();
     const following = world.get(`/v1/jobs/${job}/results?follow=1`);
-    // Caught at once, so that no rejection goes unheard meanwhile.
+    // Catch now, to avoid an unhandled rejection.
     const cut = following.catch((error: Error) => error.message);
     await expect.poll(() => world.master.hub.size).toBe(1);
     await world.api.close();

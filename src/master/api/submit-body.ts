@@ -1,4 +1,5 @@
-// The body of a submit: a head (what the job is told) and lines of inputs, kept as the bytes they are (K2).
+// Parses the body of a submit into a head (the job's spec and options) and input lines, which stay bytes
+// (K2).
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { commandsLabel } from "../../protocol/model.ts";
@@ -8,7 +9,7 @@ import { json } from "./bind.ts";
 import { schemaError } from "./problems.ts";
 
 export interface SubmitHead {
-  /** `after` as it was sent: prefixes. */
+  /** `spec.after` may still contain id prefixes. */
   readonly spec: JobSpec;
   readonly key: string | undefined;
   readonly open: boolean;
@@ -17,7 +18,7 @@ export interface SubmitHead {
 
 export interface SubmitBody {
   readonly head: SubmitHead;
-  /** Lines of inputs; the last one may lack its line end. */
+  /** The input lines. The last one may lack its newline. */
   readonly lines: Uint8Array;
 }
 
@@ -27,8 +28,8 @@ const headsMax = 256;
 const headCharsMax = 16 * 1024;
 
 /**
- * Heads that were parsed before, by their text: the submits of one task definition all have the same one. They
- * share one JobSpec, which nobody changes.
+ * A cache of parsed heads, by their text. All submits of one task definition have the same head, so they
+ * share one JobSpec, which must not be modified.
  */
 const heads = new Map<string, SubmitHead>();
 
@@ -37,12 +38,12 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean): SubmitBody {
   const end = bytes.indexOf(newline);
   const line = end < 0 ? bytes : bytes.subarray(0, end);
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
-  // One character for each byte: quick, and as good a name for it as any.
+  // Latin-1 decodes quickly and keeps every byte, which is all that a cache key needs.
   const name = Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("latin1");
   return { head: heads.get(name) ?? remember(name, parseHead(json(line))), lines };
 }
 
-/** An array of inputs becomes lines, so that from here on there is one way. */
+/** Converts an array of inputs to lines, so that later code handles only one format. */
 function fromJson(bytes: Uint8Array): SubmitBody {
   const body = json(bytes);
   if (typeof body !== "object" || body === null || Array.isArray(body)) {
@@ -76,13 +77,13 @@ function parseHead(value: unknown): SubmitHead {
   };
 }
 
-/** Payloads that the job's commands read on stdin: kept as long as its inputs are. */
+/** Returns the payloads that the job's commands read on stdin. They are kept as long as its inputs. */
 export function piecesOf(code: Code): readonly string[] {
   const pieces = code.kind === "command" ? (code.pieces ?? []) : [];
   return [...new Set(pieces.map(({ hash }) => hash))];
 }
 
-/** What only newer workers know goes to no other: an older one would run the command without a word, and wrongly. */
+/** Requires a newer worker for `fill`, `cwd` and `pieces`. An older one would silently ignore them. */
 function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["needs"] {
   const asksMore = code.kind === "command" && (code.fill ?? code.cwd ?? code.pieces) !== undefined;
   if (!asksMore) return needs;
@@ -90,7 +91,7 @@ function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["nee
 }
 
 function remember(name: string, head: SubmitHead): SubmitHead {
-  // What is its client's own, or long, is not seen again.
+  // A head that is long, or has its own key or payloads, is unlikely to repeat.
   if (head.key !== undefined || head.payloads.length > 0 || name.length > headCharsMax) return head;
   if (heads.size >= headsMax) {
     const [oldest = ""] = heads.keys();

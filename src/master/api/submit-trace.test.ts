@@ -21,7 +21,7 @@ async function submitted(headers: Record<string, string>): Promise<string> {
   return (await world.post("/v1/jobs", body, { headers })).json["id"] as string;
 }
 
-/** What workers are told of it. */
+/** The trace context that workers receive for the job. */
 function told(job: string) {
   return world.master.loop.peek((state) => {
     const found = state.jobs.get(state.jobNumbers.get(job) ?? 0);

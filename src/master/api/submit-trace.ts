@@ -1,12 +1,12 @@
-// The trace of a submit: the context that its client sent goes with the job, to every attempt of it. If somebody
-// traces in this process (lib/tracing.ts) the submit is a span under the client's, and the job's context is its own.
+// Passes the client's trace context to the job and all its attempts. If tracing is enabled in this process,
+// the submit becomes a child span of the client's, and the job carries that span's context.
 
 import type { Span } from "@opentelemetry/api";
 import { parentOf, remoteContext, startSpan, tracing } from "../../lib/tracing.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { formatTraceparent, parseTraceparent } from "../../protocol/traceparent.ts";
 
-/** `traceparent`, as it came with a request. */
+/** The raw `traceparent` header. */
 export type TraceHeader = string | readonly string[] | undefined;
 
 export interface TracedSpec {
@@ -14,7 +14,7 @@ export interface TracedSpec {
   readonly span: Span | undefined;
 }
 
-/** The spec with the context of this request, or with none; never with that of an earlier one. */
+/** Returns the spec with this request's trace context, if any. An earlier context is always removed. */
 export function traceSubmit(header: TraceHeader, plain: JobSpec, job: string): TracedSpec {
   const api = tracing();
   if (header === undefined && !api && plain.traceparent === undefined) {

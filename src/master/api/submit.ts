@@ -1,6 +1,6 @@
-// POST /v1/jobs: the way in, and the hot path of every call that waits for its result. What repeats from submit
-// to submit is parsed once (submit-body.ts); a wait listens before the answer of its own batch is over, so that
-// no outcome can come before it.
+// POST /v1/jobs: submits a job. This is the hot path of every call that waits for its result. The part of the
+// body that repeats is parsed only once (submit-body.ts). A waiting request subscribes inside the callback of
+// its own batch, so it cannot miss the outcome.
 
 import { randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
@@ -35,7 +35,7 @@ export async function submit(context: ApiContext, call: Call<"submit">): Promise
   const { spec } = head;
   const { code } = spec;
   const named = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
-  // Not even a turn is lost where they are known to be safe.
+  // Skip the await if the payloads are already known to be replicated.
   if (!master.copies.areSecure(named)) await securePayloads(master, named);
   const { after, archived } =
     spec.after.length === 0 ? nothingAfter : await resolveAfter(context, spec.after);
@@ -65,7 +65,7 @@ export async function submit(context: ApiContext, call: Call<"submit">): Promise
 
 const nothingAfter = { after: [], archived: new Map<string, string>() };
 
-/** J7 and P7: what is full says when to come back. Results are taken all the same. */
+/** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
 export function checkRoom({ loop, usage }: Master): void {
   const { share } = usage();
   if (share >= limits.refuseSubmitsAt) {
@@ -78,7 +78,7 @@ export function checkRoom({ loop, usage }: Master): void {
   throw new SkeinError("overloaded", "Too many requests wait for the journal.", { retryAfter: 1 });
 }
 
-/** What an entry is to name is on enough masters (A1), or the request is refused. */
+/** Makes sure that enough masters have the payloads (A1). @throws SkeinError `payload_missing` */
 export async function securePayloads(
   { payloads, copies }: Master,
   hashes: readonly string[],
@@ -119,7 +119,7 @@ function decided(
 ): Promise<JsonText> {
   const { loop } = context.master;
   return new Promise((settle, reject) => {
-    // In this callback, and only here, the state is durable and nothing has come after it.
+    // Only inside this callback is the state durable, with no later change applied.
     loop.request(decision, bytes, (answer) => {
       if (!answer.ok) return void refusalOf(context, decision, answer).then(reject);
       const { job, isNew } = answer;
@@ -134,9 +134,9 @@ function decided(
   });
 }
 
-/** Of a job that its key named: whoever gives up may cancel a job of its own only. */
+/** Marks a job that already existed under its key. A client that gives up may cancel only a job it created. */
 function asKnown({ text }: JsonText): JsonText {
-  // Every answer below is a view as a string.
+  // Every response in this file is a string that holds a job view.
   return new JsonText(`${(text as string).slice(0, -1)},"isNew":false}`);
 }
 
@@ -147,7 +147,7 @@ function peekJob({ loop }: Master, number: number): JobView | undefined {
   });
 }
 
-/** The view, from the archive when the key is of a job that was retired since. */
+/** Responds with the job's view, which comes from the archive if the key belongs to a retired job. */
 async function answerLater(context: ApiContext, job: number, known?: JobView): Promise<JsonText> {
   const view = known ?? (await seeJob(context, job, jobView, viewOfRow));
   return new JsonText(JSON.stringify(view));
@@ -165,7 +165,7 @@ function waitForOutcome(
   };
   awaitEnd(context, { ...wait, onBlock }, (how) => {
     if (how === "gone") return reject(new SkeinError("unreachable", "The client has gone."));
-    // Only of an end is it known here that it is durable (H2).
+    // The state is known to be durable here only if the job's end triggered this callback.
     const view = how === "ended" ? peekJob(context.master, wait.job) : undefined;
     const isWhole = view !== undefined && view.ended !== null && view.tasks === 1;
     if (isWhole && last) resolve(joined(view, last.at, last.block));
@@ -173,7 +173,7 @@ function waitForOutcome(
   });
 }
 
-/** A job that had ended before: its key was used again, or it had nothing to do. */
+/** Responds for a job that has already ended, because its key was used before or it had no tasks. */
 async function withOutcome(context: ApiContext, job: number, view: JobView): Promise<JsonText> {
   const { outcome } =
     view.tasks === 1 ? await context.master.archive.task(job, 0) : { outcome: undefined };
@@ -181,7 +181,7 @@ async function withOutcome(context: ApiContext, job: number, view: JobView): Pro
   return joined(view, outcome, encodeOutcomes([outcome]));
 }
 
-/** The view and, for a job of one task, its outcome as a stream of one record. */
+/** Adds the outcome of a single-task job to its view, encoded as one stream record. */
 function joined(view: JobView, at: Position, block: Uint8Array): JsonText {
   const record = encodeRecord({ kind: "block", at, block });
   const outcome = Buffer.from(record.buffer, record.byteOffset, record.byteLength);

@@ -4,7 +4,7 @@ import { survives } from "./survives.ts";
 
 function words(engine: string, standbys: number, members?: number, survivesStopped = true): string {
   const live = Array.from({ length: standbys }, (_, i) => ({ id: `m${i + 2}` }));
-  // Only what the sentence is made of.
+  // The fake has only the parts that `survives` reads.
   return survives({
     journal: { engine, members: () => members },
     loop: { leads: true },

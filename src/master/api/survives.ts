@@ -1,4 +1,4 @@
-// What may die without the cluster stopping, in words: from the engine and the masters that live now.
+// Describes which failures the cluster can survive, given its journal engine and its live masters.
 
 import type { Master } from "../context.ts";
 import { freshLeader } from "../leading/not-leading.ts";
@@ -30,9 +30,9 @@ function wordsFor(engine: string, live: number, members: number | undefined): st
       ? "No machine may be lost: one master on SQLite. A restart of the master loses nothing."
       : `Can lose ${masters}, and no machine: all masters share one disk.`;
   }
-  // A stored payload is on the disks of two masters, if there are two (A1).
+  // A stored payload is on the disks of two masters, if there are two.
   const disks = live > 2 ? " Of their disks 1: a stored payload is on 2 of them." : "";
-  // An engine that will not tell its members says 0.
+  // An engine that does not reveal its members reports 0.
   if (!members) return `Can lose ${masters}; of ${engine}'s members nothing is known.${disks}`;
   const lost = Math.floor((members - 1) / 2);
   const which = lost === 0 ? "no" : `${lost} of ${members}`;

@@ -1,4 +1,4 @@
-// The command line that a task ran, or will run: as its job says, with its input in it.
+// Builds the command line of a task from its job's command and its own input.
 
 import { commandArguments, commandLine } from "../../protocol/command-line.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
@@ -11,10 +11,10 @@ interface Shown {
   readonly command?: string;
 }
 
-/** `line` is the input as the journal has it; empty where it is not known. */
+/** `line` is the input as journaled, or empty if it is unknown. */
 export function taskCommandOf(code: Code, line: Uint8Array): Shown {
   if (code.kind !== "command") return {};
-  // The worker alone puts in what is stored, or refers to results.
+  // Only the worker can fill in an input that is stored or refers to results.
   const isKnown = line.length > 0 && !isReferenceLine(line);
   const argv = isKnown ? commandArguments(code, Buffer.from(line).toString().trimEnd()) : code.argv;
   return { command: commandLine(argv) };
@@ -28,7 +28,7 @@ export async function taskCommand(context: ApiContext, job: number, task: number
     (row) => specOfRow(row).code,
   );
   if (code.kind !== "command") return {};
-  // An archive that cannot be read takes away the input alone.
+  // If the archive cannot be read, show the command without its input.
   const { bytes } = await context.master.archive
     .inputs(job, task, 1)
     .catch(() => ({ bytes: new Uint8Array(0) }));

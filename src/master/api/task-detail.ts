@@ -1,4 +1,4 @@
-// GET …/tasks/{task}: one task with its attempts, its input and how it ended.
+// GET /v1/jobs/:job/tasks/:task: one task with its attempts, input and outcome.
 
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../core/columns.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -22,7 +22,7 @@ interface Live {
   readonly view: TaskView;
   /** The attempt that is assigned now. */
   readonly current: AttemptView | undefined;
-  /** Where the latest attempt ran, or runs. */
+  /** The worker of the latest attempt. */
   readonly worker: string;
 }
 
@@ -44,7 +44,7 @@ export async function task(context: ApiContext, call: Call<"task">): Promise<Tas
     archive.inputs(job, number, 1),
   ]);
   const ended = outcome && endedTaskView(id, outcome);
-  // It may have ended since the state was looked at.
+  // The task may have ended since the state was read.
   const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
   if (!view) throw noSuchTask(id, number);
   const all = attempts.map((attempt) => attemptView(id, number, attempt));
@@ -81,7 +81,7 @@ function seeLive({ master }: ApiContext, state: State, job: Job, task: number): 
   return { view, current, worker };
 }
 
-/** An attempt that was not the task's outcome. */
+/** The view of an attempt that did not end the task. */
 function attemptView(job: string, task: number, record: AttemptRecord): AttemptView {
   const { attempt, worker, code, charged, logBytes } = record;
   const state = attemptStateOf(code);
@@ -100,7 +100,7 @@ function attemptView(job: string, task: number, record: AttemptRecord): AttemptV
   };
 }
 
-/** The attempt that ended the task. */
+/** The view of the attempt that ended the task. */
 function lastView(
   job: string,
   task: number,
@@ -109,7 +109,7 @@ function lastView(
 ): AttemptView {
   const { attempt, code, logBytes, wall } = outcome;
   const { name, state, charged } = reasonOf(code);
-  // Where the master itself ended the task, its record names no worker.
+  // If the master itself ended the task, the outcome names no worker.
   const worker = outcome.worker === "" ? lastWorker : outcome.worker;
   return {
     attempt,
@@ -125,7 +125,7 @@ function lastView(
   };
 }
 
-/** A reference is shown as what it says: {"stored": …} or {"value": …, "refs": …}. */
+/** Parses an input line. A reference is shown unresolved: {"stored": …} or {"value": …, "refs": …}. */
 function inputOf(line: Uint8Array): unknown {
   const end = line.at(-1) === 10 ? line.length - 1 : line.length;
   return parsed(line.subarray(isReferenceLine(line) ? 1 : 0, end));

@@ -1,5 +1,5 @@
-// GET …/grid: the state of every task of a job, a byte each, for a picture in which each is a square. Of several
-// tasks in one square the state is shown that needs a look most.
+// GET /v1/jobs/:job/grid: the states of a job's tasks, one byte per cell. A cell that covers several tasks
+// shows the most urgent state.
 
 import { stateOf } from "../../core/columns.ts";
 import type { Job } from "../../core/state.ts";
@@ -15,11 +15,11 @@ import { viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { isRunning } from "./tasks.ts";
 
-/** Number in `pictureStates` by the state column's byte. */
+/** Maps a byte of the state column to an index in `pictureStates`. */
 const byByte = Uint8Array.from(taskStates, (name) => pictureStates.indexOf(name));
 const running = pictureStates.indexOf("running");
 
-/** Those that need a look first. */
+/** Most urgent first. */
 const urgency: readonly PictureState[] = [
   "failed",
   "backoff",

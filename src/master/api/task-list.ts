@@ -1,6 +1,6 @@
-// GET …/tasks: pages of a job's tasks, in their order. Totals come from counters (E2), or are counted; a page that
-// looked at many tasks and found few ends early and says where to go on, and a total that is only a bound is said
-// to be one (P8).
+// GET /v1/jobs/:job/tasks: a page of a job's tasks, in order. Totals come from counters where possible. A
+// page that reaches its scan limit ends early with a cursor, and a total that is only a lower bound is marked
+// (P8).
 
 import type { Job, State } from "../../core/state.ts";
 import { holds } from "../../protocol/filter.ts";
@@ -20,7 +20,7 @@ import { withInputs } from "./task-words.ts";
 import { endedTaskView, ranOf } from "./tasks.ts";
 import { tasksByWorker } from "./tasks-by-worker.ts";
 
-/** Tasks that one page looks at: what an archive reads in a moment. */
+/** The most archived tasks that one page scans. */
 const archiveScanMax = 64 * archiveLimits.resultsMax;
 
 export async function tasks(context: ApiContext, call: Call<"tasks">): Promise<Page<TaskView>> {
@@ -45,7 +45,7 @@ function pageOfJob(context: ApiContext, number: number, listing: Listing): Promi
   );
 }
 
-/** Where those that have ended ran, how long, and their errors: the state does not keep it, the archive does. */
+/** Adds the worker, run time and error of ended tasks, which only the archive has. */
 async function withRuns(
   archive: Archive,
   job: number,
@@ -54,7 +54,7 @@ async function withRuns(
   const ended = page.items.filter(({ state }) => finalStates.some((one) => one === state));
   if (ended.length === 0) return page;
   const numbers = ended.map(({ task }) => task);
-  // On a full disk the list is what people need: then it stays without.
+  // People need this list most when the disk is full, so an archive error only omits the details.
   const ran = await archive.ranTasks(job, numbers).catch(() => []);
   const byTask = new Map(ran.map((one) => [one.task, one]));
   const items = page.items.map((view) => {
@@ -95,7 +95,7 @@ async function archivedPage(
   const succeeded = fitting.includes("succeeded") ? counts.succeeded : 0;
   if (!terms.some(({ field }) => field === "reason")) {
     const total = fitting.reduce((sum, state) => sum + counts[state], 0);
-    // Few are found by themselves; of many a page is full before all of them would be found.
+    // Look up a few matches by index. With many matches, a scan in order fills the page sooner.
     const areFew = succeeded === 0 && total * total <= limit * count;
     if (!areFew) return pageInOrder(archive, row, listing, { fits, count, total });
   }
@@ -110,7 +110,7 @@ async function archivedPage(
   return { items, total, nextCursor: found.next === undefined ? null : next(String(found.next)) };
 }
 
-/** Looks at task after task. */
+/** Scans the archived tasks in order until the page is full. */
 async function pageInOrder(
   archive: Archive,
   row: JobRow,

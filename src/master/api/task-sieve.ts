@@ -1,8 +1,7 @@
-// Which tasks of a job in the state a filter holds for: asked of columns, task by task, without making a view of each;
-// and how many, from counters where they say it (E2).
+// Applies a filter to the tasks of a job in the state. It reads the columns directly, without building a view
+// of each task, and takes totals from counters where it can (E2).
 //
-// Where tasks ran that have ended is not in the state but in the archive: with a worker in its filter a sieve lets
-// none of them through.
+// Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../core/columns.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -13,18 +12,18 @@ import type { Master } from "../context.ts";
 import { StateSearch } from "./state-search.ts";
 import { isRunning } from "./tasks.ts";
 
-/** Tasks that one answer looks at one by one: what a loop turn can spare. */
+/** The most tasks that one request checks individually, so that it does not stall the loop. */
 export const liveScanMax = 1_000_000;
 
 export interface Counted {
   readonly total: number;
-  /** False when there were more to look at: then there may be more that fit. */
+  /** False if the scan hit its limit, in which case `total` is a lower bound. */
   readonly isAll: boolean;
-  /** Tasks that were looked at for it. */
+  /** The number of tasks scanned. */
   readonly looked: number;
 }
 
-/** By taskState: of the tasks in it all fit, none does, or each must be asked. */
+/** Whether all tasks in a state match, none do, or each one must be checked. */
 type Fit = "all" | "none" | "some";
 
 export class TaskSieve {
@@ -32,10 +31,10 @@ export class TaskSieve {
   readonly #state: State;
   readonly #others: readonly Term[];
   readonly #fits: readonly Fit[];
-  /** Of an assigned task: whether its state fits, before and after its worker says that it has begun. */
+  /** Whether an assigned task's state matches, before and after its worker reports the start. */
   readonly #fitsAssigned: boolean;
   readonly #fitsBegun: boolean;
-  /** Whether tasks that have ended fit but for the worker, and are left out for it. */
+  /** Whether ended tasks are omitted only because the filter names a worker. */
   readonly leavesOutEnded: boolean;
 
   constructor(master: Master, state: State, terms: readonly Term[]) {
@@ -45,7 +44,7 @@ export class TaskSieve {
     this.#others = terms.filter(({ field }) => field !== "state");
     const states = taskStates.map((name) => holds(onState, () => name));
     this.#fitsAssigned = states[taskState.assigned] ?? false;
-    // One that runs is `assigned` as well: that is what the journal knows of it.
+    // A running task also matches `assigned`, which is its state in the journal.
     this.#fitsBegun = onState.every(
       (term) =>
         term.kind === "is" &&
@@ -68,12 +67,12 @@ export class TaskSieve {
     return before && begun && this.#others.length === 0 ? "all" : "some";
   }
 
-  /** Whether some task of this job may fit, as its counters say. */
+  /** Whether any task of the job can match, judging by its counters. */
   mayFit({ tasks }: Job): boolean {
     return this.#fits.some((fit, byte) => fit !== "none" && (tasks.counts[byte] ?? 0) > 0);
   }
 
-  /** Finds the tasks that may fit. */
+  /** Returns a search for the candidate tasks. */
   search({ tasks }: Job): StateSearch {
     return new StateSearch(tasks, this.#statesThat("all", "some"));
   }
@@ -102,7 +101,7 @@ export class TaskSieve {
     });
   }
 
-  /** Whether a task that has ended may fit. */
+  /** Whether an ended task can match. */
   get mayFitEnded(): boolean {
     return this.#fits.some((fit, byte) => fit !== "none" && hasEnded(byte));
   }
@@ -122,7 +121,7 @@ export class TaskSieve {
   }
 }
 
-/** What is said of a total that is not all. */
+/** Returns the `partial` note for a total that is a lower bound. */
 export function countedPart(looked: number): string {
   return `The total may be higher: ${looked.toLocaleString("en-US")} tasks were looked at for it.`;
 }

@@ -1,5 +1,5 @@
-// GET …/stream: what ran when. The archive's thread makes the answer of what has ended; what runs now, and how many slots
-// a worker has for the job, is in the state.
+// GET /v1/jobs/:job/stream: when and where each attempt ran. The archive's thread builds the response from
+// the ended attempts. The state supplies the running attempts and each worker's slot count.
 
 import { sortedAmounts } from "../../core/classes.ts";
 import { slotCount } from "../../core/accounting.ts";
@@ -17,7 +17,7 @@ import { isRunning } from "./tasks.ts";
 
 interface Run {
   readonly started: number;
-  /** 0: it still runs. */
+  /** 0 while the job is unfinished. */
   readonly ended: number;
   readonly amounts: readonly Amount[];
   readonly live: readonly LiveRun[];
@@ -50,7 +50,7 @@ function millis(iso: string | null): number {
   return iso === null ? 0 : Date.parse(iso);
 }
 
-/** Attempts that run now, with when the job began and ended. */
+/** Collects the job's running attempts, and its start and end times. */
 function seeRun(master: Master, state: State, job: Job): Run {
   const live: LiveRun[] = [];
   for (const task of assignedFrom(job.tasks, 0)) {
@@ -66,15 +66,15 @@ function seeRun(master: Master, state: State, job: Job): Run {
   return { started, ended: job.endedWall, amounts: job.amounts, live };
 }
 
-/** More than anybody draws lanes for. */
+/** More lanes than any picture shows. */
 const slotsMax = 1_000;
 
-/** How many attempts with these amounts each worker runs at once, those that have gone included. */
+/** Counts how many such attempts each worker can run at once, including workers that have left. */
 function slotsIn({ workers }: State, amounts: readonly Amount[]): Map<string, number> {
   const slots = new Map<string, number>();
   for (const worker of workers.values()) {
     const count = slotCount(worker, amounts, slotsMax);
-    // One that came back smaller ran them before.
+    // A worker that rejoined with fewer resources may have run these tasks earlier, so 0 is not reported.
     if (count > 0) slots.set(worker.info.id, count);
   }
   return slots;

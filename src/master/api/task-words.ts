@@ -1,13 +1,13 @@
-// The beginning of each task's input, for lists: people look for "the task of order 4711".
+// Adds a preview of each task's input to a list, because people look for "the task for order 4711".
 
 import { isReferenceLine, splitLines } from "../../protocol/lines.ts";
 import type { TaskView } from "../../protocol/views.ts";
 import type { Archive } from "../archive/archive.ts";
 
 const charsMax = 200;
-/** Lines between two tasks of a list that are read for nothing rather than asked for apart. */
+/** Tasks that are at most this far apart share one archive read. */
 const gapMax = 16;
-/** Questions to the archive that one page may cost. Tasks behind them stay without. */
+/** The most archive reads for one page. The remaining tasks get no preview. */
 const asksMax = 64;
 
 interface Run {
@@ -15,7 +15,7 @@ interface Run {
   last: number;
 }
 
-/** The same tasks, with `inputText`. Where inputs cannot be read the list stays as it is. */
+/** Returns the tasks with `inputText`. A task whose input cannot be read is returned unchanged. */
 export async function withInputs(
   archive: Pick<Archive, "inputs">,
   job: number,
@@ -49,10 +49,10 @@ function runsOf(tasks: readonly number[]): Run[] {
   return runs;
 }
 
-/** Undefined of a command without an input, and of one that only names what is stored. */
+/** Returns undefined for a command without an input, and for a reference. */
 function textOf(line: Uint8Array): string | undefined {
   if (isReferenceLine(line)) return undefined;
-  // A character has at most four bytes; one that is cut in the middle is left out.
+  // A character has at most four bytes. A truncated character is dropped.
   const text = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
   return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
 }

@@ -1,5 +1,5 @@
-// A job's tasks by their worker. The state knows with whom those are that are under way, the archive where those ran that
-// have ended: both are asked, the state first, so that none ends unseen in between.
+// Lists a job's tasks with a filter by worker. The state has the workers of live tasks, and the archive has
+// those of ended tasks. The state is read first, so a task that ends between the two reads is not missed.
 
 import { holds } from "../../protocol/filter.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -13,7 +13,7 @@ import { lackingPart, seeJob } from "./lookup.ts";
 import { endedTaskView, ranOf } from "./tasks.ts";
 
 interface Seen extends LiveTasks {
-  /** Of the job. */
+  /** The job's id. */
   readonly id: string;
 }
 
@@ -35,7 +35,7 @@ export async function tasksByWorker(
   const byTask = new Map(live.items.map((view) => [view.task, view]));
   let total = live.total + ended.total;
   for (const task of ended.tasks) {
-    // It ended in between: it is shown as it is now, and counted once.
+    // The task ended between the two reads. Show it as ended, and count it once.
     if (byTask.has(task.task)) total--;
     byTask.set(task.task, endedView(live.id, task));
   }

@@ -222,7 +222,7 @@ describe("logs", () => {
   let asked: LogRequest[];
   let stopped: number[];
 
-  /** The worker's side of a log: what it is asked for, and what it says. */
+  /** Fakes the worker's side of a log request. */
   function listen(answer: (request: LogRequest, relay: LogRelay) => void): void {
     asked = [];
     stopped = [];
@@ -382,7 +382,7 @@ describe("the status", () => {
 });
 
 describe("the client of an open job", () => {
-  /** A watch on a clock of its own. */
+  /** Creates a ClientWatch with a fake clock. */
   function watch() {
     let now = 0;
     let fire = () => {};

@@ -1,4 +1,4 @@
-// Tasks: how one is shown, and cancelling one.
+// The views of a task, and the route that cancels one.
 
 import { attemptOf, isEnded, stateOf, workerOf } from "../../core/columns.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -16,7 +16,7 @@ import type { ApiContext, Call } from "./handlers.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { reasonOf, runMsOf } from "./outcome-json.ts";
 
-/** A task of a job in the state, with what its worker says in passing. */
+/** The view of a task in the state, including the start and progress that its worker has reported. */
 export function liveTaskView(master: Master, state: State, job: Job, task: number): TaskView {
   const view = taskView(state, job, task);
   if (view.state !== "assigned") return view;
@@ -32,7 +32,7 @@ export function isRunning({ sessions }: Master, job: Job, task: number): boolean
   );
 }
 
-/** A task of a job that has left the state. */
+/** The view of a task from its archived outcome. */
 export function endedTaskView(
   job: string,
   { task, attempt, code }: Pick<OutcomeItem, "task" | "attempt" | "code">,
@@ -52,14 +52,14 @@ export function endedTaskView(
   };
 }
 
-/** Of a task that has ended: what its outcome says of the attempt that it is from. */
+/** The worker and run time of the attempt that ended a task. */
 export function ranOf(
   outcome: Pick<RecordedOutcome, "worker" | "micros">,
 ): Pick<TaskView, "worker" | "runMs"> {
   return { worker: outcome.worker, runMs: runMsOf(outcome) };
 }
 
-/** Below the worker's folder of logs. */
+/** The path of an attempt's log, relative to the worker's log folder. */
 export function logFile(job: string, task: number, attempt: number): string {
   return `${job}/${task}.${attempt}.log`;
 }

@@ -1,4 +1,4 @@
-// How the API shows jobs, workers and queues: copies of the state, in the words of the routes' schemas.
+// Converts jobs, tasks, workers and queues from the state into the API's JSON views.
 
 import { shownState } from "../../core/commands/worker.ts";
 import { unended } from "../../core/commands/end-job.ts";
@@ -34,17 +34,17 @@ export function jobStateOf(job: Job): JobView["state"] {
   return job.open ? "open" : "waiting";
 }
 
-/** A job in a list, and in answers that change one. */
+/** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
   return { ...bareJobView(job), ...commandOf(job.spec.code) };
 }
 
-/** One job that was asked for. */
+/** The view for a request for one job, which includes the full command. */
 export function wholeJobView(job: Job): JobView {
   return { ...jobView(job), ...wholeCommandOf(job.spec.code) };
 }
 
-/** What a list shows of a command. */
+/** The shortened command line that lists show. */
 export function commandOf(code: Code): Pick<JobView, "command"> {
   return code.kind === "command" ? { command: shortCommandLine(code.argv) } : {};
 }
@@ -134,7 +134,7 @@ export function workerView(
   };
 }
 
-/** Those that people gave: not what a worker says of itself. */
+/** Returns the labels that users set, without the label that a worker adds itself. */
 export function ownLabels(labels: Labels): Labels {
   return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== commandsLabel.name));
 }

@@ -1,5 +1,5 @@
-// GET …/why: why a task is where it is, what became of its attempts, and what would let it run. The words are made
-// here and in the core; CLI and dashboard show them as they are.
+// GET /v1/jobs/:job/tasks/:task/why: explains a task's state, its past attempts, and what would let it run.
+// The sentences are written here and in the core. The CLI and the dashboard show them unchanged.
 
 import { explain } from "../../core/explain/explain.ts";
 import type { Explanation, Reason } from "../../core/explain/explain.ts";
@@ -33,7 +33,7 @@ interface Live extends Explanation, Outlook {
   readonly stuck: boolean;
   readonly id: string;
   readonly running: boolean;
-  /** Attempts that its own failures may take (K4). */
+  /** The job's `retry.attempts`. Only the task's own failures count against it. */
   readonly tries: number;
 }
 
@@ -71,7 +71,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
     await checkArchived(context, job);
     return retired(live, task, await master.archive.task(job, task));
   }
-  // A full disk is when people ask: what the state knows is told whatever the archive cannot.
+  // People ask most when the disk is full, so an archive error must not hide what the state knows.
   const record = await master.archive.task(job, task).catch(asError);
   if (!(record instanceof Error)) return alive(master, live, task, record);
   const view = alive(master, live, task, { outcome: undefined, attempts: [] });
@@ -109,7 +109,7 @@ function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): W
   return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
 }
 
-/** What keeps all ready tasks waiting is no part of the state: the room that is left on this master (J7). */
+/** Reports that a full disk has stopped dispatch (J7). The core cannot, since usage is not in the state. */
 function dispatchStopped({ usage }: Master): Reason | undefined {
   const { share } = usage();
   if (share < limits.stopDispatchAt) return undefined;
@@ -127,7 +127,7 @@ function lineText({ before, tasks, jobs }: InLine): string {
 
 // ── what would let it run ────────────────────────────────────────────────────────────────
 
-/** As a person does it. */
+/** Turns a suggested change into a sentence and a command. */
 function toStep(change: Change): WhyView["change"][number] {
   switch (change.kind) {
     case "resume":
@@ -189,7 +189,7 @@ function labelOptions(labels: Labels): string {
 
 // ── what became of its attempts ──────────────────────────────────────────────────────────
 
-/** A sentence for each that has ended, in their order: why it ended, and why the task was tried again. */
+/** Describes each ended attempt, in order: why it ended and why the task was retried. */
 function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined) {
   let failures = 0;
   const told = attempts
@@ -208,7 +208,7 @@ function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined
   return told;
 }
 
-/** What the outcome is, and the first line of what its error says. */
+/** Describes the outcome, with the first line of its error. */
 function endText({ code, value }: Outcome): string {
   const { state, text } = reasonOf(code);
   const message = state === "succeeded" ? undefined : errorMessage(value);

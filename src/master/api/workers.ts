@@ -1,4 +1,4 @@
-// Workers as the leader sees them, and draining them.
+// The routes under /v1/workers: list workers, and show, drain, cordon or remove one.
 
 import { isAway, shownState } from "../../core/commands/worker.ts";
 import { tasksOn } from "../../core/on-worker.ts";
@@ -73,7 +73,7 @@ export async function drainWorker(
   return drain(master, params.worker, body);
 }
 
-/** A drain without a deadline, of which the worker stays. */
+/** A cordon is a drain without a deadline, after which the worker keeps running. */
 export async function cordonWorker(
   { master }: ApiContext,
   { params, body }: Call<"cordonWorker">,
