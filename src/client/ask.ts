@@ -1,4 +1,4 @@
-// One question to the API: a route by its name, with its parameters, its query and its body; the answer is JSON.
+// Calls an API route by name with its parameters, query, and body, and parses the JSON response.
 
 import type { z } from "zod";
 import type { routes } from "../protocol/routes.ts";
@@ -6,13 +6,11 @@ import type { Caller, CallOptions } from "./calls.ts";
 import { addresses, pathOf } from "./paths.ts";
 import type { Values } from "./paths.ts";
 
-/** What a route takes as its query. */
 export type Query<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
   readonly query: infer Schema extends z.ZodType;
 }
   ? z.input<Schema>
   : never;
-/** What a route takes as its body. */
 export type Body<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
   readonly body: infer Schema extends z.ZodType;
 }
@@ -55,7 +53,7 @@ export function makeAsk(caller: Caller) {
         ...(body === undefined ? {} : { body }),
       },
       options,
-      // The master validates what it is told, and is trusted in what it answers.
+      // Responses are trusted and not validated.
       async (response) => JSON.parse(await response.text()) as T,
     );
   };

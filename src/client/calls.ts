@@ -1,19 +1,19 @@
-// One call: which master, how often, how long. Streams open through it too.
+// Makes one call: chooses the master, retries, and gives up in time. Streams are opened through it too.
 //
-//   C1. A call that may be repeated safely is: every request here either is idempotent by its method or
-//       carries an idempotency key, which stays the same over all tries.
-//   C2. `not_leading` that names the leader goes there; it, a failed connection and `stalled` else go to the
-//       next master at once. After a round of all masters, and for every other retryable problem, it waits:
-//       Retry-After, or jittered back-off.
-//   C3. No new try begins after `retryMs`; the last problem is then thrown, and says how long was tried.
-//   C4. An aborted signal is thrown as it is, at once.
-//   C5. With several masters each read asks for at least what an answer before it rested on (`atLeast`): so a
-//       master that is behind shows no past, and not even what this client did itself is missed there.
-//   C7. A program says what it has seen of the journal. If an older copy of the cluster's data was put back, it is told so
-//       once. The call is made again then, unless it goes on from what is gone; and a job that is not there any more is
-//       called lost from then on, not unknown. A page does not say it: another master's dashboard may not send headers.
-//   C6. With several masters one that falls silent is left as if its connections were cut (vigil.ts), also by calls
-//       that may wait long and by streams.
+// - Every request is safe to retry. It is either idempotent or carries the same idempotency key on every try.
+// - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
+//   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
+//   the call waits for Retry-After or a jittered backoff.
+// - No try starts after `retryMs`. The last error is then thrown, with the time spent.
+// - An abort throws the signal's reason immediately.
+// - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
+//   master therefore never shows an older state or misses this client's own writes.
+// - Silent masters: with several masters, one that goes silent is treated as disconnected, even by long polls
+//   and streams (see liveness.ts).
+// - Restored data: a client sends the journal position it has seen, and is notified once if an older copy of
+//   the cluster's data was restored. It then repeats the call, unless the call resumes from a lost position.
+//   From then on, a missing job is reported as `older_copy` instead of `not_found`. Browser pages do not send
+//   the position, because a dashboard served by another master may not send the header.
 
 import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
@@ -27,22 +27,22 @@ import { backoffMs, onAbort, pause, reasonOf } from "./wait.ts";
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
-  /** No new try after this many milliseconds; 30,000 unless set. */
+  /** How long to keep retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
-  /** Of a read: only by the leader, which first makes sure that it still leads. */
+  /** For reads: only the leader may respond, after confirming that it still leads. */
   readonly strong?: boolean | undefined;
 }
 
 export interface CallRequest {
   readonly method: string;
-  /** With its query. */
+  /** Includes the query string. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | string;
   /** Idempotency-Key. */
   readonly key?: string | undefined;
   readonly silenceMs?: number;
-  /** Its answer is a stream: whoever reads it goes on to wait for that master. */
+  /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
 }
 
@@ -55,12 +55,12 @@ export interface CallerOptions {
 
 const silenceMsDefault = 15_000;
 const retryMsDefault = 30_000;
-/** An internal error seldom goes away by asking again: twice is enough. */
+/** Retrying rarely fixes an internal error. */
 const internalTriesMax = 2;
 
-/** Masters that name each other as leader are asked in turn so often before it waits. */
+/** Redirects to follow before backing off, in case masters name each other as leader. */
 const hopsMax = 3;
-/** What only a master of another cluster, or none at all, answers. */
+/** Errors that show that an address is not a master of this cluster. */
 const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 
 export class Caller {
@@ -69,9 +69,9 @@ export class Caller {
   readonly #headers: Readonly<Record<string, string>>;
   readonly #retryMs: number;
   readonly #vigil: Vigil | undefined;
-  /** The highest index that an answer rested on. */
+  /** The highest journal index seen in a response. */
   #seen = 0;
-  /** That answer's batch, as the master names it (C7). */
+  /** The position header of that response, which lets a master detect restored data. */
   #position: string | undefined;
   #isOlderCopy = false;
 
@@ -84,12 +84,12 @@ export class Caller {
     this.#vigil = aside && new Vigil((master, signal) => this.#askWhether(aside, master, signal));
   }
 
-  /** Addresses of more masters, as one of them knows them. */
+  /** Adds master addresses that a master reported. */
   learn(masters: readonly string[]): void {
     this.#masters.learn(masters);
   }
 
-  /** Sends, tries again, and gives the answer to `read`, whose failure counts as a cut connection. */
+  /** Sends the request with retries and passes the response to `read`. A failed read counts as a disconnect. */
   async call<T>(
     request: CallRequest,
     options: CallOptions,
@@ -154,7 +154,7 @@ export class Caller {
       return { ok: false, error: new SkeinError("unreachable", message, { cause: error }) };
     } finally {
       guard.watch?.end();
-      // A stream may be ended by the signal as long as somebody reads it.
+      // The signal must be able to abort a stream for as long as it is being read.
       if (!streams) guard.unlink();
     }
   }
@@ -173,11 +173,11 @@ export class Caller {
     await response.text();
   }
 
-  /** C6. */
+  /** Creates a signal that aborts when the caller aborts or the master goes silent. */
   #guard(master: string, signal: AbortSignal | undefined): Guard {
     const vigil = this.#masters.size === 1 ? undefined : this.#vigil;
     if (!vigil && !signal) return unguarded;
-    // Its own, for whoever sends adds listeners too: the caller's may be that of a thousand calls.
+    // The transport adds listeners, and a thousand calls may share the caller's signal, so use a new one.
     const own = new AbortController();
     const unlink = signal ? onAbort(signal, () => own.abort(reasonOf(signal))) : () => {};
     if (!vigil) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
@@ -205,7 +205,7 @@ export class Caller {
     }
   }
 
-  /** C5. */
+  /** Adds the consistency parameters `strong` and `atLeast` to a read. */
   #pathOf({ method, path }: CallRequest, { strong }: CallOptions): string {
     if (method !== "GET") return path;
     const wanted = strong ? ["strong=true"] : [];
@@ -242,23 +242,23 @@ export class Caller {
     if (elsewhere.has(error.code) && (tries + 1) % size !== 0) return 0;
     const { retryAfter } = error.details;
     const rounds = Math.floor(tries / size);
-    // Who does not lead cannot say when somebody will.
+    // A standby cannot know when there will be a leader, so its Retry-After is ignored.
     if (retryAfter === undefined || error.code === "not_leading") return backoffMs(rounds);
     return Math.max(retryAfter * 1_000, backoffMs(tries));
   }
 }
 
-/** From where an earlier answer ended, which may be gone. */
+/** Whether the request resumes from an earlier position, which a restore may have erased. */
 function goesOn({ path }: CallRequest): boolean {
   return /[?&]after=/.test(path);
 }
 
 interface Guard {
   readonly signal: AbortSignal | undefined;
-  /** None where there is no other master to go to. */
+  /** Undefined if there is no other master to fail over to. */
   readonly watch: Watch | undefined;
   readonly lost: (() => void) | undefined;
-  /** The caller's signal ends this no more. */
+  /** Detaches from the caller's signal. */
   readonly unlink: () => void;
 }
 
@@ -269,7 +269,7 @@ const unguarded: Guard = {
   unlink: () => {},
 };
 
-/** Another master may do better. */
+/** Errors after which another master may succeed. */
 const elsewhere: ReadonlySet<ErrorCode> = new Set(["not_leading", "unreachable", "stalled"]);
 
 type Tried<T> =
@@ -277,9 +277,9 @@ type Tried<T> =
   | {
       readonly ok: false;
       readonly error: SkeinError;
-      /** The leader was named, and is asked next. */
+      /** The response named the leader, which is tried next. */
       readonly followed?: boolean;
-      /** That an older copy was put back: it is not said again (C7). */
+      /** This is the one-time notice that an older copy was restored. */
       readonly isTold?: boolean;
     };
 
@@ -300,7 +300,7 @@ async function readProblem(response: TransportResponse, several: boolean): Promi
   const retryAfter = Number.isFinite(seconds) && seconds > 0 ? seconds : undefined;
   const problem = parseProblem(text);
   if (problem?.code !== undefined) return fromProblem(problem, retryAfter);
-  // Not from a master: a proxy, or another program on that port; others may still be masters.
+  // This came from a proxy or another program on that port. The other addresses may still be masters.
   const detail = `status ${response.status}${text === "" ? "" : `: ${text.slice(0, 200)}`}`;
   return fromProblem(
     { code: several ? "unreachable" : codeOfStatus(response.status), detail },

@@ -1,5 +1,5 @@
-// The client: a typed method for each route of /v1. It knows masters, keys and streams; it knows nothing
-// of task definitions, bundles or processes: that is the SDK's.
+// The API client, with a typed method for each route of /v1. It handles failover, idempotency keys, and
+// streams. Task definitions, bundles, and processes belong to the SDK.
 
 import type { z } from "zod";
 import type { FoundRecord } from "../protocol/log-record.ts";
@@ -43,41 +43,41 @@ import { reasonOf } from "./wait.ts";
 export interface ClientOptions {
   /** Addresses of masters: "http://127.0.0.1:7420". They are tried in turn. */
   readonly masters: readonly string[];
-  /** Left out where the transport brings what opens the door: a page with its session. */
+  /** Omit it if the transport authenticates, as a browser page does with its session. */
   readonly token?: string | undefined;
-  /** How requests travel; the platform's fetch unless given. */
+  /** Defaults to the platform's fetch. */
   readonly transport?: Transport | undefined;
   /**
-   * Part of this client's idempotency keys: up to 64 letters, digits, _ and -; random unless given. Never use
-   * one twice at a time.
+   * The id used in this client's idempotency keys: up to 64 letters, digits, _ and -. It is random by
+   * default. Two clients must never use the same id at the same time.
    */
   readonly clientId?: string | undefined;
-  /** How long a call tries again, in milliseconds; 30,000 unless given. */
+  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
 }
 
-/** One page of a list; `total` counts everything that fits the question. */
+/** One page of a list. `total` counts the matching items on all pages. */
 export interface Page<Item> {
   readonly items: readonly Item[];
   readonly total: number;
   readonly nextCursor: string | null;
-  /** Why this shows, or counts, only a part. */
+  /** The reason that the items or the total are incomplete. */
   readonly partial?: string;
 }
-/** Of a list that has no counters. */
+/** A page of a list whose total may be unknown. */
 export type UncountedPage<Item> = Omit<Page<Item>, "total"> & { readonly total: number | null };
 export type VersionView = z.output<typeof versionSchema>;
-/** A job; from a submit that waited, with base64 of an outcome stream when it has one task. */
+/** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
 export type SubmittedView = JobView & {
   readonly outcome?: unknown;
-  /** False where the key named a job that was there: another's, or one's own whose answer was lost. */
+  /** False if the key matched an existing job, which may be your own if a response was lost. */
   readonly isNew?: false;
 };
 
 export type LoginCode = z.output<(typeof routes)["loginCode"]["answer"]>;
 export type SteppedDown = z.output<(typeof routes)["stepDown"]["answer"]>;
 
-/** A submit as it travels: a head (`submitSchema` without `inputs`) and lines of inputs, verbatim. */
+/** A submit in wire format: a head (`submitSchema` without `inputs`) and verbatim input lines. */
 export interface LinesSubmit {
   readonly head: Omit<SubmitInput, "inputs">;
   /** NDJSON, each line ended by a newline. */
@@ -85,53 +85,53 @@ export interface LinesSubmit {
 }
 
 export interface SubmitOptions extends CallOptions {
-  /** Answer when the job has ended, or after this many milliseconds. */
+  /** Wait up to this many milliseconds for the job to end. */
   readonly waitMs?: number | undefined;
-  /** When the signal is aborted, also cancel the job that may have come of it, before rejecting. */
+  /** On abort, cancel the job that may have been created, and then reject. */
   readonly cancelOnAbort?: boolean | undefined;
   /** W3C trace context, which goes with the job to every attempt. */
   readonly traceparent?: string | undefined;
 }
 
 export interface PartOptions extends CallOptions {
-  /** Hashes of stored payloads that its lines name. */
+  /** The hashes of the stored payloads that the lines reference. */
   readonly payloads?: readonly string[] | undefined;
-  /** Number of its first task: needed where the job may have ended long ago. */
+  /** The number of the part's first task. It is needed if the job may be retired already. */
   readonly first?: number | undefined;
 }
 
 export interface OutcomesOptions extends CallOptions {
-  /** Position to go on from, "index.n". */
+  /** The position to resume from: "index.n". */
   readonly after?: string | undefined;
-  /** Until the job has ended. */
+  /** Keep streaming until the job has ended. */
   readonly follow?: boolean | undefined;
 }
 
 export interface LogsOptions extends CallOptions {
-  /** The latest unless given. */
+  /** Defaults to the latest attempt. */
   readonly attempt?: number | undefined;
   readonly stream?: "stdout" | "stderr" | "both" | undefined;
-  /** Byte of the stored records to begin at: the end of one record is the start of the next. */
+  /** The byte position to start at, such as the `end` of the last record read. */
   readonly from?: number | undefined;
   readonly follow?: boolean | undefined;
   /** Only lines that contain this text. */
   readonly grep?: string | undefined;
   /** Only the last lines. */
   readonly tail?: number | undefined;
-  /** Only what was printed at this wall time of the worker, or later. */
+  /** Only output from this time on, by the worker's wall clock. */
   readonly since?: number | undefined;
 }
 
 /**
- * Calls a cluster. Every method tries masters in turn and tries again what can be tried again, within
- * `retryMs`; every method takes a signal. Failures are SkeinErrors with a `code` from the one table.
+ * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
+ * `retryMs`. Failures are SkeinErrors with a `code`.
  */
 export interface Client extends PictureClient, PayloadClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
   status(options?: CallOptions): Promise<StatusView>;
   openapi(options?: CallOptions): Promise<unknown>;
-  /** Submits a job; one idempotency key over all tries. */
+  /** Submits a job. All retries use the same idempotency key. */
   submit(submit: SubmitInput | LinesSubmit, options?: SubmitOptions): Promise<SubmittedView>;
   /** Adds part n of an open job's inputs: NDJSON, at most 256 KiB. */
   part(
@@ -142,28 +142,28 @@ export interface Client extends PictureClient, PayloadClient {
   ): Promise<{ readonly tasks: number }>;
   close(job: string, body?: Body<"close">, options?: CallOptions): Promise<JobView>;
   jobs(query?: Partial<Query<"jobs">>, options?: CallOptions): Promise<Page<JobView>>;
-  /** One job; with `waitMs` when it has ended, or after that time. */
+  /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
   job(
     job: string,
     options?: CallOptions & { readonly waitMs?: number | undefined },
   ): Promise<JobView>;
   cancelJob(job: string, body?: Body<"cancelJob">, options?: CallOptions): Promise<JobView>;
   retryJob(job: string, options?: CallOptions): Promise<JobView>;
-  /** Cancels what has not ended of all jobs that fit; with `dryRun` only says which. */
+  /** Cancels all unfinished jobs that match a filter. With `dryRun`, it only lists them. */
   cancelJobs(body: Body<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
-  /** Retries all jobs that fit and ended without success; one idempotency key over all tries. */
+  /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
   retryJobs(body: Body<"retryJobs">, options?: CallOptions): Promise<BulkView>;
-  /** Attempts under way, then those that ended, newest first. */
+  /** Lists a job's active attempts, then its finished ones, newest first. */
   jobAttempts(
     job: string,
     query?: Partial<Query<"jobAttempts">>,
     options?: CallOptions,
   ): Promise<UncountedPage<ListedAttemptView>>;
-  /** Tasks of all jobs that the masters hold; the filter names a state or a worker. */
+  /** Finds tasks across all jobs that are not retired. The filter must name a state or a worker. */
   findTasks(query: Query<"findTasks">, options?: CallOptions): Promise<Page<TaskView>>;
-  /** Outcomes as they are recorded, each once, over any number of cut connections. */
+  /** Streams outcomes as they are recorded. Each arrives once, even across reconnects. */
   outcomes(job: string, options?: OutcomesOptions): AsyncGenerator<OutcomeEvent, void, undefined>;
-  /** Lines of results in the order of tasks. */
+  /** Streams results as lines, in task order. */
   results(
     job: string,
     options?: CallOptions & { readonly from?: number; readonly follow?: boolean },
@@ -186,7 +186,7 @@ export interface Client extends PictureClient, PayloadClient {
     task: number,
     options?: LogsOptions,
   ): AsyncGenerator<FoundRecord, void, undefined>;
-  /** Lines of all attempts of a job, merged by time: a page. */
+  /** Gets a page of log lines from all attempts of a job, merged by time. */
   jobLogs(
     job: string,
     query?: Partial<Query<"jobLogs">>,
@@ -197,7 +197,7 @@ export interface Client extends PictureClient, PayloadClient {
     query?: Partial<Query<"events">>,
     options?: CallOptions,
   ): Promise<Page<EventView> & { readonly partial?: string }>;
-  /** What happens, as it happens; until it is aborted or left. */
+  /** Streams live events until the signal is aborted or the iteration stops. */
   events(options?: EventsOptions & CallOptions): AsyncGenerator<ClusterEvent, void, undefined>;
   /** A one-time code that opens the dashboard in a browser. */
   loginCode(options?: CallOptions): Promise<LoginCode>;
@@ -208,22 +208,22 @@ export interface Client extends PictureClient, PayloadClient {
     query?: Partial<Query<"workerAttempts">>,
     options?: CallOptions,
   ): Promise<UncountedPage<ListedAttemptView>>;
-  /** It takes nothing new and stays; `undo` lets it take work again. */
+  /** Stops giving the worker new work without making it exit. `undo` reverses this. */
   cordonWorker(
     worker: string,
     body?: Body<"cordonWorker">,
     options?: CallOptions,
   ): Promise<WorkerView>;
-  /** One that is lost or gone. */
+  /** Removes a lost or gone worker. */
   forgetWorker(worker: string, options?: CallOptions): Promise<void>;
   drainWorker(
     worker: string,
     body?: Body<"drainWorker">,
     options?: CallOptions,
   ): Promise<WorkerView>;
-  /** Masters as the one that is asked sees them. Their addresses are then known to this client too. */
+  /** Lists the masters as the responding master sees them. The client also learns their addresses. */
   masters(options?: CallOptions): Promise<MastersView>;
-  /** The leader gives the lead to a master that stands by. Name the term, so that it happens once. */
+  /** Makes the leader hand over to a standby. Pass the term, so that a retry does not hand over twice. */
   stepDown(body: Body<"stepDown">, options?: CallOptions): Promise<SteppedDown>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
   queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;
@@ -258,11 +258,11 @@ export function createClient(options: ClientOptions): Client {
   };
 }
 
-/** Beyond it: what a change to many jobs may take. */
+/** The extra time allowed for a bulk change. */
 const bulkMs = 300_000;
-/** A stream without even a pulse for this long is opened anew. */
+/** A stream that sends nothing for this long, not even a heartbeat, is reopened. */
 const streamSilenceMs = 45_000;
-/** Its pulse comes each second. */
+/** The event stream has a heartbeat every second, so its timeout is shorter. */
 const eventsSilenceMs = 10_000;
 
 function readCalls(ask: Ask) {
@@ -324,7 +324,7 @@ function changeCalls(ask: Ask, keys: IdempotencyKeys) {
           throw error;
         }
       };
-      // A user's own key makes it safe to repeat by itself.
+      // A user's key already makes the request safe to retry.
       const { key } = "head" in submit ? submit.head : submit;
       return key === undefined ? keys.use(options.signal, send) : send();
     },
@@ -358,7 +358,7 @@ function changeCalls(ask: Ask, keys: IdempotencyKeys) {
   } satisfies Partial<Client>;
 }
 
-/** Cancels the job of a submit whose answer was not awaited: the same key names it, or makes it now. */
+/** Cancels the job of an aborted submit. Resubmitting with the same key finds the job or creates it. */
 async function revoke(ask: Ask, request: AskRequest): Promise<void> {
   const options = { retryMs: 5_000 };
   try {
@@ -366,7 +366,7 @@ async function revoke(ask: Ask, request: AskRequest): Promise<void> {
     const json = { reason: "its client aborted the submit" };
     await ask("cancelJob", { params: { job: job.id }, json }, options);
   } catch {
-    // The caller hears of the abort; that the cluster could not be told as well changes nothing for it.
+    // Best effort: the caller gets the abort error whether or not the cluster is reachable.
   }
 }
 
@@ -428,7 +428,7 @@ function streamCalls(caller: Caller) {
     },
     logs: (job, task, options = {}) => {
       const { grep, since, tail: last } = options;
-      // Positions count both streams. What is looked for has positions of its own.
+      // Positions count both streams, so a plain read fetches both. Search results carry their own positions.
       const searches = grep !== undefined || since !== undefined || last !== undefined;
       const stream = searches ? (options.stream ?? "both") : "both";
       const query = { stream, follow: options.follow ? "1" : "0", grep, since };

@@ -1,5 +1,5 @@
-// The stream of events: rows of the timeline, each once and in order over any number of masters and cut connections, and
-// latest values beside them. See docs/events.md.
+// Reads the event stream (docs/events.md). Timeline rows arrive once and in order, even across reconnects and
+// failovers. The other topics deliver their latest values.
 
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
@@ -7,7 +7,7 @@ import { resume } from "./streams.ts";
 import type { StreamOptions } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
-/** What each kind of message carries. */
+/** The data of each kind of event. */
 export interface ClusterEventData {
   timeline: EventView;
   overview: OverviewBrief;
@@ -16,9 +16,9 @@ export interface ClusterEventData {
   workers: ChangedView;
   queues: ChangedView;
   masters: ChangedView;
-  /** Each second. */
+  /** Sent every second. */
   tick: TickView;
-  /** What was missed cannot be told: ask the lists anew. */
+  /** The missed events cannot be replayed, so reload your lists. */
   reset: ResetView;
 }
 
@@ -26,21 +26,21 @@ export type ClusterEvent = {
   readonly [Kind in keyof ClusterEventData]: {
     readonly event: Kind;
     readonly data: ClusterEventData[Kind];
-    /** The position to go on from, on messages that move it. */
+    /** The position to resume from. Only events that advance the position have one. */
     readonly id?: string;
   };
 }[keyof ClusterEventData];
 
 export interface EventsOptions extends StreamOptions {
-  /** timeline (unless set), overview, jobs, job:ID, workers, queues, masters. */
+  /** timeline (the default), overview, jobs, job:ID, workers, queues, masters. */
   readonly topics?: readonly string[] | undefined;
-  /** The `id` of an event: what came after it is told. From now unless set. */
+  /** Resume after the event with this `id`. By default, the stream starts now. */
   readonly after?: string | undefined;
 }
 
 export interface EventsPlace {
   readonly after: string | undefined;
-  /** Which the position is of. */
+  /** The journal that the position belongs to. */
   readonly journal: string | undefined;
 }
 
@@ -63,14 +63,14 @@ export function clusterEvents(
             yield message;
           }
         },
-        // A master that stops ends its streams: another one goes on.
+        // A master ends its streams when it stops, so always reconnect.
         done: () => false,
       };
     },
   });
 }
 
-/** Cuts messages out of chunks as they arrive. */
+/** Parses messages from chunks as they arrive. */
 class MessageReader {
   readonly #decoder = new TextDecoder();
   #rest = "";
@@ -93,7 +93,7 @@ function parse(text: string): ClusterEvent | undefined {
   }
   const [event, data, id] = [fields.get("event"), fields.get("data"), fields.get("id")];
   if (event === undefined || data === undefined) return undefined;
-  // The master is trusted in what it says; a kind that is new is handed on as it is.
+  // The master is trusted, and unknown kinds of events are passed through.
   return {
     event,
     data: JSON.parse(data) as unknown,

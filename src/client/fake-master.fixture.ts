@@ -1,5 +1,5 @@
-// A master for tests of client and SDK: real HTTP on loopback, jobs in memory, tasks "run" by a function.
-// It can refuse, stall and cut, and remembers every request.
+// A fake master for client and SDK tests: real HTTP on loopback, jobs in memory, and a function that "runs"
+// tasks. It can refuse requests, stall, and drop connections, and it records every request.
 
 import { createServer } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
@@ -27,7 +27,7 @@ interface FakeJob {
 }
 
 type Run = (input: string, task: number) => { code?: number; value: string };
-/** Returns true when it has answered (or will never). */
+/** Returns true if it has handled the request, with or without responding. */
 type Hook = (seen: Seen, response: ServerResponse) => boolean | undefined;
 
 export class FakeMaster {

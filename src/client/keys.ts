@@ -1,9 +1,9 @@
-// Idempotency keys of a client: "skein:<client id>:<n>" (K8). A master remembers the last 1,024 numbers of a
-// client id, so that a request may be sent again as long as its number is not further behind than that.
+// Generates a client's idempotency keys: "skein:<client id>:<n>" (K8). A master remembers the last 1,024
+// numbers of each client id, so a request can be retried only while its number is in that window.
 //
-//   N1. Of one id no number is handed out that is 1,024 or more above the oldest one in flight.
-//   N2. A request that waits long (a submit that waits for its result) must not hold up the others: they go
-//       on under another id of this client, "<client id>.1", ".2" …, and come back when the first is free.
+// - No number is issued that is 1,024 or more above the oldest one in flight for the same id.
+// - A slow request, such as a submit that waits for its result, must not block the others. They continue
+//   under "<client id>.1", ".2", and so on, until the first id has room again.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -33,7 +33,7 @@ export class IdempotencyKeys {
     this.#clientId = clientId;
   }
 
-  /** Runs `send` with a key of its own, waiting while too many are in flight. */
+  /** Runs `send` with a new key. Waits first if too many requests are in flight. */
   async use<T>(signal: AbortSignal | undefined, send: (key: string) => Promise<T>): Promise<T> {
     let lane = this.#room();
     while (!lane) {
@@ -66,7 +66,7 @@ export class IdempotencyKeys {
     return lane;
   }
 
-  /** Resolves when a request has left. */
+  /** Resolves when any request finishes. */
   #left(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(reasonOf(signal));

@@ -1,8 +1,8 @@
-// The masters that a client knows, and which of them it asks now.
+// Tracks the masters that a client knows, and the one that it currently uses.
 //
-//   L1. What was given is never forgotten. What was learned is, as soon as it turns out to be no master of this
-//       cluster: an address means something else on the other side of a tunnel.
-//   L2. Several calls that fail at one master at once move on by one, not by one each.
+// - Configured addresses are never dropped. A learned address is dropped if it turns out not to be a master
+//   of this cluster, which can happen on the other side of a tunnel.
+// - When several calls fail on the same master, the list advances once rather than once per call.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -29,14 +29,14 @@ export class MasterList {
     return this.#urls.length;
   }
 
-  /** To the next one, unless another call has moved on already. */
+  /** Moves to the next master, unless another call already has. */
   leave(url: string): void {
     if (url !== this.#current) return;
     const next = (this.#urls.indexOf(url) + 1) % this.#urls.length;
     this.#current = this.#urls[next] ?? url;
   }
 
-  /** To the one that leads, as `from` says; false if that is no news. */
+  /** Switches to the leader that `from` named. Returns false if that is `from` itself or is unusable. */
   follow(from: string, leader: string): boolean {
     const [origin] = this.learn([leader]);
     if (origin === undefined || origin === from) return false;
@@ -44,7 +44,7 @@ export class MasterList {
     return true;
   }
 
-  /** Returns those that may be asked. */
+  /** Adds addresses and returns the usable ones. */
   learn(urls: readonly string[]): readonly string[] {
     const origins = urls.flatMap((url) => originOf(url) ?? []);
     const usable = origins.filter((origin) => !this.#wrong.has(origin));
@@ -55,7 +55,7 @@ export class MasterList {
     return usable.filter((origin) => this.#urls.includes(origin));
   }
 
-  /** It answered like something else; true if it was only learned. */
+  /** Drops an address that did not respond like our master. Returns false, and keeps it, if it was configured. */
   isWrong(url: string): boolean {
     if (this.#given.has(url)) return false;
     this.leave(url);

@@ -1,5 +1,5 @@
-// The addresses of the routes, repeated here so that a client carries no schema library. The types hold
-// every line to the table in protocol/routes.ts: a route that moves, or is new, does not compile.
+// The method and path of each route, repeated here so that clients do not need a schema library. The types
+// tie each line to the route table, so a changed or missing route is a compile error.
 
 import type { eventStreamType, outcomeStreamType, RouteName, routes } from "../protocol/routes.ts";
 
@@ -63,7 +63,7 @@ export const eventsType: typeof eventStreamType = "text/event-stream";
 
 export type Values = Readonly<Record<string, string | number | boolean | undefined>>;
 
-/** The path of a route with its parameters filled in and what is set of a query behind it. */
+/** Builds a route's path and query string. Undefined query values are omitted. */
 export function pathOf(name: RouteName, params: Values = {}, query: Values = {}): string {
   const filled = addresses[name][1].replace(
     /\/:([a-z]+)/g,
@@ -75,7 +75,7 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
   return pairs.length === 0 ? filled : `${filled}?${pairs.join("&")}`;
 }
 
-/** A query as it stands in a URL; zod's coerced numbers have `unknown` as their input. */
+/** Converts query values to strings. They are `unknown` because that is the input type of zod's coercions. */
 export function text(query: Readonly<Record<string, unknown>> | undefined): Values {
   const values = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
   return Object.fromEntries(values.map(([key, value]) => [key, String(value)]));

@@ -1,4 +1,4 @@
-// Stored bytes, up and down.
+// Uploads and downloads stored payloads.
 
 import type { Caller, CallOptions } from "./calls.ts";
 import { pathOf } from "./paths.ts";
@@ -9,7 +9,7 @@ const silenceMs = 15_000;
 export interface PayloadClient {
   /** Stores bytes under their SHA-256 (64 lower-case hex digits). */
   putPayload(hash: string, bytes: Uint8Array, options?: CallOptions): Promise<void>;
-  /** Stored bytes, all or a range of them. */
+  /** Downloads a payload or a range of it. */
   payload(
     hash: string,
     options?: CallOptions & { readonly range?: { readonly from: number; readonly to?: number } },
@@ -25,7 +25,7 @@ export function payloadCalls(caller: Caller) {
           path: pathOf("putPayload", { hash }),
           headers: bytesType,
           body: bytes,
-          // At least 1 MB a second, beside what any answer may take.
+          // Allow for an upload speed of 1 MB/s, on top of the usual timeout.
           silenceMs: silenceMs + bytes.length / 1_000,
         },
         options,

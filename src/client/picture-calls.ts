@@ -1,4 +1,4 @@
-// Calls whose answers are condensed by the master for pictures: the cluster over time, and one job from all sides.
+// The calls that fetch aggregated chart data about the cluster or one job.
 
 import type {
   ErrorGroupsView,

@@ -1,8 +1,8 @@
-// Streams that survive a cut: each knows its position and opens anew from there.
+// Resumable streams. Each tracks its position and reconnects from there.
 //
-//   R1. Every item is yielded once, in order, however often the connection is cut.
-//   R2. A cut is no failure. Opening again is bounded by the call's `retryMs`, and a server that lets every
-//       connection end at once, without a byte, is given up after ten.
+// - Every item is yielded once and in order, however often the connection drops.
+// - A dropped connection is not an error. Each reconnect is limited by the call's `retryMs`, and the stream
+//   gives up after more than ten connections in a row that close immediately without data.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { LogRecordReader } from "../protocol/log-record.ts";
@@ -12,21 +12,21 @@ import type { OutcomeRecord } from "../protocol/outcome-stream.ts";
 import type { TransportResponse } from "./transport.ts";
 import { backoffMs, pause, reasonOf } from "./wait.ts";
 
-/** A record that says something: all but the pulse. */
+/** Any outcome record except the heartbeat. */
 export type OutcomeEvent = Exclude<OutcomeRecord, { kind: "pulse" }>;
 
 export interface Source<Item> {
-  /** Opens from the position reached. */
+  /** Opens the stream at the current position. */
   readonly open: () => Promise<TransportResponse>;
-  /** Forgets what was half read and returns a reader for a fresh body. */
+  /** Discards partial data and returns a reader for a new response body. */
   readonly reader: () => BodyReader<Item>;
   readonly signal: AbortSignal | undefined;
 }
 
 export interface BodyReader<Item> {
-  /** Cuts items out of the bytes; the position moves as items are taken. */
+  /** Parses items from a chunk. The position advances as the items are consumed. */
   push(chunk: Uint8Array): Iterable<Item>;
-  /** Whether the stream is over, now that the body has ended: properly, or cut. */
+  /** Whether the stream is complete, now that the body has ended properly or been cut off. */
   done(properly: boolean): boolean;
 }
 
@@ -44,7 +44,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
         heard = true;
         yield* reader.push(chunk);
       }
-      // Read to its end, though the last item is known: so the connection can be used again.
+      // The body is read to its end even after the last item, so that the connection can be reused.
       if (reader.done(true)) return;
     } catch (error) {
       if (source.signal?.aborted) throw reasonOf(source.signal);
@@ -92,7 +92,7 @@ export function outcomeEvents(
   });
 }
 
-/** Lines of an NDJSON answer, without their line ends. */
+/** The lines of an NDJSON response, without their newlines. */
 export function lines(
   open: (from: number) => Promise<TransportResponse>,
   options: StreamOptions & { readonly from?: number | undefined },
@@ -120,8 +120,8 @@ export function lines(
 }
 
 /**
- * What an attempt printed. The position counts bytes of the stored records, of both streams: so both are
- * always asked for, and what is not wanted is left out here.
+ * Streams an attempt's output. Positions count the bytes of both stdout and stderr records, so both are
+ * requested and the unwanted stream is dropped here.
  */
 export function logRecords(
   open: (
@@ -138,13 +138,13 @@ export function logRecords(
 ): AsyncGenerator<FoundRecord, void, undefined> {
   let from = options.from ?? 0;
   let attempt = options.attempt;
-  // What follows the first of the last lines is all that follows.
+  // `tail` applies only until the first record. After that, a reconnect resumes by position.
   let tail = options.tail;
   const wanted = options.stream ?? "both";
   return resume({
     open: async () => {
       const response = await open(from, attempt, tail);
-      // After a cut go on with the same attempt, not with one that began meanwhile.
+      // Stay with the same attempt after a reconnect, even if a newer one has started.
       attempt ??= Number(response.header("skein-attempt")) || undefined;
       return response;
     },
@@ -156,7 +156,7 @@ export function logRecords(
           for (const record of records.push(chunk)) {
             from = record.end;
             tail = undefined;
-            // What is missing is said, whatever is wanted.
+            // Notices about missing output are delivered for either stream.
             if (record.missing || wanted === "both" || record.stream === wanted) yield record;
           }
         },

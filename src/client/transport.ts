@@ -1,8 +1,8 @@
-// How a request reaches a master: a port, so that Node uses undici, a browser fetch, and a test neither.
+// The interface for sending one HTTP request, so that Node can use undici, browsers fetch, and tests a fake.
 //
-//   H1. A transport sends once. Trying again is the caller's business (calls.ts).
-//   H2. It rejects when no answer came, and its body throws when the answer was cut.
-//   H3. It gives up after `silenceMs` without a byte, before the answer and inside it.
+// - A transport sends a request once. Retrying is up to the caller (calls.ts).
+// - It rejects if there is no response, and the body throws if the response is cut off.
+// - It gives up after `silenceMs` without data, both before and during the response.
 
 export interface TransportRequest {
   readonly method: string;
@@ -11,14 +11,14 @@ export interface TransportRequest {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | string | undefined;
   readonly signal: AbortSignal | undefined;
-  /** The longest silence, in milliseconds: until the answer begins, and between its pieces. */
+  /** The longest wait for the start of the response or for its next chunk. */
   readonly silenceMs: number;
 }
 
 export interface TransportResponse {
   readonly status: number;
   header(name: string): string | undefined;
-  /** Read one of the three, once. Leaving the iteration early closes the connection. */
+  /** Read only one of `body`, `text`, and `bytes`, once. Ending the iteration early closes the connection. */
   readonly body: AsyncIterable<Uint8Array>;
   text(): Promise<string>;
   bytes(): Promise<Uint8Array>;
@@ -27,19 +27,19 @@ export interface TransportResponse {
 export interface Transport {
   (request: TransportRequest): Promise<TransportResponse>;
   /**
-   * Sends on a connection of its own, behind no other request: so that a master can be asked whether it lives while
-   * all connections to it wait. Without it a silent master is noticed by `silenceMs` only.
+   * Sends on a dedicated connection, so that a master can be probed while all other connections to it are
+   * busy. Without this, a silent master is detected only after `silenceMs`.
    */
   readonly aside?: Transport;
 }
 
 /**
- * Sends through the platform's `fetch`: for browsers and other runtimes. In Node it doubles a call's
- * latency; the SDK brings undici instead.
+ * Sends with the platform's `fetch`, for browsers and other runtimes. In Node, `fetch` doubles a call's
+ * latency, so the SDK uses undici instead.
  */
 export const fetchTransport: Transport = (request) => sendByFetch(request, {});
 
-/** The same for a page: its cookie goes along, to masters of other origins too, and `headers` as they are then. */
+/** A fetch transport for web pages. It sends cookies, even cross-origin, and calls `headers` per request. */
 export function pageTransport(headers: () => Readonly<Record<string, string>>): Transport {
   return (request) =>
     sendByFetch(
@@ -58,7 +58,7 @@ async function sendByFetch(
     const response = await fetch(url, {
       method,
       headers,
-      // A view of its own: fetch wants bytes that are not shared memory.
+      // Copy the bytes, because fetch does not accept shared memory.
       body: typeof request.body === "string" ? request.body : (request.body?.slice() ?? null),
       signal: watch.signal,
       ...more,

@@ -16,7 +16,7 @@ test("who waits for a master that answers nothing is told, all of them, once", a
   for (const watch of watches) watch.end();
 });
 
-test("a master that answers what is small is waited for, however long the rest takes (V2)", async () => {
+test("a master that answers probes is waited for, however long the call takes", async () => {
   let told = false;
   let answers = 0;
   const vigil = new Vigil(async () => void answers++);

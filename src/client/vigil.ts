@@ -1,10 +1,10 @@
-// Whether a master that has calls to answer still lives. A machine that is gone says nothing: its connections stay,
-// and a call would wait for as long as an answer may take.
+// Detects a dead master while calls are waiting for it. When a machine disappears, its connections stay open,
+// so a call would otherwise wait for its full timeout.
 //
-//   V1. Who waits for a master watches it. When none of them heard anything for `quietMs`, the master is asked
-//       something small; if no answer comes within `askMs` either, every one who waits is told.
-//   V2. A long wait is no silence: a master that lives answers what is small at once, and is asked again later.
-//   V3. While nobody waits nothing is asked and no timer runs.
+// - If no waiting call has received data for `quietMs`, the master is probed with a small request. If that
+//   gets no response within `askMs`, all waiting calls are notified.
+// - A long wait is not a failure. A live master answers the probe and is probed again later.
+// - While no call is waiting, no probe is sent and no timer runs.
 
 const quietMs = 1_000;
 const askMs = 1_000;
@@ -17,13 +17,13 @@ interface Watched {
 }
 
 export interface Watch {
-  /** Bytes of that master have come. */
+  /** Call this whenever data arrives from the master. */
   readonly heard: () => void;
   readonly end: () => void;
 }
 
 export class Vigil {
-  /** Rejects, or does not resolve in time, if the master does not live. */
+  /** The probe. It rejects or times out if the master is dead. */
   readonly #ask: (master: string, signal: AbortSignal) => Promise<unknown>;
   readonly #masters = new Map<string, Watched>();
   #timer: ReturnType<typeof setInterval> | undefined;
@@ -41,9 +41,9 @@ export class Vigil {
     }
     const { waiting } = watched;
     const found = watched;
-    // Nothing could be heard while nobody listened.
+    // Time without a waiting call does not count as silence.
     if (waiting.size === 0) found.heardAt = performance.now();
-    // Its own function: two who wait may have given the same.
+    // Wrap the callback, because two callers may pass the same function.
     const tell = () => lost();
     waiting.add(tell);
     this.#timer ??= setInterval(() => this.#look(), tickMs);
@@ -74,7 +74,7 @@ export class Vigil {
       await this.#ask(master, given.signal);
       watched.heardAt = performance.now();
     } catch {
-      // Heard meanwhile: it lives, whatever became of the question.
+      // Data arrived in the meantime, so the master is alive even though the probe failed.
       if (watched.heardAt > asked) return;
       const waiting = [...watched.waiting];
       watched.waiting.clear();

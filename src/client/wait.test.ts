@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { createClient } from "./index.ts";
 import type { Transport } from "./index.ts";
 
-/** Nobody answers, until the signal ends the wait. */
+/** A transport that never responds and rejects on abort. */
 const silence: Transport = ({ signal }) =>
   new Promise((_, reject) => {
     for (let n = 0; n < 3; n++) signal?.addEventListener("abort", () => reject(signal.reason));

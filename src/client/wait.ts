@@ -1,4 +1,4 @@
-// Waiting that is over as soon as the caller gives up, and how long it is between tries.
+// Abortable waits, and the backoff between retries.
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
@@ -17,7 +17,7 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   });
 }
 
-/** What an aborted signal is rejected with: always an Error. */
+/** The signal's abort reason, wrapped in an Error if necessary. */
 export function reasonOf(signal: AbortSignal): Error {
   const reason: unknown = signal.reason;
   return reason instanceof Error ? reason : new Error("aborted", { cause: reason });
@@ -29,14 +29,14 @@ export function backoffMs(tries: number): number {
 }
 
 /**
- * One signal may serve a program's whole life and end any number of calls. It gets one listener for all of them: Node warns
- * of a leak from the eleventh on, and `AbortSignal.any` keeps an entry for each call as long as the signal lives.
+ * One long-lived signal may be shared by any number of calls, so it gets a single listener. Node warns about
+ * a leak above ten listeners, and `AbortSignal.any` keeps an entry per call for as long as the signal lives.
  */
 const acts = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Calls `act` once when the signal is aborted, unless the function returned was called before. */
+/** Calls `act` once when the signal is aborted. Call the returned function to unsubscribe. */
 export function onAbort(signal: AbortSignal, act: () => void): () => void {
-  // Two who wait may give the same function.
+  // Wrap the callback, because two callers may pass the same function.
   const own = () => act();
   const known = acts.get(signal) ?? listenTo(signal);
   known.add(own);

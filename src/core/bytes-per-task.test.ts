@@ -1,4 +1,4 @@
-// P7: what a task costs the master in memory, as docs/limits.md says it, is what the state counts.
+// Checks that the memory per task stated in docs/limits.md matches what the state counts (P7).
 
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -17,7 +17,7 @@ import {
 } from "./columns.ts";
 
 const path = new URL("../../docs/limits.md", import.meta.url);
-/** Cells of tables without the spaces that align them. */
+/** The document without the padding in its tables. */
 const document = readFileSync(path, "utf8").replaceAll(/ +\|/g, " |");
 
 describe("bytes per task (P7)", () => {

@@ -1,5 +1,5 @@
-// The pure machine alone, for tests: time moves when the test says so, and every turn is decided, applied and
-// placed as the master's loop does it.
+// Drives the pure state machine in tests. The test controls time, and each turn is decided, applied, and
+// placed as in the master's loop.
 
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
 import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
@@ -34,7 +34,7 @@ export interface Submitted {
 export class Cluster {
   state: State;
   time = 1_000;
-  /** Of the last turn. */
+  /** The entries and effects of the last turn. */
   entries: readonly Entry[] = [];
   effects: readonly Effect[] = [];
   recalls: readonly Recall[] = [];
@@ -52,7 +52,7 @@ export class Cluster {
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {
-      turn.swept = 0; // as if it were the next one
+      turn.swept = 0; // reset the budget, as a new turn would
       more = expire(turn);
     }
     const { resting } = this;
@@ -65,7 +65,7 @@ export class Cluster {
     return answer;
   }
 
-  /** A turn in which nobody asks anything. */
+  /** Advances time and runs a turn without requests. */
   wait(ms: number): void {
     this.time += ms;
     this.ask({ kind: "freePayloads", hashes: [] });
@@ -125,7 +125,7 @@ export class Cluster {
     this.ask({ kind: "setQueue", name, settings, paused, ...more });
   }
 
-  /** Reports ends of a job's attempts, by default successes of the current ones. */
+  /** Reports finished attempts. By default, they are the current attempts and succeeded. */
   report(worker: number, job: Job, ends: readonly Ended[]): void {
     const items = ends.map(({ task, attempt, code = 0, micros = 1_000_000 }) => ({
       task,

@@ -8,7 +8,7 @@ import { decodeState, encodeState } from "./snapshot.ts";
 import type { Plain } from "./snapshot.ts";
 import { emit } from "./turn.ts";
 
-/** A master starts: the next term begins, with an incarnation of its own. */
+/** Starts a new term with a new incarnation, as a restarted master does. */
 function elect(cluster: Cluster, incarnation: string): void {
   const { state, time } = cluster;
   const term = state.term + 1;
@@ -18,12 +18,12 @@ function elect(cluster: Cluster, incarnation: string): void {
 
 function work(cluster: Cluster, batches: number): void {
   for (let i = 0; i < batches; i++) {
-    const incarnation = String(cluster.state.index); // new each time, so that there is something to write down
+    const incarnation = String(cluster.state.index); // new each time, so that an entry is written
     cluster.ask({ kind: "joinMaster", id: "m2", incarnation, addresses: [], levels: [1, 1] });
   }
 }
 
-/** The cluster as a copy of its data directory has it. */
+/** The cluster as restored from a copy of its data directory. */
 function copyOf({ state, time }: Cluster, encoded = encodeState(state)): Cluster {
   const copy = new Cluster(decodeState(encoded));
   copy.state.term = state.term;
@@ -87,7 +87,7 @@ describe("a journal", () => {
     for (let i = 0; i < limits.electionsMax; i++) elect(cluster, `later ${i}`);
     expect(cluster.state.elections).toHaveLength(limits.electionsMax);
     expect(containsPosition(cluster.state, old)).toBe(true);
-    // An index that is not that old cannot be of such an old term.
+    // A recent index cannot belong to such an old term.
     const { index } = positionIn(cluster);
     expect(containsPosition(cluster.state, { ...old, index })).toBe(false);
   });

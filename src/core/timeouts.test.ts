@@ -6,7 +6,7 @@ import { expire } from "./timeouts.ts";
 
 const timeouts = { queuedMs: 1_000, runMs: 0, silenceMs: 0 };
 
-/** One turn of `expire` after another: how many tasks each has ended. */
+/** Runs `expire` turn by turn, and returns how many tasks each turn ended. */
 function endsByTurn(cluster: Cluster): number[] {
   const ends: number[] = [];
   for (let more = true; more && ends.length < 100;) {

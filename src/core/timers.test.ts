@@ -25,7 +25,7 @@ describe("timers", () => {
       kept = dropStaleTimers(cluster.state, kept);
     }
     expect(timers.heap.length).toBeLessThan(15_000);
-    // Due meanwhile: the standby that leads next finds it.
+    // The timer fell due in the meantime, and the next leader finds it.
     cluster.wait(5_000);
     expect(cluster.letters(job)).toBe("r");
   });

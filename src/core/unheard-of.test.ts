@@ -6,7 +6,7 @@ import { isUnheardOf } from "./unheard-of.ts";
 const bytes = (task: number, attempt: number) =>
   encodeOutcomes([{ task, attempt, code: 0, micros: 1, logBytes: 0, value: new Uint8Array([49]) }]);
 
-/** A worker with two tasks of job 1 running, a third waits; and another worker without any. */
+/** One worker runs two tasks of job 1 while a third task waits. Another worker has none. */
 function running() {
   const cluster = new Cluster();
   const worker = cluster.worker("w", { cpu: 2_000 });

@@ -1,43 +1,43 @@
-// A command as people type it. What is shown can be pasted into a shell and gives the same arguments again, and it
-// cannot steer a terminal: control characters are written as escapes, in the quotes of bash, zsh and ksh.
+// Formats and fills in command lines. A formatted line can be pasted into a shell and yields the same
+// arguments. It cannot control a terminal, because control characters are escaped with the $'…' quoting of
+// bash, zsh, and ksh.
 
 import type { CommandCode } from "./model.ts";
 
-/** So much of a command line stands in lists. */
+/** The longest command line shown in lists. */
 const lineCharsMax = 300;
 
 const plain = /^[\w@%+:,./-][\w@%+=:,./-]*$/;
-/** Controls, marks that turn the direction of writing, separators that end a line, and halves of characters. */
+/** Control characters, bidirectional marks, line separators, and lone surrogates. */
 const unseen = /\p{Cc}|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]|\p{Cs}/u;
 const named: Readonly<Record<string, string>> = { "\n": "\\n", "\t": "\\t", "\r": "\\r" };
 
-/** One argument as a word of a shell. */
+/** Quotes one argument for a shell. */
 export function shellWord(text: string): string {
   if (plain.test(text)) return text;
   if (!unseen.test(text)) return `'${text.replaceAll("'", "'\\''")}'`;
   return `$'${text.replace(/[\\']/g, "\\$&").replace(new RegExp(unseen, "gu"), escaped)}'`;
 }
 
-/** Escapes of a fixed length: whatever follows is not taken for a part of them. */
+/** Escapes have a fixed length, so the next character is never read as part of one. */
 function escaped(mark: string): string {
   const code = mark.codePointAt(0) ?? 0;
   if (named[mark] !== undefined) return named[mark];
   if (code < 0x80) return `\\${code.toString(8).padStart(3, "0")}`;
-  // Half a character is no text: no shell could pass it on.
+  // No shell can pass on a lone surrogate.
   if (code >= 0xd800 && code <= 0xdfff) return "\ufffd";
   return `\\u${code.toString(16).padStart(4, "0")}`;
 }
 
-/** All arguments, the program first. */
 export function commandLine([program = "", ...rest]: readonly string[]): string {
-  // A shell takes a first word with "=" for a variable.
+  // A shell would read a first word that contains "=" as a variable assignment.
   const first = program.includes("=")
     ? `'${program.replaceAll("'", "'\\''")}'`
     : shellWord(program);
   return [first, ...rest.map(shellWord)].join(" ");
 }
 
-/** The same for lists: no longer than they can show. */
+/** The command line, truncated for lists. */
 export function shortCommandLine(argv: readonly string[]): string {
   let line = "";
   for (const argument of argv) {
@@ -48,7 +48,7 @@ export function shortCommandLine(argv: readonly string[]): string {
   return line;
 }
 
-/** What a list calls a job: its command, unless whoever submitted it gave it a name of its own. */
+/** A job's title in lists: its command line, unless the user named the job. */
 export function jobTitle(job: {
   readonly task: string;
   readonly command?: string | undefined;
@@ -58,7 +58,7 @@ export function jobTitle(job: {
   return programName(program) === job.task ? job.command : job.task;
 }
 
-/** The name of a task that runs a program and was given none. */
+/** The default name of a task that runs a program. */
 export function programName(program: string): string {
   const base = program.slice(program.lastIndexOf("/") + 1);
   const name = base.replace(/[^A-Za-z0-9_.:@#-]/g, "_");
@@ -66,10 +66,10 @@ export function programName(program: string): string {
 }
 
 /**
- * The arguments of one task, with its input in the place of what stands for it. `input` is a line of JSON.
+ * Substitutes a task's input, which is a line of JSON, into the command's arguments.
  *
- * `{}` is the input: a string as its text, anything else as JSON. With `fill: "fields"` `{name}` is the field of that
- * name, too; what names no field stays as it is. A value is never looked through again.
+ * `{}` is the whole input: a string as plain text, anything else as JSON. With `fill: "fields"`, `{name}` is
+ * the field of that name, and unknown names are left unchanged. Substituted values are not scanned again.
  */
 export function commandArguments(
   { argv, fill }: Pick<CommandCode, "argv" | "fill">,
@@ -89,7 +89,7 @@ export function commandArguments(
   );
 }
 
-/** An empty cell is null in some tables. */
+/** Some table formats represent an empty cell as null. */
 function fieldText(value: unknown): string {
   if (value === null) return "";
   return typeof value === "string" ? value : JSON.stringify(value);
@@ -104,7 +104,7 @@ function parsed(input: string): unknown {
   try {
     return JSON.parse(input);
   } catch {
-    // Nobody has looked at it before: what is no JSON is handed on as it came.
+    // The input has not been validated. If it is not JSON, it is passed on unchanged.
     return undefined;
   }
 }

@@ -1,9 +1,9 @@
-// Why each error comes about: for `skein explain`, the API's reference and docs/errors.md. Apart from the table of errors.ts,
-// which every client carries.
+// The cause of each error, for `skein explain`, the API reference, and docs/errors.md. It is separate from
+// errors.ts so that clients do not have to include this text.
 
 import type { ErrorCode } from "./errors.ts";
 
-/** Whole sentences; what to do about it is the `hint` of errors.ts. */
+/** Write full sentences. The remedy belongs in the `hint` in errors.ts. */
 export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_request:
     "The request cannot be read at all: a query, a header or a cursor is not what its route takes.",

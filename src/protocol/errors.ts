@@ -1,11 +1,11 @@
-// Every error that crosses a boundary: code → HTTP status, CLI exit code, whether to try again, what to do.
+// Every error that crosses a boundary, with its HTTP status, CLI exit code, retryability, title, and hint.
 
 export interface ErrorKind {
   readonly status: number;
   readonly exit: number;
   readonly retryable: boolean;
   readonly title: string;
-  /** What to do; may be sharpened where the error is made. */
+  /** The default advice. An individual error may override it. */
   readonly hint: string;
 }
 
@@ -261,18 +261,18 @@ export const errorKinds = {
 export type ErrorCode = keyof typeof errorKinds;
 
 export interface ErrorDetails {
-  /** What to do now, when it is sharper than the table's. */
+  /** Advice that is more specific than the default for the code. */
   readonly hint?: string;
-  /** Seconds until trying again makes sense. */
+  /** Seconds to wait before retrying. */
   readonly retryAfter?: number;
-  /** Fields that are wrong: JSON pointer and sentence. */
+  /** The invalid fields, each with a JSON pointer and an explanation. */
   readonly fields?: readonly { readonly pointer: string; readonly detail: string }[];
   readonly cause?: unknown;
   /** Request id, for finding the log line. */
   readonly instance?: string;
-  /** Of `not_leading`: the address of the master that leads. */
+  /** With `not_leading`: the leader's address. */
   readonly leader?: string;
-  /** Of `key_reused`: the id of the job that the key stands for, and the hash of its bundle, if it has one. */
+  /** With `key_reused`: the id of the job created with the key, and the hash of its bundle, if any. */
   readonly job?: string;
   readonly bundle?: string;
 }
@@ -288,8 +288,8 @@ export class SkeinError extends Error {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.hint = details.hint ?? errorKinds[code].hint;
-    // Not enumerable, as `cause` is: Node prints an error that nobody caught with all its fields, and most of these
-    // are said by the others already.
+    // Non-enumerable, like `cause`. Node prints all enumerable fields of an uncaught error, and the details
+    // mostly repeat the other fields.
     Object.defineProperty(this, "details", { value: details });
   }
 

@@ -1,6 +1,6 @@
-// Rows of the timeline, as every part names them: see docs/events.md.
+// The kinds, levels, and topics of timeline events. See docs/events.md.
 
-/** Of jobs and attempts there are many; of the rest there are few. */
+/** Job events are frequent, whereas cluster events are rare. */
 export const jobEventKinds = [
   "job.created",
   "job.ended",
@@ -30,7 +30,7 @@ export type EventKind = (typeof eventKinds)[number];
 export const eventLevels = ["info", "warn", "bad"] as const;
 export type EventLevel = (typeof eventLevels)[number];
 
-/** Topics of the stream; "job:ID" beside them. */
+/** The topics of the event stream, in addition to "job:ID". */
 export const eventTopics = [
   "timeline",
   "overview",

@@ -1,4 +1,4 @@
-// The words that schemas of the API are made of.
+// Field schemas shared by the API's routes.
 
 import { z } from "zod";
 import { hashPattern, jobPrefixPattern, namePattern } from "./ids.ts";

@@ -1,15 +1,15 @@
-// What the lists of the API can be filtered by: the fields of each, and what their values are.
+// The fields that each list in the API can be filtered by, and the values they accept.
 
 import { workerStates } from "./model.ts";
 
 export type FieldKind =
-  /** One of a few words. */
+  /** One of a fixed set of words. */
   | { readonly kind: "word"; readonly words: readonly string[] }
-  /** A text that must be equal, as a whole. */
+  /** Text that must match exactly. */
   | { readonly kind: "text" }
   /** label.NAME=VALUE */
   | { readonly kind: "labels" }
-  /** A moment: above and below only. */
+  /** A time, which supports only > and <. */
   | { readonly kind: "time" };
 
 const text = { kind: "text" } as const;
@@ -27,7 +27,7 @@ export const jobStateWords = [
   "cancelled",
   "unfinished",
 ] as const;
-/** `assigned` is what the journal knows; `running` those of them that a worker says have begun. */
+/** The journal knows only `assigned`. A task is `running` once its worker reports that it started. */
 export const taskStateWords = [
   "waiting",
   "ready",

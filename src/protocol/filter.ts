@@ -1,16 +1,17 @@
-// Filters of lists: `state:failed,cancelled label.team=film !queue:night created>2h`.
+// Parses, formats, and evaluates list filters: `state:failed,cancelled label.team=film !queue:night
+// created>2h`.
 //
-//   filter  = term { space term }                    all must hold; an empty one holds for everything
-//   term    = [ "!" ] field ":" values               equal to any of them
+//   filter  = term { space term }                    all must match; an empty filter matches everything
+//   term    = [ "!" ] field ":" values               equal to any of the values
 //           | [ "!" ] "label." name "=" values
 //           | [ "!" ] field ( ">" | "<" ) moment     later or earlier
 //   values  = value { "," value }
-//   value   = what has no space, comma or quote in it, or a JSON string: "night shift, Berlin"
-//   moment  = an ISO 8601 time, or a duration, which means so long ago: created>2h is younger than that
+//   value   = text without spaces, commas, or quotes, or a JSON string: "night shift, Berlin"
+//   moment  = an ISO 8601 time, or a duration before now: created>2h means within the last two hours
 //
-//   F1. Nothing is guessed: an unknown field or word is refused, with those that exist and the nearest one.
-//   F2. "!" is the complement: of `x` and `!x` exactly one holds for every item, also where a field has no value.
-//   F3. Parsing is pure: what "ago" counts from is given.
+// - Nothing is guessed. An unknown field or word is an error that lists the valid ones and the closest match.
+// - "!" is the exact complement. Every item matches either `x` or `!x`, even if the field has no value.
+// - Parsing is pure. The current time is passed in.
 
 import { SkeinError } from "./errors.ts";
 import { filterFields } from "./filter-fields.ts";
@@ -20,7 +21,7 @@ import { limits } from "./limits.ts";
 export type Term = IsTerm | MomentTerm;
 export interface IsTerm {
   readonly kind: "is";
-  /** "state", or of labels "label.team". */
+  /** For example, "state" or "label.team". */
   readonly field: string;
   readonly not: boolean;
   readonly values: readonly string[];
@@ -35,7 +36,7 @@ export interface MomentTerm {
 
 export const labelPrefix = "label.";
 
-/** @throws SkeinError `bad_request` that says what is wrong, and what would be right */
+/** @throws SkeinError `bad_request` with the problem and how to fix it */
 export function parseFilter(
   resource: FilterResource,
   filter: string | undefined,
@@ -84,7 +85,7 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   return { kind: "is", field, not, values };
 }
 
-/** "label" itself is no field: "label.team" is. */
+/** "label.team" is a field, but "label" alone is not. */
 function kindOf(resource: FilterResource, field: string, isLabel: boolean): FieldKind | undefined {
   const fields: Readonly<Record<string, FieldKind>> = filterFields[resource];
   const name = isLabel ? "label" : field;
@@ -149,7 +150,7 @@ class FilterReader {
     this.#match(/\s*/y);
   }
 
-  /** Names of labels may have a colon in them: what ends those is "=". */
+  /** A label's name may contain colons and ends at "=". */
   name(isLabel: boolean): string {
     return this.#match(isLabel ? /[^\s=<>!"]*/y : /[^\s:=<>!",]*/y);
   }
@@ -174,7 +175,7 @@ class FilterReader {
     if (!this.over && !/\s/.test(this.text[this.at] ?? "")) throw this.#stray();
   }
 
-  /** "" is said by "". */
+  /** An empty value must be written as "". */
   value(): string {
     if (!this.startsWith('"')) {
       const bare = this.#match(/[^\s,"]+/y);
@@ -186,7 +187,7 @@ class FilterReader {
       const value: unknown = JSON.parse(quoted);
       if (typeof value === "string") return value;
     } catch {
-      // Said below, in words that fit a filter.
+      // Reported below, with a message about filters.
     }
     throw bad("a quoted value is no JSON string", 'Write "…" with \\" and \\\\ for " and \\.');
   }
@@ -196,7 +197,7 @@ class FilterReader {
     return bad(`${rest} follows a value`, "Put a space between terms, and quotes around a value.");
   }
 
-  /** What the pattern (sticky, and never failing) finds here. */
+  /** Consumes and returns the match of a sticky pattern, or "" if there is none. */
   #match(pattern: RegExp): string {
     pattern.lastIndex = this.at;
     const [found = ""] = pattern.exec(this.text) ?? [];
@@ -222,7 +223,7 @@ function momentOf(field: string, value: string, now: number): number {
     for (const [, number, unit] of value.matchAll(/([\d.]+)(ms|[dhms])/g)) {
       ago += Number(number) * (unitMs[unit ?? ""] ?? 0);
     }
-    // Longer ago than there are dates is since ever.
+    // Clamp very long durations to the epoch.
     return Math.max(0, now - Math.round(ago));
   }
   const at = isoTime.test(value) ? Date.parse(value) : NaN;
@@ -238,7 +239,7 @@ function bad(why: string, hint: string): SkeinError {
   });
 }
 
-/** The word that is meant, if one is near enough: a third of its letters may be wrong. */
+/** The closest known word, if at most a third of its letters differ. */
 export function nearest(word: string, known: readonly string[]): string | undefined {
   const lower = word.toLowerCase().slice(0, 64);
   const [best] = known
@@ -248,7 +249,7 @@ export function nearest(word: string, known: readonly string[]): string | undefi
   return best?.name;
 }
 
-/** How many letters must be changed, added or left out to make one of the other. */
+/** The Levenshtein distance. */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i);
   for (let i = 1; i <= a.length; i++) {
@@ -265,7 +266,7 @@ function distance(a: string, b: string): number {
 
 // ── writing and matching ─────────────────────────────────────────────────────────────────
 
-/** A term as it stands in a filter: of a field, or of a label where the field begins with "label.". */
+/** Formats an equality term for a field, or for a label if the field begins with "label.". */
 export function isTerm(field: string, ...values: readonly string[]): string {
   const sign = field.startsWith(labelPrefix) ? "=" : ":";
   return `${field}${sign}${values.map(valueText).join(",")}`;
@@ -286,7 +287,7 @@ export function filterText(terms: readonly Term[]): string {
     .join(" ");
 }
 
-/** Whether all terms hold; `valueOf` gives what a field has: moments as ms, null where there is nothing. */
+/** Whether all terms match. `valueOf` returns a field's value (times in ms), or null if it has none. */
 export function holds(
   terms: readonly Term[],
   valueOf: (field: string) => string | number | null | undefined,
@@ -300,7 +301,7 @@ function termHolds(term: Term, value: string | number | null): boolean {
   return term.kind === "after" ? Number(value) > term.at : Number(value) < term.at;
 }
 
-/** The value of the label that a field names: no label is named "constructor" unless one is. */
+/** The value of the label that a field names. Inherited properties such as "constructor" do not count. */
 export function labelOf(
   labels: Readonly<Record<string, string>>,
   field: string,

@@ -1,8 +1,8 @@
-// Names of things. Dense numbers are used inside (columns, frames, journal); texts are for people.
+// Identifiers. Columns, frames, and the journal use dense numbers, and users see strings.
 
 /** A job's public name: 16 lower-case hex digits. Any unique prefix of at least 4 is accepted. */
 export type JobId = string;
-/** A job's dense number: 1, 2, 3 … in the order of submission within one journal (A3). */
+/** A job's dense number: 1, 2, 3 … in the order of submission within one journal. */
 export type JobNumber = number;
 /** A task is named by its job and its number within it, from 0: "4f2a91c0d1e2f3a4/17". */
 export type TaskNumber = number;
@@ -10,7 +10,7 @@ export type TaskNumber = number;
 export type WorkerId = string;
 /** A worker's dense number within one journal, from 1; 0 means none. */
 export type WorkerNumber = number;
-/** One life of a process: 16 hex digits, new at each start. */
+/** Identifies one run of a process: 16 hex digits, new at each start. */
 export type Incarnation = string;
 /** SHA-256 of a payload's bytes, 64 lower-case hex digits. */
 export type PayloadHash = string;
@@ -25,7 +25,7 @@ export function taskName(job: JobId, task: TaskNumber): string {
   return `${job}/${task}`;
 }
 
-/** Splits "job/17", or "job" alone; undefined when it is neither. */
+/** Parses "job/17" or "job". Returns undefined for anything else. */
 export function parseTaskName(text: string): { job: string; task?: number } | undefined {
   const match = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/.exec(text);
   if (!match?.[1]) return undefined;

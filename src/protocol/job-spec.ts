@@ -1,4 +1,4 @@
-// What a client says of a job: the schema that fills in defaults and refuses the rest.
+// The schemas that validate a submitted job and fill in its defaults.
 
 import { z } from "zod";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
@@ -14,7 +14,7 @@ export const needsSchema = z.strictObject({
         .min(0)
         .max(10 ** 12),
     )
-    // Without one there would be no end to how many run on a worker at once.
+    // Otherwise an unlimited number of tasks could run on one worker.
     .refine((all) => Object.values(all).some((amount) => amount > 0), "at least one amount above 0")
     .default({ cpu: 1000 }),
   required: labels.default({}),
@@ -37,7 +37,6 @@ export const codeSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
-/** What a client says of a job; defaults are filled in. */
 export const jobSpecSchema = z.strictObject({
   task: name,
   code: codeSchema,
@@ -81,17 +80,17 @@ export const jobSpecSchema = z.strictObject({
 export type JobSpecInput = z.input<typeof jobSpecSchema>;
 
 /**
- * POST /v1/jobs. As JSON: this object. As application/x-ndjson: its first line is this object without
- * `inputs`, every further line is one input, verbatim.
+ * The body of POST /v1/jobs. As application/x-ndjson, the first line is this object without `inputs`, and
+ * each following line is one input, kept verbatim.
  */
 export const submitSchema = z.strictObject({
   spec: jobSpecSchema,
-  /** A user's own key: the same key and body give the same job for 24 hours (K8). */
+  /** An idempotency key. The same key and body return the same job for 24 hours. */
   key: z.string().min(1).max(255).optional(),
   inputs: z.array(z.unknown()).optional(),
-  /** Leave the job open for parts (K1). */
+  /** Leave the job open so that parts can be added. */
   open: z.boolean().default(false),
-  /** Hashes of stored payloads that the inputs name. */
+  /** The hashes of stored payloads that the inputs reference. */
   payloads: z.array(hash).max(100_000).default([]),
 });
 

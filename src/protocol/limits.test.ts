@@ -1,5 +1,5 @@
-// docs/limits.md stays true: every limit stands in it with its value, and every error that it names exists.
-// What it says of bytes per task is tested where they are counted: src/core/bytes-per-task.test.ts.
+// Checks that docs/limits.md lists every limit with its value, and names only errors that exist. Its figures
+// for bytes per task are checked in src/core/bytes-per-task.test.ts.
 
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
@@ -8,7 +8,7 @@ import { limits } from "./limits.ts";
 import { endReasons } from "./model.ts";
 
 const path = new URL("../../docs/limits.md", import.meta.url);
-/** Cells of tables without the spaces that align them. */
+/** The document without the padding in its tables. */
 const document = readFileSync(path, "utf8").replaceAll(/ +\|/g, " |");
 
 const grouped = (value: number): string => value.toLocaleString("en-US");

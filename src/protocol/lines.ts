@@ -1,11 +1,11 @@
-// Inputs of tasks: lines of JSON, each ended by a newline, one after the other (K2). A master splits
-// them at newlines and looks no further. A line that starts with "@" is no JSON: it is a reference that
-// the worker resolves before a slot sees it (see `ReferenceLine`).
+// Task inputs are newline-terminated lines of JSON. A master splits them at newlines and never parses them
+// (K2). A line that starts with "@" is a reference, which the worker resolves before a slot sees it (see
+// `ReferenceLine`).
 
 const newline = 10;
 const at = 64;
 
-/** Offsets of `count` lines: count + 1 numbers, the last one past the end. Throws when they differ. */
+/** Returns count + 1 line offsets, the last of which is the end. Throws if the count is wrong. */
 export function splitLines(bytes: Uint8Array, count: number): Uint32Array {
   const offsets = new Uint32Array(count + 1);
   let offset = 0;
@@ -30,14 +30,14 @@ export function isReferenceLine(line: Uint8Array): boolean {
 }
 
 /**
- * The JSON after "@". `stored`: the input itself is a stored payload. Otherwise `value` is the input, and at
- * every place where it holds `{"$skein": n}` the worker puts what `refs[n]` names.
+ * The JSON after "@". With `stored`, the input itself is a stored payload. Otherwise `value` is the input,
+ * and the worker replaces each `{"$skein": n}` in it with the results that `refs[n]` refers to.
  */
 export type ReferenceLine =
   | { readonly stored: { readonly hash: string; readonly size: number } }
   | { readonly value: unknown; readonly refs: readonly OutputRef[] };
 
-/** Results of another job: of all its tasks in order (an array), or of one of them. */
+/** Refers to another job's results: one task's, or all of them as an array in task order. */
 export interface OutputRef {
   readonly job: string;
   readonly task?: number;

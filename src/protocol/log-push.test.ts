@@ -31,7 +31,7 @@ describe("a body of pieces", () => {
     fc.assert(
       fc.property(piece, fc.nat(), fc.integer({ min: 1, max: 255 }), (one, at, by) => {
         const body = encodePiece(one, crc32);
-        // The head has no CRC of its own: what is printed has.
+        // The CRC covers only the log bytes, not the header.
         const index = body.length - 1 - (at % Math.max(1, one.bytes.length));
         if (one.bytes.length === 0) return;
         body[index] = (body[index] ?? 0) ^ by;

@@ -1,6 +1,6 @@
-// What a worker pushes of what its attempts print: POST /v1/worker-logs, a run of pieces (docs/logs.md). Big endian:
+// The body of POST /v1/worker-logs: a sequence of log pieces (docs/logs.md). Sizes are in bytes, big endian:
 //
-//   1 flags    1: the log ends here. 2: it was pushed before, perhaps. 4, 8: stdout, stderr are in the middle of a line
+//   1 flags    1: the log ends here. 2: possibly pushed before. 4, 8: stdout, stderr start in mid-line
 //   1 length of the job's id, then the id
 //   4 task     4 attempt     8 from (position in the log)     8 at (wall time of the first record; 0: unknown)
 //   4 length   4 CRC-32 of the bytes     bytes: whole log records
@@ -23,9 +23,9 @@ export interface LogPiece {
   readonly bytes: Uint8Array;
 }
 
-/** Where many logs wait one piece holds at most this, so that each has its part of a body. */
+/** The largest piece when many logs are waiting, so that each gets a share of the request. */
 export const pieceBytesMax = 256 * 1024;
-/** One record, as a worker writes them: a piece can always end at one. */
+/** The largest record that a worker writes, so that a piece can always end at a record boundary. */
 export const recordBytesMax = 64 * 1024;
 const fixedBytes = 34;
 
@@ -33,7 +33,7 @@ export function pieceBytes(piece: Pick<LogPiece, "job" | "bytes">): number {
   return fixedBytes + piece.job.length + piece.bytes.length;
 }
 
-/** CRC-32 as zlib has it; this layer has no runtime of its own. */
+/** zlib's CRC-32. It is passed in because this layer cannot use Node's modules. */
 export type Crc32 = (bytes: Uint8Array) => number;
 
 export function encodePiece(piece: Omit<LogPiece, "crc">, crc32: Crc32): Uint8Array {
@@ -54,7 +54,7 @@ export function encodePiece(piece: Omit<LogPiece, "crc">, crc32: Crc32): Uint8Ar
   return out;
 }
 
-/** @throws SkeinError `invalid` when these are no pieces, or their bytes are not what was sent. */
+/** @throws SkeinError `invalid` if the body is malformed or a checksum does not match. */
 export function decodePieces(body: Uint8Array, crc32: Crc32): LogPiece[] {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const pieces: LogPiece[] = [];
@@ -89,14 +89,14 @@ function check({ job, from, at, crc, bytes }: LogPiece, crc32: Crc32): void {
   if (crc32(bytes) !== crc) throw invalid("the CRC of a piece is not that of its bytes");
 }
 
-/** Marks and heads of records come to what was printed; more than this is no log. */
+/** An upper bound for log positions, with room for time marks and record headers. */
 const positionMax = limits.logBytesMax * 16;
 
 function invalid(why: string): SkeinError {
   return new SkeinError("invalid", `The body is no run of pieces of logs: ${why}.`);
 }
 
-/** Where a log is: what a piece that begins there has to say of what is before it. */
+/** The context at a point in a log: the last time mark, and whether each stream is in mid-line. */
 export interface LogPlace {
   readonly at: number;
   readonly midStdout: boolean;
@@ -110,7 +110,7 @@ export interface Cut {
   readonly length: number;
   /** Time of the first record. */
   readonly at: number;
-  /** The place behind them. */
+  /** The context after the last record. */
   readonly after: LogPlace;
 }
 

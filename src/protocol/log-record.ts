@@ -1,11 +1,12 @@
-// Captured output of an attempt, as stored by the worker and as sent by GET …/logs: records of 1 byte kind, 4 bytes
-// length (big endian), bytes.
+// The format of an attempt's captured output, as stored by the worker and sent by GET …/logs. A record has a
+// 1-byte kind, a 4-byte length (big endian), and its content:
 //
-//   1 stdout, 2 stderr    what was printed
-//   3 time                8 bytes: what follows was printed at this wall time of the worker, in ms, or later
-//   4 missing             8 bytes: the position to go on from; then a sentence. In answers only, never in a log:
-//                         it says what the log had here, or may have had, and nobody has any more (docs/logs.md)
-//   5, 6 picked           stdout, stderr, of a search: 8 bytes: the position to go on from; then lines. In answers only
+//   1 stdout, 2 stderr    printed bytes
+//   3 time                8 bytes: the worker's wall time in ms. Later records were printed then or after.
+//   4 missing             8 bytes: the position to resume from; then a sentence about output that is, or may
+//                         be, lost (docs/logs.md). Used only in responses.
+//   5, 6 picked           search matches in stdout, stderr. 8 bytes: the position to resume from; then the
+//                         lines. Used only in responses.
 
 export const logStreams = { stdout: 1, stderr: 2 } as const;
 const time = 3;
@@ -18,13 +19,13 @@ export interface LogRecord {
   readonly bytes: Uint8Array;
 }
 
-/** As it was read. */
+/** A record as returned by the reader. */
 export interface FoundRecord extends LogRecord {
-  /** Wall time of the worker, if it was told. */
+  /** The worker's wall time, if a time mark has been read. */
   readonly at: number | undefined;
-  /** The position after it. */
+  /** The log position after the record. */
   readonly end: number;
-  /** It was not printed: `bytes` say what is not here. */
+  /** If true, `bytes` is a description of missing output, not the output itself. */
   readonly missing: boolean;
 }
 
@@ -40,12 +41,12 @@ export function encodeLogTime(wall: number): Uint8Array {
   return record;
 }
 
-/** `next`: where the log goes on, or how far it goes. */
+/** `next` is the position at which the log resumes or ends. */
 export function encodeLogMissing(next: number, sentence: Uint8Array): Uint8Array {
   return placed(missing, next, sentence);
 }
 
-/** Lines that were looked for; `next`: where a search goes on. */
+/** Encodes search matches. `next` is the position at which the search resumes. */
 export function encodeLogPicked(
   stream: "stdout" | "stderr",
   next: number,
@@ -68,7 +69,7 @@ function head(kind: number, length: number): Uint8Array {
   return record;
 }
 
-/** Cuts records out of chunks as they arrive. */
+/** Parses records from chunks as they arrive. */
 export class LogRecordReader {
   #rest: Uint8Array = new Uint8Array(0);
   #position: number;
@@ -78,7 +79,7 @@ export class LogRecordReader {
     this.#position = from;
   }
 
-  /** After the last whole record. */
+  /** The position after the last complete record. */
   get position(): number {
     return this.#position;
   }
@@ -126,13 +127,13 @@ export class LogRecordReader {
   }
 }
 
-/** Of the record that begins here; undefined when that is not known yet. */
+/** The size of the record at `offset`, or undefined if its header is incomplete. */
 export function recordSize(bytes: Uint8Array, offset: number): number | undefined {
   if (offset + logHeadBytes > bytes.length) return undefined;
   return logHeadBytes + viewOf(bytes).getUint32(offset + 1);
 }
 
-/** The wall time that a record at this place marks, if it is a mark. */
+/** The wall time in the record at `offset`, if that record is a time mark. */
 export function markAt(bytes: Uint8Array, offset: number): number | undefined {
   if (bytes[offset] !== time || offset + logHeadBytes + 8 > bytes.length) return undefined;
   return viewOf(bytes).getFloat64(offset + logHeadBytes);

@@ -1,8 +1,9 @@
-// Worker sessions: what goes over the WebSocket /v1/session between a worker and a master.
+// The messages between a worker and a master, sent over the WebSocket /v1/session. README.md explains the
+// protocol.
 //
-// A frame is one MessagePack array [n, ack, messages]: `n` numbers this side's frames from 1, `ack` is the
-// last frame received from the other side (W4), `messages` is a batch, applied in order. Columns and values
-// travel as blocks of bytes inside it (W11). A ping is a frame without messages. README.md tells the story.
+// A frame is one MessagePack array [n, ack, messages]. `n` numbers the sender's frames from 1, `ack` is the
+// last frame that the sender received (W4), and `messages` are applied in order. Columns and values are
+// embedded as blocks of bytes. A ping is a frame without messages.
 
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Timeouts, WorkerInfo } from "./model.ts";
@@ -12,7 +13,7 @@ export const protocolVersionMin = 1;
 
 export type Frame<Message> = readonly [n: number, ack: number, messages: readonly Message[]];
 
-// ── a worker says ────────────────────────────────────────────────────────────────────────
+// ── worker to master ─────────────────────────────────────────────────────────────────────
 
 /** The first message on a connection. */
 export interface WorkerHello {
@@ -23,9 +24,9 @@ export interface WorkerHello {
   readonly incarnation: Incarnation;
   /** The journal this worker's incarnation works for; null before its first welcome. */
   readonly journalId: string | null;
-  /** The newest batch that it has acted on; null before its first verdict. Older workers do not say. */
+  /** The newest batch that the worker has acted on, or null before its first verdict. Older workers omit it. */
   readonly position?: JournalPosition | null;
-  /** The highest term that it has taken; 0 before its first. Older workers do not say. */
+  /** The highest term that the worker has accepted, or 0. Older workers omit it. */
   readonly term?: number;
 }
 
@@ -37,12 +38,12 @@ export interface AttemptRange {
   readonly attempt: number;
 }
 
-/** Complete: what a worker holds when it takes a term (W2). */
+/** A complete account of what the worker holds, sent when it accepts a term. */
 export interface WorkerRegister {
   readonly kind: "register";
   readonly term: number;
   readonly info: WorkerInfo;
-  /** Attempts that wait, run or are being killed here, not those in `reports`. */
+  /** Attempts that are waiting, running, or being killed. Those in `reports` are not included. */
   readonly held: readonly AttemptRange[];
   /** Attempts among `held` that have started to run. */
   readonly started: readonly AttemptRange[];
@@ -50,13 +51,13 @@ export interface WorkerRegister {
   readonly recorded: number;
   /** Reports that no leader has recorded, the spool included, in order. */
   readonly reports: readonly WorkerReport[];
-  /** It leaves, by its own wish: nothing new may be sent here. */
+  /** Set if the worker is shutting down and must get no new work. */
   readonly leaving?: Pick<WorkerLeaving, "deadlineMs">;
-  /** As in `hello`, as of now. */
+  /** The current value of the field in `hello`. */
   readonly position?: JournalPosition | null;
 }
 
-/** Ends of attempts. `n` counts a worker incarnation's reports from 1 and is repeated if sent again. */
+/** Reports finished attempts. `n` counts from 1 per incarnation and stays the same when a report is resent. */
 export interface WorkerReport {
   readonly kind: "report";
   readonly n: number;
@@ -69,11 +70,11 @@ export interface OutcomeBlock {
   readonly job: JobNumber;
   /** See outcome-block.ts. */
   readonly bytes: Uint8Array;
-  /** Stored payloads that its values name inside: a command's outputs, which nobody else finds (K2). */
+  /** Stored payloads referenced inside the values, such as a command's outputs. Masters never parse values. */
   readonly payloads?: readonly string[];
 }
 
-/** Hints that nobody journals: lost ones do no harm. */
+/** Hints that are not journaled and can safely be lost. */
 export interface WorkerProgress {
   readonly kind: "progress";
   /** Attempts that began to run. */
@@ -97,40 +98,40 @@ export interface WorkerLoad {
   readonly spoolBytes: number;
   readonly memoryFreeMiB: number;
   readonly diskFreeBytes: number;
-  /** Why it can start nothing now; left out while it can, and by workers older than this field. */
+  /** The reason that the worker cannot start anything. Healthy workers and older versions omit it. */
   readonly ailing?: string;
-  /** Results that a master answered it cannot store, the first ones of them. */
+  /** The first few results that a master has declined to store. */
   readonly unstored?: readonly UnstoredResult[];
 }
 
-/** Of an attempt that ran. */
+/** The result of a finished attempt that is still waiting on the worker. */
 export interface UnstoredResult {
   readonly job: JobNumber;
   readonly task: TaskNumber;
   readonly attempt: number;
-  /** To end a sentence: "the master's disk has no room for its 400 MB". */
+  /** A clause such as "the master's disk has no room for its 400 MB". */
   readonly why: string;
 }
 
-/** Part of a log that was asked for, in order; the last one has `end`. */
+/** Part of a requested log. Chunks arrive in order, and the last one has `end` set. */
 export interface LogChunk {
   readonly kind: "logChunk";
   readonly request: number;
   readonly offset: number;
   readonly bytes: Uint8Array;
   readonly end: boolean;
-  /** Why there is no (more) log. */
+  /** The reason that the log, or the rest of it, is unavailable. */
   readonly problem?: string;
 }
 
-/** The worker will leave, by its own wish (a signal): it takes nothing more, and gives back what has not started. */
+/** The worker is shutting down after a signal. It takes no new work and gives back unstarted attempts. */
 export interface WorkerLeaving {
   readonly kind: "leaving";
-  /** What runs is killed after this; 0: never. */
+  /** Running attempts are killed after this long; 0 means never. */
   readonly deadlineMs: number;
 }
 
-/** The worker leaves for good: nothing runs here any more (W5). */
+/** The worker is exiting, and nothing is running on it anymore. */
 export interface WorkerGoodbye {
   readonly kind: "goodbye";
   readonly reason: string;
@@ -145,7 +146,7 @@ export type WorkerMessage =
   | WorkerLeaving
   | WorkerGoodbye;
 
-// ── a master says ────────────────────────────────────────────────────────────────────────
+// ── master to worker ─────────────────────────────────────────────────────────────────────
 
 export interface MasterWelcome {
   readonly kind: "welcome";
@@ -159,31 +160,31 @@ export interface MasterWelcome {
   readonly lostAfterMs: number;
 }
 
-/** The list of masters has changed: keep a session with each (W1). Those left out may still answer. */
+/** The new list of masters. The worker keeps a session with each. Unlisted masters may still respond. */
 export interface MasterMasters {
   readonly kind: "masters";
   readonly masters: readonly string[];
 }
 
-/** This master leads in this term: register (W2). Never sent by a standby. */
+/** Announces that this master leads in this term, and asks the worker to register. */
 export interface MasterLead {
   readonly kind: "lead";
   readonly term: number;
 }
 
-/** The full answer to a registration. What is not named in `kill` goes on. */
+/** The complete answer to a registration. Attempts not listed in `kill` continue. */
 export interface MasterVerdict {
   readonly kind: "verdict";
   readonly term: number;
-  /** Attempts that must end: superseded, cancelled, or not of this journal (A3). */
+  /** Attempts that are superseded, cancelled, or unknown to this journal. */
   readonly kill: readonly AttemptRange[];
   /** Reports up to this number are recorded. */
   readonly recorded: number;
-  /** The batch after which this is true. Older masters do not say. */
+  /** The batch as of which the verdict holds. Older masters omit it. */
   readonly position?: JournalPosition;
 }
 
-/** What a worker must know of a job: in every start message that names it. */
+/** The facts that a worker needs about a job. Every start message for the job includes them. */
 export interface JobDescriptor {
   readonly number: JobNumber;
   readonly id: JobId;
@@ -200,9 +201,9 @@ export interface JobDescriptor {
   readonly traceparent?: string;
 }
 
-/** Run these, in the order sent (W8). `inputs` holds `count` lines (see lines.ts). */
+/** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */
 export interface StartRange extends AttemptRange {
-  /** ctx.fence of all of them: the index of their assignment (K5). */
+  /** The `ctx.fence` of these attempts: the journal index of their assignment. */
   readonly fence: number;
   readonly inputs: Uint8Array;
 }
@@ -229,20 +230,20 @@ export interface MasterCancel {
   readonly ranges: readonly AttemptRange[];
   /** Code of an end reason. */
   readonly reason: number;
-  /** Of the batch that decided it. Older masters do not say. */
+  /** The index of the batch that cancelled them. Older masters omit it. */
   readonly index?: number;
 }
 
-/** Reports up to `n` are recorded: forget them (W6). */
+/** Reports up to `n` are recorded, so the worker can forget them. */
 export interface MasterRecorded {
   readonly kind: "recorded";
   readonly term: number;
   readonly n: number;
-  /** Of the batch that recorded them. Older masters do not say. */
+  /** The index of the batch that recorded them. Older masters omit it. */
   readonly index?: number;
 }
 
-/** Start nothing new; give back what has not started; go on answering. `exit`: say goodbye when done. */
+/** Start nothing new, give back unstarted attempts, and stay connected. With `exit`, say goodbye when done. */
 export interface MasterDrain {
   readonly kind: "drain";
   readonly term: number;
@@ -268,10 +269,10 @@ export interface LogStop {
   readonly request: number;
 }
 
-/** Final: do not dial again with these words. */
+/** A permanent refusal. The worker must not redial with the same hello. */
 export interface MasterRefuse {
   readonly kind: "refuse";
-  /** A code of the error table. */
+  /** An error code from errors.ts. */
   readonly code: string;
   readonly message: string;
 }
@@ -290,7 +291,7 @@ export type MasterMessage =
   | LogStop
   | MasterRefuse;
 
-/** What only the leader of a worker's term may say. */
+/** The messages that only the leader of the worker's current term may send. */
 export type LeaderOrder = Exclude<
   MasterMessage,
   { kind: "lead" | "welcome" | "masters" | "refuse" | "logRequest" | "logStop" }

@@ -1,8 +1,8 @@
-// What jobs, tasks, attempts, workers and queues are. Types and tables, no behaviour.
+// The data model: types and tables for jobs, tasks, attempts, workers, and queues.
 
 import type { Incarnation, JobId, PayloadHash, TaskNumber, WorkerId } from "./ids.ts";
 
-/** Amounts are integers of thousandths: cpu 1500 is one and a half; memory counts MiB. */
+/** Amounts are integers in thousandths, so cpu 1500 is 1.5 cores. Memory is in thousandths of a MiB. */
 export type Amounts = Readonly<Record<string, number>>;
 export type Labels = Readonly<Record<string, string>>;
 
@@ -11,22 +11,22 @@ export interface Needs {
   readonly amounts: Amounts;
   /** Labels that a worker must have. */
   readonly required: Labels;
-  /** Labels that a worker had better have. */
+  /** Labels that make a worker preferred. */
   readonly preferred: Labels;
 }
 
 /** Milliseconds; 0 means no timeout. */
 export interface Timeouts {
-  /** From ready to assigned: past it the task ends failed(queue_timeout). */
+  /** The longest time from ready to assigned. After it, the task fails with `queue_timeout`. */
   readonly queuedMs: number;
-  /** One attempt's run. */
+  /** The longest run time of one attempt. */
   readonly runMs: number;
-  /** Without output, progress or end. */
+  /** The longest time that an attempt may run without output or progress. */
   readonly silenceMs: number;
 }
 
 export interface Retry {
-  /** Attempts in all; 1 means no retry. Only the task's own failures count (K4). */
+  /** The total number of attempts; 1 means no retry. Only the task's own failures count. */
   readonly attempts: number;
   readonly backoffMs: number;
   readonly backoffMaxMs: number;
@@ -40,7 +40,7 @@ export interface Concurrency {
   readonly limit: number;
 }
 
-/** A job that waits for another: for all of its tasks, or each task for the same number there. */
+/** A job to wait for. `all` waits for the whole job. With `each`, task n waits for that job's task n. */
 export interface Dependency {
   readonly job: JobId;
   readonly mode: "all" | "each";
@@ -52,8 +52,8 @@ export interface FunctionCode {
 }
 
 /**
- * argv may hold `{}`, replaced by the input; env is added to a clean environment (K11). What can be left out here older
- * workers do not know: a job that sets it asks for workers that do (`commandsLabel`).
+ * A command. `{}` in `argv` is replaced by the input, and `env` is added to a clean environment. Older
+ * workers do not support the optional fields, so a job that sets one requires `commandsLabel`.
  */
 export interface CommandCode {
   readonly kind: "command";
@@ -63,9 +63,9 @@ export interface CommandCode {
   readonly stdin: "none" | "input";
   /** "fields": `{name}` in argv is replaced by that field of the input (see command-line.ts). */
   readonly fill?: "fields" | undefined;
-  /** The folder that it starts in; left out: an empty one of its own. */
+  /** The working directory. By default, each attempt gets an empty one. */
   readonly cwd?: string | undefined;
-  /** Stored payloads that each attempt reads on stdin, one after the other, in place of what `stdin` says. */
+  /** Stored payloads that each attempt reads on stdin, in order. Overrides `stdin`. */
   readonly pieces?: readonly StdinPiece[] | undefined;
 }
 
@@ -74,12 +74,12 @@ export interface StdinPiece {
   readonly size: number;
 }
 
-/** Workers that know all of CommandCode say so with this label of their own; it is not shown among the others. */
+/** A hidden label that marks workers that support every field of CommandCode. */
 export const commandsLabel = { name: "skein.commands", value: "2" } as const;
 
 export type Code = FunctionCode | CommandCode;
 
-/** All that a job is told at its submit, with every default filled in. */
+/** A job's settings as submitted, with all defaults filled in. */
 export interface JobSpec {
   readonly task: string;
   readonly code: Code;
@@ -91,7 +91,7 @@ export interface JobSpec {
   readonly retry: Retry;
   readonly onFailure: "continue" | "stop";
   readonly concurrency: Concurrency | null;
-  /** Only the latest attempt's outcome counts (K5). */
+  /** If true, only the latest attempt's outcome counts. */
   readonly fenced: boolean;
   /** Tasks wait at least this long after the submit. */
   readonly delayMs: number;
@@ -103,7 +103,7 @@ export interface JobSpec {
   readonly by: string;
   readonly parent: string | null;
   readonly retryOf: JobId | null;
-  /** W3C trace context of the submit; left out when none was sent, and in journals older than this field. */
+  /** The W3C trace context of the submit. Absent if none was sent, and in older journals. */
   readonly traceparent?: string;
   readonly group: string | null;
 }
@@ -122,7 +122,7 @@ export const taskStates = [
 ] as const;
 export type TaskState = (typeof taskStates)[number];
 
-/** The byte of the state column. The high bit says: ended, but an attempt still holds its amounts. */
+/** The values of the state column. The `held` bit marks an ended task whose attempt still holds its amounts. */
 export const taskState = {
   waiting: 0,
   ready: 1,
@@ -135,8 +135,8 @@ export const taskState = {
 } as const;
 
 /**
- * How an attempt ended: one byte in outcome blocks. `retry` says whether another attempt may follow;
- * `charged` whether it counts against `retry.attempts` (K4).
+ * How an attempt ended, encoded as one byte in outcome blocks. `retry` is whether another attempt may follow,
+ * and `charged` is whether this one counts against `retry.attempts`.
  */
 export interface EndReason {
   readonly code: number;
@@ -192,7 +192,7 @@ export const endReasons = {
   stopped: end(34, "stopped", "cancelled", false, false, "another task of its job failed"),
   superseded: end(35, "superseded", "cancelled", false, false, "another attempt succeeded first"),
   clientGone: end(36, "client_gone", "cancelled", false, false, "its client fell silent"),
-  // Ends of an attempt that never are a task's outcome:
+  // These end an attempt but do not become the task's outcome:
   workerLost: end(64, "worker_lost", "failed", true, false, "its worker was lost"),
   givenBack: end(65, "given_back", "failed", true, false, "its worker gave it back unstarted"),
   drained: end(66, "drained", "failed", true, false, "its worker was drained"),
@@ -207,23 +207,23 @@ export function endReason(code: number): EndReason {
   return byCode.get(code) ?? endReasons.error;
 }
 
-/** What a failed or cancelled outcome carries as its value, as JSON. */
+/** The JSON value of a failed or cancelled outcome. */
 export interface TaskError {
   readonly name: string;
   readonly message: string;
   readonly stack?: string;
-  /** What to do, where the error says so itself. */
+  /** Advice, if the error came with any. */
   readonly hint?: string;
   /** For commands. */
   readonly exitCode?: number;
   readonly signal?: string;
   /** The last lines of output. */
   readonly tail?: string;
-  /** Set when a part was cut away to stay within the limit. */
+  /** Set if the error was truncated to fit the size limit. */
   readonly cut?: boolean;
 }
 
-/** What a command's succeeded outcome carries as its value, as JSON (K11). */
+/** The JSON value of a successful command's outcome. */
 export interface CommandResult {
   readonly exitCode: 0;
   /** The tail of stdout, at most 4 KiB. */
@@ -255,8 +255,8 @@ export interface TaskCounts {
 // ── workers ──────────────────────────────────────────────────────────────────────────────
 
 /**
- * `suspect`: silent, gets no new work. `cordoned`: takes nothing new, and stays; `draining`: the same, and leaves when
- * it is done. `lost`: its tasks start elsewhere.
+ * A `suspect` worker is silent and gets no new work. A `cordoned` worker takes no new work and stays. A
+ * `draining` worker takes no new work and leaves when done. A `lost` worker's tasks start elsewhere.
  */
 export const workerStates = [
   "active",
@@ -270,11 +270,11 @@ export const workerStates = [
 export type WorkerState = (typeof workerStates)[number];
 
 /**
- * One batch, named beyond doubt: two journals that came from one copy of the data give an index twice, but never with
- * the same leader's incarnation.
+ * Uniquely identifies a batch. Two journals that forked from one copy of the data reuse indexes, but never
+ * with the same leader incarnation.
  */
 export interface JournalPosition {
-  /** Of the leader that appended the batch. */
+  /** The term and incarnation of the leader that appended the batch. */
   readonly term: number;
   readonly incarnation: string;
   readonly index: number;
@@ -289,11 +289,11 @@ export interface WorkerInfo {
   readonly pid: number;
   readonly node: string;
   readonly platform: string;
-  /** host:port where the worker listens, for confirming its exit (W5) and, later, for peers. */
+  /** The host:port that the worker listens on. Masters dial it to confirm that the worker has exited. */
   readonly address: string;
   /**
-   * Kernel and network that the address belongs to (lib/network-id.ts): a master asks there only if they are
-   * its own. Left out by workers that cannot say, and in journals older than this field.
+   * Identifies the kernel and network that the address belongs to (lib/network-id.ts). A master dials the
+   * address only if it shares both. Absent if the worker cannot tell, and in older journals.
    */
   readonly network?: string;
   readonly amounts: Amounts;
@@ -308,7 +308,7 @@ export interface QueueSettings {
   readonly weight: number;
   /** Attempts assigned at once; 0 means no limit. */
   readonly runningMax: number;
-  /** While so many tasks wait, submits get 429; the last one taken may go past it. 0 means no limit. */
+  /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
 }
 

@@ -1,5 +1,5 @@
-// Outcomes of one job's attempts as columns in one run of bytes. Made by the worker, kept verbatim in
-// the journal and the archive, and read by the SDK (W11): nobody between slot and client parses a result.
+// Encodes the outcomes of one job's attempts as columns in one block of bytes. The worker writes the block,
+// the journal and archive store it verbatim, and the SDK reads it. Nothing in between parses a result (W11).
 //
 //   varint count
 //   tasks     first number, then zigzag differences
@@ -7,9 +7,10 @@
 //   codes     mode 0 (all succeeded inline), or mode 1 + a byte each: end reason, high bit = value is stored
 //   micros    a varint each: run time in microseconds
 //   logs      mode 0 (nothing printed), or mode 1 + a varint each: bytes of captured output
-//   lengths   a varint each, then all values one after the other
+//   lengths   a varint each, then all values concatenated
 //
-// A value is JSON without a line end, or (stored) 32 bytes of hash, a varint size and an encoding byte.
+// An inline value is JSON without a newline. A stored value is a 32-byte hash, a varint size, and an encoding
+// byte.
 
 import { ByteReader, ByteWriter } from "./varint.ts";
 
@@ -23,7 +24,10 @@ export interface OutcomeItem {
   readonly micros: number;
   readonly logBytes: number;
   readonly value: Uint8Array;
-  /** Stored payloads that the value names inside; not in the block's bytes. Only the worker knows. */
+  /**
+   * Stored payloads referenced inside the value. This is not encoded in the block and is set only on the
+   * worker.
+   */
   readonly payloads?: readonly string[];
 }
 
@@ -111,7 +115,10 @@ export function outcomeCount(block: Uint8Array): number {
   return new ByteReader(block).varint();
 }
 
-/** Hashes of the stored values in a block; cheap where there are none. Throws RangeError like decoding. */
+/**
+ * The hashes of a block's stored values. Cheap if there are none. Throws RangeError if the block is
+ * malformed.
+ */
 export function storedHashes(block: Uint8Array): string[] {
   if (!mayHoldStored(block)) return [];
   const columns = decodeOutcomes(block);
@@ -130,8 +137,8 @@ function mayHoldStored(block: Uint8Array): boolean {
 }
 
 /**
- * How the attempts of a block ended and after how long, without its other columns: for who only counts them. Where
- * all succeeded inline and are many, some stand for all: `times` says for how many.
+ * Reports the end reasons and run times in a block without decoding the other columns. A large block of
+ * inline successes is sampled, and `times` is the number of attempts that each sample represents.
  */
 export function countEnds(
   block: Uint8Array,
@@ -153,7 +160,7 @@ export function countEnds(
 
 const endsShown = 16;
 
-/** A reader that stands before the codes. */
+/** A reader positioned at the codes column. */
 function atCodes(block: Uint8Array): { reader: ByteReader; count: number; hasCodes: boolean } {
   const reader = new ByteReader(block);
   const count = reader.varint();

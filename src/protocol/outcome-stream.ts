@@ -1,10 +1,10 @@
-// The body of GET /v1/jobs/{job}/outcomes as application/vnd.skein.outcomes: records one after the other.
+// The body of GET /v1/jobs/{job}/outcomes as application/vnd.skein.outcomes, which is a sequence of records:
 //
 //   kind byte   1 block: varint index, varint n, varint length, an outcome block (see outcome-block.ts)
 //               2 end:   varint index, varint n, state byte (4 succeeded, 5 failed, 6 cancelled)
-//               3 pulse: nothing (the stream lives)
+//               3 pulse: no content (a heartbeat)
 //
-// index.n is the position to go on from. A task stands in exactly one block of its job's stream.
+// index.n is the position to resume from. Each task appears in exactly one block of its job's stream.
 
 import { ByteReader, ByteWriter } from "./varint.ts";
 
@@ -35,7 +35,7 @@ export function encodeRecord(record: OutcomeRecord): Uint8Array {
   return writer.done();
 }
 
-/** Cuts records out of chunks as they arrive. */
+/** Parses records from chunks as they arrive. */
 export class RecordReader {
   #rest: Uint8Array = new Uint8Array(0);
 
@@ -56,7 +56,7 @@ export class RecordReader {
   }
 }
 
-/** One record, or undefined when it is not all there yet. */
+/** Reads one record, or returns undefined if it is incomplete. */
 function readRecord(reader: ByteReader): OutcomeRecord | undefined {
   if (reader.left === 0) return undefined;
   const kind = reader.byte();
@@ -84,7 +84,7 @@ export function formatPosition(at: Position): string {
   return `${at.index}.${at.n}`;
 }
 
-/** What fits into an archive's own numbers. */
+/** The digits are limited to what the archive can store. */
 export const positionPattern = /^(\d{1,12})\.(\d{1,6})$/;
 
 export function parsePosition(text: string): Position | undefined {

@@ -1,26 +1,26 @@
-// Between masters: what goes over the WebSocket /v1/peer. A standby dials the leader of the last `elected` that
-// it has applied; frames are those of worker sessions, [n, ack, messages], a ping has none.
+// The messages between masters, sent over the WebSocket /v1/peer. A standby dials the leader named in the
+// last `elected` entry that it applied. Frames are the same as in worker sessions (see messages.ts).
 //
-// Nothing here decides anything: the journal does. A message rings, is evidence, or lets something go (a trim, a
-// payload copy), and each may come late, twice, or not at all. docs/protocol-of-masters.md tells the story.
+// Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
+// payload copy), and it may arrive late, twice, or never. See docs/protocol-of-masters.md.
 
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
 
-/** Who speaks, and since when. */
+/** Identifies the sender. */
 export interface PeerIdentity {
   readonly id: string;
   readonly incarnation: Incarnation;
   readonly version: string;
-  /** Feature levels that it can read and write (L11). */
+  /** The feature levels that the sender can read and write. */
   readonly levels: readonly [min: number, max: number];
   readonly journalId: string;
-  /** Its wall clock as it says this (T1). */
+  /** The sender's wall clock at the time of sending. */
   readonly wall: number;
 }
 
-// ── who dials says ───────────────────────────────────────────────────────────────────────
+// ── standby to leader ────────────────────────────────────────────────────────────────────
 
 /** The first message on a connection. */
 export interface PeerHello extends PeerIdentity {
@@ -29,33 +29,33 @@ export interface PeerHello extends PeerIdentity {
   readonly addresses: readonly string[];
 }
 
-/** What it has, true when said: right after hello, when it changes, and at least twice a second. */
+/** The standby's progress. It is sent after hello, on every change, and at least twice a second. */
 export interface PeerStanding {
   readonly kind: "standing";
   readonly applied: number;
-  /** Index up to which its archive is on disk (A2). */
+  /** The index up to which the standby's archive is on disk. */
   readonly watermark: number;
-  /** Newest snapshot that was loaded again and compared; 0: none. */
+  /** The index of the newest snapshot that was verified by loading it, or 0. */
   readonly snapshot: number;
-  /** The journal's digest in this batch is not its own, twice computed (L10); 0: no doubt. */
+  /** The index of a batch whose digest differs from the standby's even after recomputing it, or 0. */
   readonly doubts: number;
 }
 
-/** These payloads are fsynced here, at the state of `applied`. Answers `fetch`, one by one or together. */
+/** Answers `fetch`, fully or in part: these payloads are fsynced on the standby as of index `applied`. */
 export interface PeerHave {
   readonly kind: "have";
   readonly hashes: readonly PayloadHash[];
   readonly applied: number;
 }
 
-/** Of the workers asked for, those that have a session here (L8). */
+/** Answers `whoHears` with the workers that have a session with the standby. */
 export interface PeerHears {
   readonly kind: "hears";
   readonly ask: number;
   readonly workers: readonly WorkerNumber[];
 }
 
-/** This process ends, or follows another: as a cut connection. */
+/** The sender is exiting or following another leader. This is handled like a dropped connection. */
 export interface PeerGoodbye {
   readonly kind: "goodbye";
   readonly reason: string;
@@ -63,28 +63,29 @@ export interface PeerGoodbye {
 
 export type FromStandby = PeerHello | PeerStanding | PeerHave | PeerHears | PeerGoodbye;
 
-// ── who was dialled says ─────────────────────────────────────────────────────────────────
+// ── leader to standby ────────────────────────────────────────────────────────────────────
 
-/** Answers hello, and comes again whenever `leads` changes. */
+/** Answers hello, and is sent again whenever `leads` changes. */
 export interface PeerWelcome extends PeerIdentity {
   readonly kind: "welcome";
-  /** The version of this connection. */
+  /** The negotiated protocol version. */
   readonly protocol: number;
-  /** Whether it leads in `term`. */
+  /** Whether the sender leads in `term`. */
   readonly leads: boolean;
-  /** The term of its state: the last one whose `elected` it has applied. */
+  /** The term of the last `elected` entry that the sender applied. */
   readonly term: number;
 }
 
-/** Doorbell: the journal has grown to this index. Also said when it has not, twice a second. */
+/** The journal has grown to this index. It is also sent twice a second as a heartbeat. */
 export interface PeerAppended {
   readonly kind: "appended";
   readonly index: number;
 }
 
 /**
- * Copy these payloads and say `have`, once `after` is applied: what an entry up to there has freed may be stored
- * anew, and would be deleted with the old one. Asked again when nothing is said.
+ * Asks the standby to copy these payloads and answer with `have`. It must apply index `after` first: a
+ * payload freed by an earlier entry may have been stored again, and that entry would delete the new copy. The
+ * request is repeated until it is answered.
  */
 export interface PeerFetch {
   readonly kind: "fetch";
@@ -92,17 +93,17 @@ export interface PeerFetch {
   readonly after: number;
 }
 
-/** Which of these silent workers have a session with you (L8)? */
+/** Asks which of these silent workers have a session with the standby (L8). */
 export interface PeerWhoHears {
   readonly kind: "whoHears";
   readonly ask: number;
   readonly workers: readonly WorkerNumber[];
 }
 
-/** These two can never work together as they are; the connection is closed. */
+/** The two masters are incompatible, and the connection is closed. */
 export interface PeerRefuse {
   readonly kind: "refuse";
-  /** A code of the error table. */
+  /** An error code from errors.ts. */
   readonly code: string;
   readonly message: string;
 }

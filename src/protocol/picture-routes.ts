@@ -1,5 +1,5 @@
-// Routes that pictures are drawn from: condensed by the master, so that what a viewer is sent does not grow with the
-// number of tasks.
+// The routes that supply data for charts. The master aggregates it, so responses do not grow with the number
+// of tasks.
 
 import { z } from "zod";
 import { jobRef } from "./fields.ts";
@@ -36,10 +36,10 @@ export const pictureRoutes = {
     summary: "The task stream: a row per slot, a bar per attempt",
     params,
     query: z.object({
-      /** Wall clock in ms; the whole run unless given. */
+      /** Wall clock in ms. Defaults to the whole run. */
       from: moment.optional(),
       to: moment.optional(),
-      /** More bars than these are given as cells of time. */
+      /** If there would be more bars than this, the response has time cells instead. */
       bars: z.coerce.number().int().min(1).max(50_000).default(5_000),
     }),
     answer: streamSchema,

@@ -1,4 +1,5 @@
-// What pictures are drawn from: columns instead of objects wherever there may be thousands.
+// The response schemas for charts. They use columns instead of objects wherever there may be thousands of
+// items.
 
 import { z } from "zod";
 import { workerStates } from "./model.ts";
@@ -9,19 +10,19 @@ import { counts } from "./views.ts";
 const level = z.enum(["ok", "warn", "bad"]);
 
 export const overviewSchema = z.object({
-  /** One sentence or a few; what is wrong comes first. */
+  /** One or a few sentences, problems first. */
   verdict: z.string(),
   level,
   index: z.int(),
   term: z.int(),
-  /** Who answers. */
+  /** The master that responded. */
   master: z.string(),
-  /** Tasks that ended per second, over the last five. */
+  /** Tasks that ended per second, over the last five seconds. */
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
   tasks: z.object({ waiting: z.int(), assigned: z.int() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   cpu: z.object({ used: z.number(), total: z.number() }),
-  /** Of the task that has been ready longest; 0 when none is. */
+  /** The wait of the task that has been ready longest, or 0 if none is ready. */
   oldestWaitMs: z.number(),
   workers: z.object({
     total: z.int(),
@@ -41,17 +42,17 @@ export const overviewSchema = z.object({
     z.object({
       id: z.string(),
       task: z.string(),
-      /** Of a command: its command line, cut. */
+      /** For a command: its truncated command line. */
       command: z.string().optional(),
       queue: z.string(),
       tasks: z.int(),
       counts,
       started: z.string().nullable(),
-      /** By the rate so far; null while there is none. */
+      /** Estimated from the rate so far. Null until there is one. */
       etaMs: z.number().nullable(),
     }),
   ),
-  /** Of the newest jobs with failures, five. */
+  /** The five newest jobs with failures. */
   failing: z.array(z.object({ id: z.string(), task: z.string(), failed: z.int(), tasks: z.int() })),
   attention: z.array(
     z.object({ level, text: z.string(), hint: z.string().nullable(), link: z.string().nullable() }),
@@ -59,19 +60,19 @@ export const overviewSchema = z.object({
 });
 export type OverviewView = z.infer<typeof overviewSchema>;
 
-/** What of it the stream of events says each second. */
+/** The part of the overview that the event stream sends every second. */
 export type OverviewBrief = Omit<OverviewView, "workers" | "running" | "failing" | "attention"> & {
   readonly workers: { readonly total: number };
 };
 
 export const seriesSchema = z.object({
-  /** Wall clock in ms of the first point, and from one to the next. */
+  /** The wall-clock time of the first point, in ms. */
   from: z.number(),
   stepMs: z.int(),
-  /** Ended in the step before the point. */
+  /** Tasks that ended in the step before each point. */
   succeeded: z.array(z.int()),
   failed: z.array(z.int()),
-  /** At the point. */
+  /** The remaining columns are sampled at each point. */
   waiting: z.array(z.int()),
   assigned: z.array(z.int()),
   used: z.array(z.number()),
@@ -88,9 +89,9 @@ export const streamSchema = z.object({
   /** Wall clock in ms; times below are ms after `from`. */
   from: z.number(),
   to: z.number(),
-  /** A row per slot; of cells a row per worker. */
+  /** One row per slot for bars, or one per worker for cells. */
   lanes: z.array(z.object({ worker: z.string(), slot: z.int() })),
-  /** Attempts between from and to, however they are given. */
+  /** The number of attempts between `from` and `to`, whether shown as bars or cells. */
   total: z.int(),
   bars: z
     .object({
@@ -99,32 +100,32 @@ export const streamSchema = z.object({
       attempt: column,
       start: column,
       end: column,
-      /** Number in `pictureStates`. */
+      /** An index into `pictureStates`. */
       state: column,
     })
     .nullable(),
-  /** Instead of bars, where there are too many. */
+  /** Replaces `bars` when there would be too many. */
   cells: z
     .object({
       ms: z.number(),
       lane: column,
       cell: column,
-      /** How many ran, on the average of the cell. */
+      /** The average number of attempts running during the cell. */
       running: column,
-      /** The worst end in it. */
+      /** The worst outcome in the cell. */
       state: column,
     })
     .nullable(),
-  /** In words: how idle, and why. */
+  /** A description of how idle the slots were, and why. */
   verdict: z.string(),
 });
 export type StreamView = z.infer<typeof streamSchema>;
 
 export const gridSchema = z.object({
   tasks: z.int(),
-  /** Tasks in a cell, the last one perhaps with fewer. */
+  /** Tasks per cell. The last cell may have fewer. */
   perCell: z.int(),
-  /** Base64: a byte a cell, the number in `pictureStates`; of several tasks the one that needs a look most. */
+  /** Base64 with one index into `pictureStates` per cell: the state in it that most needs attention. */
   states: z.string(),
 });
 export type GridView = z.infer<typeof gridSchema>;
@@ -139,9 +140,9 @@ export const errorGroupsSchema = z.object({
       first: z.object({ task: z.int(), attempt: z.int(), worker: z.string(), at: z.string() }),
     }),
   ),
-  /** Failed attempts that were looked at. */
+  /** The number of failed attempts examined. */
   looked: z.int(),
-  /** Why this is not all, or null. */
+  /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
 });
 export type ErrorGroupsView = z.infer<typeof errorGroupsSchema>;
@@ -159,7 +160,7 @@ export const jobGraphSchema = z.object({
   ),
   /** `to` waits for `from`. */
   edges: z.array(z.object({ from: z.string(), to: z.string(), mode: z.enum(["all", "each"]) })),
-  /** Why this is not all, or null. */
+  /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
 });
 export type JobGraphView = z.infer<typeof jobGraphSchema>;

@@ -1,17 +1,17 @@
-// A position of the journal as a header: Skein-Position in answers, Skein-Seen in requests.
+// Journal positions in HTTP headers: Skein-Position in responses and Skein-Seen in requests.
 
 import type { JournalPosition } from "./model.ts";
 
-/** Of an answer: the newest batch that it may rest on. */
+/** The newest batch that the response may be based on. */
 export const positionHeader = "skein-position";
-/** Of a request: the newest position that this client was told. */
+/** The newest position that the client has received. */
 export const seenHeader = "skein-seen";
 
 export function positionText({ term, incarnation, index }: JournalPosition): string {
   return `${term}.${incarnation}.${index}`;
 }
 
-/** Undefined when it is none: then nothing is known. */
+/** Returns undefined if the header is missing or malformed. */
 export function parsePositionText(text: unknown): JournalPosition | undefined {
   const [, term, incarnation = "", index] = pattern.exec(String(text)) ?? [];
   if (term === undefined) return undefined;

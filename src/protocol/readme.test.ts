@@ -1,4 +1,4 @@
-// README.md stays true: its bytes are what the code makes, its tables are the code's tables.
+// Checks that the byte examples and tables in README.md match the code.
 
 import { readFileSync } from "node:fs";
 import { encode } from "@msgpack/msgpack";
@@ -13,14 +13,14 @@ import { encodeRecord } from "./outcome-stream.ts";
 import { ByteWriter } from "./varint.ts";
 
 const beside = (name: string): string => readFileSync(new URL(name, import.meta.url), "utf8");
-/** Cells of tables without the spaces that align them. */
+/** The document without the padding in its tables. */
 const readme = beside("README.md").replaceAll(/ +\|/g, " |");
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const joined = (...parts: readonly Uint8Array[]): Uint8Array =>
   Uint8Array.from(parts.flatMap((part) => [...part]));
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
-/** The code blocks ```hex name: what stands before "#" in each line. */
+/** The bytes in each "hex NAME" code block, without the "#" comments. */
 const shown = new Map(
   [...readme.matchAll(/^```hex ([\w-]+)\n([^]*?)^```$/gm)].map(([, name = "", text = ""]) => {
     const digits = text.replaceAll(/#.*$/gm, "").replaceAll(/\s/g, "");

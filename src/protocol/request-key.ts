@@ -1,5 +1,5 @@
-// Idempotency keys of Skein's own clients: "skein:<client id>:<n>" (K8). They are kept otherwise than keys that
-// people choose, so that they have a prefix that nobody else may use: "order:3" is somebody's own key.
+// The idempotency keys of Skein's own clients: "skein:<client id>:<n>" (K8). They are stored differently from
+// user keys such as "order:3", so their prefix is reserved.
 
 export const clientKeyPrefix = "skein:";
 export const clientIdPattern = /^[A-Za-z0-9_-]{1,64}$/;

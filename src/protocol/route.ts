@@ -1,4 +1,4 @@
-// What a route of the API is made of.
+// The description of one API route.
 
 import type { z } from "zod";
 
@@ -8,11 +8,11 @@ export interface Route {
   readonly summary: string;
   readonly params?: z.ZodType;
   readonly query?: z.ZodType;
-  /** JSON body; other bodies are named by `takes`. */
+  /** The schema of a JSON body. `takes` lists other content types. */
   readonly body?: z.ZodType;
   readonly takes?: readonly string[];
   readonly answer?: z.ZodType;
-  /** Content type of an answer that is not JSON. */
+  /** The content types of responses that are not JSON. */
   readonly gives?: readonly string[];
   readonly status?: number;
 }

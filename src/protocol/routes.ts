@@ -1,5 +1,5 @@
-// The HTTP API, /v1: every route with its input and output, as the schemas that validate (zod). The
-// server binds handlers to this table, OpenAPI is made from it, and the client is typed by it.
+// The route table of the HTTP API, with the zod schemas of each request and response. The server binds its
+// handlers to this table, the OpenAPI document is generated from it, and the client takes its types from it.
 
 import { z } from "zod";
 import { hash, jobRef, milliseconds, name } from "./fields.ts";
@@ -28,26 +28,26 @@ import {
 const page = <T extends z.ZodType>(items: T) =>
   z.object({
     items: z.array(items),
-    /** Of everything that fits, not only of this page (P8). */
+    /** The number of matching items on all pages. */
     total: z.int(),
     nextCursor: z.string().nullable(),
-    /** Why this shows, or counts, only a part. */
+    /** The reason that the items or the total are incomplete. */
     partial: z.string().optional(),
   });
-/** Of a list that has no counters. */
+/** A page of a list whose total may be unknown. */
 const uncountedPage = <T extends z.ZodType>(items: T) =>
   page(items).extend({ total: z.int().nullable() });
 const pageQuery = {
   limit: z.coerce.number().int().min(1).max(1000).default(100),
   cursor: z.string().optional(),
-  /** Terms with spaces between: see `filter.ts`. */
+  /** Space-separated terms (see `filter.ts`). */
   filter: z.string().optional(),
-  /** Names of an item's fields with commas between; all unless given. */
+  /** Comma-separated names of the fields to return. Defaults to all. */
   fields: z.string().max(1_000).optional(),
 };
-/** Why somebody changes something, for the others. */
+/** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
-/** What is misspelt must not show everything. */
+/** Rejects unknown parameters, because a misspelled one would silently list everything. */
 const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.strictObject(shape, {
     error: (issue) =>
@@ -56,7 +56,7 @@ const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
           "and a list is narrowed by ?filter=NAME:VALUE"
         : undefined,
   });
-/** What changes many jobs at once: those that fit, if they are as many as expected. */
+/** Changes all jobs that match the filter, provided that their number is as expected. */
 const bulkBody = {
   filter: z.string().min(1),
   expectedCount: z.int().min(0).optional(),
@@ -66,7 +66,7 @@ const workerPath = z.object({ worker: name });
 const jobPath = z.object({ job: jobRef });
 const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) });
 
-/** What every GET takes beside its own query (L5). */
+/** The query parameters that every GET accepts in addition to its own (L5). */
 export const readQuery = z.object({
   atLeast: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER).optional(),
   strong: z
@@ -111,10 +111,10 @@ export const routes = {
     query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
-    /** With wait: `outcomes` (base64 of an outcome stream) when there is one task. */
+    /** With `wait`, a job with a single task also has its `outcome`. */
     answer: jobSchema.extend({
       outcome: z.unknown().optional(),
-      /** False where the idempotency key named a job that was there; else left out. */
+      /** False if the idempotency key matched an existing job, and absent otherwise. */
       isNew: z.literal(false).optional(),
     }),
   },
@@ -126,9 +126,9 @@ export const routes = {
       "Add part n of an open job's inputs: NDJSON, at most 256 KiB, the same bytes if sent again",
     params: z.object({ job: jobRef, part: z.coerce.number().int().min(0) }),
     query: z.object({
-      /** Comma-separated hashes of stored payloads the lines name. */
+      /** Comma-separated hashes of the stored payloads that the lines reference. */
       payloads: z.string().optional(),
-      /** Number of its first task: by this a part sent again is known after its job has left the state. */
+      /** The number of the part's first task. It identifies a resent part after the job is retired. */
       first: z.coerce.number().int().min(0).optional(),
     }),
     takes: ["application/x-ndjson"],
@@ -196,7 +196,7 @@ export const routes = {
     query: listQuery(pageQuery),
     answer: uncountedPage(listedAttemptSchema),
   },
-  /** One outcome a record, as they are recorded; `follow` goes on until the job has ended. */
+  /** With `follow`, the stream stays open until the job has ended. */
   outcomes: {
     method: "GET",
     path: "/v1/jobs/:job/outcomes",
@@ -267,7 +267,7 @@ export const routes = {
       grep: z.string().min(1).max(1_000).optional(),
       /** Only the last lines. */
       tail: z.coerce.number().int().min(0).max(limits.logTailLinesMax).optional(),
-      /** Only what was printed at this wall time (ms since 1970) of the worker, or later. */
+      /** Only output from this time on (ms since 1970, by the worker's clock). */
       since: z.coerce.number().min(0).optional(),
     }),
     /** Log records: see `log-record.ts`. */
@@ -293,7 +293,7 @@ export const routes = {
     takes: ["application/octet-stream"],
     answer: z.object({
       pieces: z.int(),
-      /** The next body not before this time. */
+      /** How long the worker must wait before its next push. */
       afterMs: z.int(),
     }),
   },
@@ -390,13 +390,13 @@ export const routes = {
     summary: "The leader gives the lead to a master that stands by",
     body: z
       .strictObject({
-        /** To this one; else to whichever is soonest. */
+        /** The successor. By default, the first standby to campaign takes over. */
         to: name.optional(),
-        /** Only if it is still this term: so that a request that is sent again does nothing. */
+        /** Step down only in this term, so that a repeated request does nothing. */
         term: z.int().min(1).optional(),
       })
       .default({}),
-    /** Who led in that term, and to whom it gave the lead: null, if to whoever stands first. */
+    /** The former leader, its term, and its successor (null if none was named). */
     answer: z.object({
       id: z.string(),
       term: z.int(),
@@ -411,11 +411,11 @@ export const routes = {
       "The timeline, newest first; with Accept: text/event-stream a stream of it and of other topics",
     query: listQuery({
       ...pageQuery,
-      /** Of a stream: timeline, overview, jobs, job:ID, workers, queues, masters. */
+      /** For streams: timeline, overview, jobs, job:ID, workers, queues, masters. */
       topics: z.string().max(4_096).default("timeline"),
-      /** Of a stream: the position to go on from, unless Last-Event-ID says so. */
+      /** For streams: the position to resume from. Last-Event-ID takes precedence. */
       after: z.string().optional(),
-      /** Of a stream: the journal that the position is of, as `tick` names it. */
+      /** For streams: the journal that the position belongs to, as reported by `tick`. */
       journal: z.string().max(256).optional(),
     }),
     answer: page(eventSchema),
@@ -453,7 +453,7 @@ export const routes = {
 } as const satisfies Record<string, Route>;
 
 export type RouteName = keyof typeof routes;
-/** The WebSocket of workers, beside the routes. */
+/** The WebSocket for workers. */
 export const sessionPath = "/v1/session";
 /** The WebSocket between masters. */
 export const peerPath = "/v1/peer";

@@ -33,7 +33,7 @@ export class ByteWriter {
     this.length += value.length;
   }
 
-  /** What was written, as a copy of its own. */
+  /** Returns a copy of the bytes written. */
   done(): Uint8Array {
     return this.#bytes.slice(0, this.length);
   }
@@ -68,7 +68,6 @@ export class ByteReader {
     }
   }
 
-  /** Past so many varints, whatever they say. */
   skip(varints: number): void {
     const bytes = this.#bytes;
     let at = this.offset;

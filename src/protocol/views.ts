@@ -1,4 +1,4 @@
-// How the API shows jobs, tasks, workers, queues and the cluster.
+// The API's response schemas for jobs, tasks, workers, queues, and the cluster.
 
 import { z } from "zod";
 import { eventKinds, eventLevels } from "./event.ts";
@@ -18,17 +18,17 @@ export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
   state: z.enum(["open", "waiting", "running", "succeeded", "failed", "cancelled"]),
-  /** Why it was stopped before all its tasks had ended; null when it was not. */
+  /** The reason that the job was stopped early, or null. */
   reason: z.string().nullable(),
   task: z.string(),
   kind: z.enum(["function", "command"]),
-  /** Of a command: its command line, quoted for a shell; a long one is cut, and ends with "…". */
+  /** For a command: the shell-quoted command line. A long one is truncated with "…". */
   command: z.string().optional(),
-  /** Of a command, where one job is asked for: all of its arguments, `{}` among them standing for the input. */
+  /** For a command, except in lists: all arguments, with `{}` standing for the input. */
   argv: z.array(z.string()).optional(),
-  /** Names of the variables that were added to its environment; their values may be secrets. */
+  /** The names of the added environment variables. Their values are omitted because they may be secret. */
   env: z.array(z.string()).optional(),
-  /** The folder that it starts in, where it was given one. */
+  /** The working directory, if one was set. */
   cwd: z.string().optional(),
   queue: z.string(),
   priority: z.int(),
@@ -39,7 +39,7 @@ export const jobSchema = z.object({
   retryOf: z.string().nullable(),
   after: z.array(z.object({ job: z.string(), mode: z.enum(["all", "each"]) })),
   tasks: z.int(),
-  /** Takes more parts of inputs (K1), whatever its state says. */
+  /** Whether the job accepts more inputs. This is independent of `state`. */
   open: z.boolean(),
   counts,
   /** Attempts started, and those that ended without an outcome because their worker was lost. */
@@ -47,7 +47,7 @@ export const jobSchema = z.object({
   attemptsLost: z.int(),
   /** Run time of all attempts that ended, in milliseconds. */
   runMs: z.number(),
-  /** Wall clock, ISO 8601; null where it has not happened. */
+  /** ISO 8601 times. `started` and `ended` are null until they happen. */
   created: z.string(),
   started: z.string().nullable(),
   ended: z.string().nullable(),
@@ -69,12 +69,12 @@ export const attemptSchema = z.object({
   error: z.unknown().nullable(),
 });
 
-/** An attempt in a list: with where it belongs, and the beginning of its error. */
+/** An attempt in a list, with its job, its task, and the start of its error message. */
 export const listedAttemptSchema = attemptSchema.omit({ error: true }).extend({
   job: z.string(),
   task: z.int(),
   name: z.string(),
-  /** The name of the task definition; null where the archive has forgotten the job. */
+  /** The name of the task definition, or null if the job has left the archive. */
   definition: z.string().nullable(),
   message: z.string().nullable(),
 });
@@ -96,13 +96,13 @@ export const taskSchema = z.object({
   ]),
   reason: z.string().nullable(),
   attempt: z.int(),
-  /** Where it runs; of one that has ended, where its outcome is from. */
+  /** The worker that is running the task or that produced its outcome. */
   worker: z.string().nullable(),
-  /** How long the attempt of its outcome ran. */
+  /** The run time of the attempt that produced the outcome. */
   runMs: z.number().nullable(),
   fence: z.int().nullable(),
   progress: z.object({ percent: z.number(), message: z.string().optional() }).nullable(),
-  /** In lists: the beginning of its error, and of its input as JSON. Left out where there is none, or nobody can tell. */
+  /** In lists: the start of the error message and of the JSON input. Each is omitted if absent or unknown. */
   message: z.string().optional(),
   inputText: z.string().optional(),
 });
@@ -110,31 +110,31 @@ export type TaskView = z.infer<typeof taskSchema>;
 
 /** A line that an attempt printed. */
 export const logLineSchema = z.object({
-  /** Of the line, within its job: the same on every master. Whoever follows a log drops a line that it has had. */
+  /** Unique within the job and the same on every master. Followers use it to drop duplicates. */
   id: z.string(),
   task: z.int(),
   attempt: z.int(),
-  /** By its worker's clock. */
+  /** The time on the worker's clock. */
   at: z.string(),
   stream: z.enum(["stdout", "stderr"]),
-  /** Without its line end. What is no UTF-8 is U+FFFD. */
+  /** The line without its newline. Invalid UTF-8 is replaced with U+FFFD. */
   text: z.string(),
 });
 
 export const jobLogsSchema = z.object({
   items: z.array(logLineSchema),
-  /** More may follow, even when `items` are few or none: what is looked through is bounded. */
+  /** More may follow even if `items` is short or empty, because each request scans a limited amount. */
   nextCursor: z.string().nullable(),
-  /** Where looking ended. When there is no `nextCursor`: what has come since, however late, is asked for with this. */
+  /** The end of the scan. When `nextCursor` is null, pass this to get new lines, however late they arrive. */
   cursor: z.string(),
-  /** What is printed now is here after this time, as long as its worker and masters are well. */
+  /** The delay until new output is available, if the worker and masters are healthy. */
   lateMs: z.int(),
   partial: z.string().optional(),
 });
 
 export const taskDetailSchema = taskSchema.extend({
   attempts: z.array(attemptSchema),
-  /** Of a command: the command line that it ran, with its input in it, quoted for a shell. */
+  /** For a command: the shell-quoted command line, with the input filled in. */
   command: z.string().optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
@@ -145,27 +145,27 @@ export type TaskDetailView = z.infer<typeof taskDetailSchema>;
 export const whySchema = z.object({
   task: z.string(),
   state: z.string(),
-  /** Of a command: the command line that it runs, quoted for a shell. */
+  /** For a command: the shell-quoted command line. */
   command: z.string().optional(),
   /** One sentence. */
   verdict: z.string(),
   reasons: z.array(
     z.object({
-      /** The filter or rule that says so. */
+      /** The filter or rule that gives this reason. */
       rule: z.string(),
       text: z.string(),
       workers: z.array(z.string()),
     }),
   ),
-  /** Of one that is ready: what goes before it in its queue. */
+  /** For a ready task: the tasks that go before it in its queue. */
   line: z.object({ tasks: z.int(), jobs: z.int(), text: z.string() }).nullable(),
-  /** When it may start; `ms` is null where nothing was measured. */
+  /** The estimated time until the task starts. `ms` is null if nothing has been measured. */
   forecast: z.object({ ms: z.number().nullable(), text: z.string() }).nullable(),
-  /** Time alone will not start it: somebody has to do something. Left out by masters older than this field. */
+  /** True if the task will not start without intervention. Older masters omit it. */
   stuck: z.boolean().optional(),
-  /** The smallest change that would let it run, all of it needed; empty where time alone helps. */
+  /** The smallest set of steps that would let the task run. Empty if waiting is enough. */
   change: z.array(z.object({ text: z.string(), command: z.string() })),
-  /** What became of each attempt that has ended, and why the task was tried again. */
+  /** How each finished attempt ended, and why the task was retried. */
   attempts: z.array(z.object({ attempt: z.int(), worker: z.string(), text: z.string() })),
 });
 export type WhyView = z.infer<typeof whySchema>;
@@ -190,20 +190,20 @@ export const workerSchema = z.object({
   ahead: z.int(),
   running: z.int(),
   connected: z.boolean(),
-  /** Attempts that ended there, as the master that answers saw them, and those of them that failed by themselves. */
+  /** The attempts that the responding master saw end on this worker, and how many failed on their own. */
   lastHour: z.object({ ended: z.int(), failed: z.int() }),
-  /** In words after its name, where it fails far more often than others do with the same tasks. */
+  /** A phrase to follow the worker's name if it fails far more often than others do on the same tasks. */
   fault: z.string().nullable(),
 });
 export type WorkerView = z.infer<typeof workerSchema>;
 
 export const workerDetailSchema = workerSchema.extend({
-  /** When its state changed last, and why, where it is lost. */
+  /** The time of the last state change. For a lost worker, `reason` gives the cause. */
   changed: z.string().nullable(),
   reason: z.string().nullable(),
-  /** Of one that drains: whether it leaves when it is empty. */
+  /** Whether a draining worker exits when it is empty. */
   exits: z.boolean(),
-  /** What is assigned to it, by job. */
+  /** The assigned tasks, by job. */
   jobs: z.array(z.object({ job: z.string(), tasks: z.int() })),
 });
 export type WorkerDetailView = z.infer<typeof workerDetailSchema>;
@@ -227,7 +227,7 @@ export const queueDetailSchema = queueSchema.extend({
   namespace: z.string(),
   /** Amounts that its tasks hold now, in thousandths. */
   used: z.record(z.string(), z.number()),
-  /** How its ready tasks fare, by what they need: since when none of them has been started. */
+  /** The ready tasks, grouped by needs. `idleMs` is the time since one of the group was last started. */
   ready: z.array(
     z.object({ needs: z.string(), priority: z.int(), tasks: z.int(), idleMs: z.number() }),
   ),
@@ -235,7 +235,7 @@ export const queueDetailSchema = queueSchema.extend({
 export type QueueDetailView = z.infer<typeof queueDetailSchema>;
 
 export const bulkSchema = z.object({
-  /** Jobs that fit the filter and can be changed. */
+  /** Jobs that match the filter and can be changed. */
   matched: z.int(),
   done: z.int(),
   dryRun: z.boolean(),
@@ -243,7 +243,7 @@ export const bulkSchema = z.object({
     z.object({
       id: z.string(),
       ok: z.boolean(),
-      /** Of a retry: the new job. */
+      /** For a retry: the new job. */
       job: z.string().optional(),
       code: z.string().optional(),
       message: z.string().optional(),
@@ -254,23 +254,23 @@ export type BulkView = z.infer<typeof bulkSchema>;
 
 export const masterSchema = z.object({
   id: z.string(),
-  /** Of others only the leader knows whether they stand by; a standby says "unknown". */
+  /** Only the leader knows the state of the standbys. A standby reports the others as "unknown". */
   state: z.enum(["leading", "standing by", "away", "unknown"]),
   incarnation: z.string(),
   address: z.string(),
   version: z.string().nullable(),
-  /** In which it leads, or that it has applied. */
+  /** The term that the master leads in or has last applied. */
   term: z.int().nullable(),
-  /** The last batch that it has applied, and how many it is behind the leader. */
+  /** The last batch that the master applied. `lag` is the number of batches it is behind the leader. */
   applied: z.int().nullable(),
   lag: z.int().nullable(),
-  /** Its archive is on disk up to here. */
+  /** The index up to which the master's archive is on disk. */
   watermark: z.int().nullable(),
-  /** Its newest verified snapshot; 0: none. */
+  /** The index of the master's newest verified snapshot, or 0. */
   snapshot: z.int().nullable(),
-  /** Its wall clock minus that of the master that answers. */
+  /** The master's wall clock minus that of the responding master. */
   clockMs: z.number().nullable(),
-  /** When it was elected. */
+  /** The time of the master's election. */
   since: z.string().nullable(),
 });
 export type MasterView = z.infer<typeof masterSchema>;
@@ -278,7 +278,7 @@ export type MasterView = z.infer<typeof masterSchema>;
 export const mastersSchema = z.object({
   items: z.array(masterSchema),
   term: z.int(),
-  /** What can be lost, in words. */
+  /** A description of the failures that the cluster can survive. */
   survives: z.string(),
 });
 export type MastersView = z.infer<typeof mastersSchema>;
@@ -303,17 +303,17 @@ export const statusSchema = z.object({
     address: z.string(),
     since: z.string(),
   }),
-  /** Null while nobody is known to lead. */
+  /** Null while no leader is known. */
   leader: z
     .object({ id: z.string(), term: z.int(), address: z.string(), since: z.string() })
     .nullable(),
-  /** Ids of the others, as this master sees them. */
+  /** The ids of the other masters, as this master sees them. */
   masters: z.object({
     standingBy: z.array(z.string()),
     away: z.array(z.string()),
     unknown: z.array(z.string()),
   }),
-  /** What can be lost, in words. */
+  /** A description of the failures that the cluster can survive. */
   survives: z.string(),
   workers: z.object({ active: z.int(), suspect: z.int(), draining: z.int(), lost: z.int() }),
   slots: z.object({ cpu: z.number(), used: z.number() }),
@@ -328,9 +328,9 @@ export type StatusView = z.infer<typeof statusSchema>;
 export const versionSchema = z.object({ version: z.string(), protocol: z.int(), node: z.string() });
 
 export const eventSchema = z.object({
-  /** index.n: where it stands in the timeline. */
+  /** The event's position in the timeline: index.n. */
   id: z.string(),
-  /** Wall clock of the batch that made it so, ISO 8601. */
+  /** The wall-clock time of the event's batch, in ISO 8601. */
   at: z.string(),
   kind: z.enum(eventKinds),
   level: z.enum(eventLevels),
@@ -342,27 +342,27 @@ export const eventSchema = z.object({
 });
 export type EventView = z.infer<typeof eventSchema>;
 
-/** Of the stream, each second. */
+/** The heartbeat that the event stream sends every second. */
 export interface TickView {
   readonly index: number;
   readonly term: number;
-  /** Of the master that leads, as far as this one knows. */
+  /** The leader's id, as far as this master knows. */
   readonly leader: string | null;
   readonly master: string;
   readonly leads: boolean;
-  /** How old this master's news may be. */
+  /** How stale this master's state may be. */
   readonly ageMs: number;
   readonly journal: string;
 }
 
-/** What has changed of a list; `all`: more than can be named, or unknown. */
+/** The changed items of a list. `all` is set if they are unknown or too many to name. */
 export interface ChangedView {
   readonly changed: readonly string[];
   readonly all: boolean;
   readonly index: number;
 }
 
-/** The position cannot be gone on from: ask the lists anew. */
+/** The stream cannot resume from the requested position, so the client must reload its lists. */
 export interface ResetView {
   readonly why: string;
   readonly index: number;

@@ -1,9 +1,9 @@
-// Bundling: the module that defines a task becomes one file of JavaScript, named by its SHA-256.
+// Bundles the module that defines a task into one JavaScript file, named by its SHA-256.
 //
-//   B1. The same sources give the same bytes: nothing of the machine, the time or the caller's folder is
-//       in them (but for native addons and external packages, which are named by their place).
-//   B2. The package root inside a bundle is in-task.ts: no client, no bundler, no second SDK.
-//   B3. A module is bundled once per process and version of its file.
+// - Bundles are reproducible. They do not depend on the machine, the time, or the working directory, except
+//   that native addons and external packages are referenced by path.
+// - Inside a bundle, "skein" resolves to in-task.ts, so a bundle contains neither the client nor the bundler.
+// - A module is bundled once per process and version of its file.
 
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -21,7 +21,6 @@ export interface Bundle {
   /** SHA-256 of the bytes, 64 hex digits. */
   readonly hash: string;
   readonly bytes: Uint8Array;
-  /** What the module exports. */
   readonly exports: readonly string[];
 }
 
@@ -36,12 +35,12 @@ export function bundleTask(task: Task<never, unknown>): Promise<Bundle> {
   if (known) return known;
   const bundle = bundleModule(task);
   ofTask.set(task, bundle);
-  // A failure is not kept: what was missing may be there the next time.
+  // Do not cache a failure, because the cause may be fixed by the next call.
   bundle.catch(() => ofTask.delete(task));
   return bundle;
 }
 
-/** The definition in memory is that of its module when it was loaded: later edits do not reach it. */
+/** A task keeps its first bundle, because later edits to the file do not change the loaded definition. */
 const ofTask = new WeakMap<Task<never, unknown>, Promise<Bundle>>();
 
 async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
@@ -50,7 +49,7 @@ async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
   if (file === undefined) {
     const where = module ? ` (${module.slice(0, 80)})` : "";
     const text = `It is not known which module exports the task "${task.name}"${where}.`;
-    // So tsx loads what package.json does not call a module.
+    // tsx uses data: URLs for files that package.json does not declare to be modules.
     const hint = module?.startsWith("data:")
       ? 'Write "type": "module" into the package.json beside it.'
       : "Define it in a module of its own, or pass `module: import.meta.url` to defineTask.";
@@ -102,14 +101,14 @@ async function build(file: string): Promise<Bundle> {
   return { hash, bytes, exports: output?.exports ?? [] };
 }
 
-/** What CommonJS code expects around it. */
+/** Defines the globals that CommonJS code expects. */
 const banner = `import { createRequire as skeinCreateRequire } from "node:module";
 const require = skeinCreateRequire(import.meta.url);
 const skeinFilename = import.meta.filename, skeinDirname = import.meta.dirname;`;
 
 /**
- * The nearest folder with a package.json, else the module's own. Sources are named from there, so that the
- * same sources give the same bytes wherever they lie, and a stack trace says "src/tasks.ts:5".
+ * The nearest folder with a package.json, or the module's own folder. Source paths are relative to it, so the
+ * bundle does not depend on the project's location and stack traces read "src/tasks.ts:5".
  */
 function projectOf(file: string): string {
   const own = dirname(file);
@@ -129,7 +128,7 @@ function optionsFor(file: string) {
     platform: "node",
     format: "esm",
     target: "node20",
-    // Names of lines in stack traces; the sources themselves stay at home.
+    // The source map gives stack traces their original lines. The sources themselves are not shipped.
     sourcemap: "inline",
     sourcesContent: false,
     legalComments: "none",
@@ -143,7 +142,7 @@ function optionsFor(file: string) {
   } as const satisfies BuildOptions;
 }
 
-/** What the project's package.json says under "skein": { "external": [...] }. */
+/** Reads "skein": { "external": [...] } from the project's package.json. */
 function externalsOf(folder: string): readonly string[] {
   const file = join(folder, "package.json");
   if (!existsSync(file)) return [];
@@ -155,7 +154,7 @@ function externalsOf(folder: string): readonly string[] {
   });
 }
 
-/** Packages that are not packed: a worker loads them from where they lie here, as it does native addons. */
+/** Leaves these packages out of the bundle. A worker loads them from the same path as on this machine. */
 function installed(names: readonly string[]): Plugin {
   const escaped = names.map((name) => name.replace(/[^\w@/-]/g, "\\$&"));
   return {
@@ -164,7 +163,7 @@ function installed(names: readonly string[]): Plugin {
       if (names.length === 0) return;
       const filter = new RegExp(`^(${escaped.join("|")})(/|$)`);
       build.onResolve({ filter }, async ({ path, pluginData, ...from }) => {
-        // Asked by the line below.
+        // Ignore the recursive call from `build.resolve` below.
         if (pluginData === installed) return undefined;
         const found = await build.resolve(path, { ...from, pluginData: installed });
         if (found.errors.length > 0) return { errors: found.errors };
@@ -176,13 +175,13 @@ function installed(names: readonly string[]): Plugin {
   };
 }
 
-/** A module of this folder, compiled or not. */
+/** The path of an SDK module, whether it runs from source or compiled. */
 function ours(name: string): string {
   const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
   return fileURLToPath(new URL(`./${name}${extension}`, import.meta.url));
 }
 
-/** B2, whether the root is imported by its name or, within this repository, by its path. */
+/** Resolves the package root to in-task.ts, whether it is imported by name or (in this repository) by path. */
 const packageRoot: Plugin = {
   name: "skein-root",
   setup(build) {
@@ -200,7 +199,7 @@ const packageRoot: Plugin = {
 
 let inTaskSource: Promise<string> | undefined;
 
-/** in-task.ts as one piece, so that where Skein is installed does not show in a bundle (B1). */
+/** Prebundles in-task.ts, so that Skein's install path does not appear in a bundle. */
 async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
   const { outputFiles } = await esbuild.build({
     entryPoints: [ours("in-task")],
@@ -213,7 +212,7 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
   return outputFiles[0]?.text ?? "";
 }
 
-/** Native code cannot be shipped: it is loaded from where it lies, and a worker without it says so. */
+/** Native code cannot be shipped. It is loaded by path, and a worker that lacks it reports a clear error. */
 const nativeAddons: Plugin = {
   name: "skein-native-addons",
   setup(build) {
@@ -244,7 +243,7 @@ function failure(file: string, error: unknown): SkeinError {
   return new SkeinError("bundle_failed", text, { cause: error, ...(hint && { hint }) });
 }
 
-/** What mends the first error, by the words that esbuild has for it. */
+/** Chooses a hint from the text of esbuild's first error. */
 function hintFor(text: string): string | undefined {
   if (text.startsWith("Could not resolve")) {
     return "Install the package that it names, or correct the path of the import.";
@@ -259,7 +258,7 @@ function describe({ location, text }: Message, file: string): string {
   return `${join(dirname(file), location.file)}:${location.line}:${location.column + 1}: ${text}`;
 }
 
-/** The path of a module named by URL or path; undefined when it is no file. */
+/** Converts a module's URL or path to a path. Returns undefined if it is not a file. */
 export function fileOf(module: string): string | undefined {
   if (module.startsWith("file://")) return fileURLToPath(module);
   return module.startsWith("/") || /^[A-Za-z]:[\\/]/.test(module) ? module : undefined;

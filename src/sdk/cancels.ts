@@ -1,10 +1,9 @@
-// Aborting the signal of a submit cancels its job, however long ago that was. One signal may serve a program's whole
-// life: it has one listener, and forgets a job whose end was seen.
+// Cancels a job when the signal of its submit is aborted, however much later. One signal may last for a whole
+// program, so it gets a single listener, and a job is forgotten once it is known to have ended.
 
 export class Cancels {
   readonly #cancel: (job: string) => Promise<void>;
   readonly #jobs = new WeakMap<AbortSignal, Set<string>>();
-  /** Cancellations under way. */
   readonly #underWay = new Set<Promise<void>>();
   readonly #closed = new AbortController();
 
@@ -12,7 +11,7 @@ export class Cancels {
     this.#cancel = cancel;
   }
 
-  /** Cancels the job when the signal is aborted, unless the function returned was called. */
+  /** Cancels the job when the signal is aborted. Call the returned function to undo this. */
   add(signal: AbortSignal | undefined, job: string): () => void {
     if (!signal) return () => {};
     if (signal.aborted) this.#start(job);
@@ -21,7 +20,7 @@ export class Cancels {
     return () => void jobs.delete(job);
   }
 
-  /** Listens no more, and waits for what is under way. */
+  /** Stops listening and waits for pending cancellations. */
   async close(): Promise<void> {
     this.#closed.abort();
     await Promise.all(this.#underWay);

@@ -1,16 +1,17 @@
-// Classes in a bundle keep the names that their sources give them. Where two files of a bundle have a class of the
-// same name, esbuild calls one of them `ValidationError2`, and a class that mentions itself `_ValidationError`. Errors
-// take their name from their class, so that `finalErrors` would not know them any more.
+// Restores the original names of classes in a bundle. esbuild renames a class to `ValidationError2` if two
+// files use the name, and to `_ValidationError` if the class refers to itself. Errors take their name from
+// their class, so `finalErrors` would no longer match them.
 //
-// esbuild's own `keepNames` would do this for functions too. Each of those then calls a helper at the top of the bundle:
-// that makes closures slow, and breaks functions whose text is sent elsewhere, as Playwright's `page.evaluate` does.
+// esbuild's `keepNames` option is not used because it also wraps every function in a call to a helper. That
+// slows down closures and breaks functions whose source is sent elsewhere, as with Playwright's
+// `page.evaluate`.
 
-/** A class as esbuild prints it: its heading alone on a line, with the variable or the name of its own, or both. */
+/** Matches the first line of a class as esbuild prints it, and captures its variable, its own name, or both. */
 const heading =
   /^(?:.{0,400}?[^\w$.])?(?:([\w$]+) = )?class(?: ([\w$]+))?(?: extends .{1,400})? \{$/gm;
 const mapComment = /\n\/\/# sourceMappingURL=data:application\/json;base64,([\w+/=]+)\s*$/;
 
-/** Adds a static block to each class that would be called otherwise than in its source. No line moves. */
+/** Adds a static block to each renamed class. Line numbers do not change. */
 export function withClassNames(code: string): string {
   const [comment = "", encoded = ""] = mapComment.exec(code) ?? [];
   const lines = code.slice(0, code.length - comment.length);
@@ -25,7 +26,7 @@ export function withClassNames(code: string): string {
     const wanted = nameIn(names, { text, line, variable, own });
     if (wanted === given) return text;
     const name = JSON.stringify(wanted);
-    // Not where the class has a static member of that name.
+    // Leave a class alone if it defines its own static `name`.
     const isGiven = `this.name === ${JSON.stringify(given)}`;
     const define = `Object.defineProperty(this, "name", { value: ${name}, configurable: true })`;
     return `${text} static { if (${isGiven}) ${define}; }`;
@@ -52,13 +53,13 @@ function nameIn(names: ReadonlyMap<string, string>, heading: Heading): string {
   const original = (name: string, column: number) => names.get(`${line}:${column}`) ?? name;
   if (variable !== undefined) {
     const name = original(variable, text.lastIndexOf(`${variable} = class`));
-    // The second name is esbuild's own, for what the class says of itself.
+    // esbuild generates the inner name for the class's references to itself.
     if (own === "" || own.replace(/\d+$/, "") === `_${name}`) return name;
   }
   return original(own, text.lastIndexOf(`class ${own}`) + "class ".length);
 }
 
-/** "line:column" in the bundle → what is called otherwise there than in its source: read from the source map. */
+/** Reads the source map: "line:column" in the bundle → the original name of the renamed identifier there. */
 function renamed(encoded: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   if (encoded === "") return found;
@@ -82,7 +83,7 @@ function renamed(encoded: string): ReadonlyMap<string, string> {
 
 const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/** Numbers of a source map's segment: base 64, five bits a digit, the sign in the lowest bit. */
+/** Decodes a source map segment (base64 VLQ: five bits per digit, with the sign in the lowest bit). */
 function numbersOf(segment: string): number[] {
   const numbers: number[] = [];
   let value = 0;

@@ -1,4 +1,4 @@
-// All results of a job into one array: the hot path of a map, so a value costs one slice and one parse.
+// Collects a job's results into an array. This is a hot path, so each value costs one slice and one parse.
 
 import type { OutcomeEvent } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";

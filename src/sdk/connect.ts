@@ -1,4 +1,4 @@
-// Connecting: to the cluster that SKEIN_URL names, else to a laptop cluster of one's own.
+// Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
 import { createClient } from "../client/index.ts";
 import type { Transport } from "../client/index.ts";
@@ -10,27 +10,27 @@ import { openNodeTransport } from "./node-transport.ts";
 import { Skein } from "./skein.ts";
 
 export interface ConnectOptions {
-  /** Address of a master, or several with commas: "http://a:7420,http://b:7420". Else `$SKEIN_URL`. */
+  /** Comma-separated master addresses: "http://a:7420,http://b:7420". Defaults to `$SKEIN_URL`. */
   readonly url?: string | undefined;
-  /** Else `$SKEIN_TOKEN`, else the file `token` of the data directory. */
+  /** Defaults to `$SKEIN_TOKEN`, then to the file `token` in the data directory. */
   readonly token?: string | undefined;
-  /** Where the token file is, or a laptop cluster keeps its data. Else `$SKEIN_DATA`, or the default. */
+  /** The directory with the token file (default: `$SKEIN_DATA`), or in which a laptop cluster keeps its data. */
   readonly dataDir?: string | undefined;
-  /** Worker processes of a laptop cluster; 1 unless set. */
+  /** The number of workers in a laptop cluster. Defaults to 1. */
   readonly workers?: number | undefined;
-  /** Master processes of a laptop cluster, of which one leads; 1 unless set. */
+  /** The number of masters in a laptop cluster. Defaults to 1. */
   readonly masters?: number | undefined;
-  /** How long a call tries again, in milliseconds; 30,000 unless set. */
+  /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
-  /** Ends the attempt to connect. */
+  /** Aborts connecting. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const connectMs = 5_000;
 
 /**
- * Connects to a cluster. Without an address it starts one on this machine, of child processes, that ends
- * with `close` or `await using`.
+ * Connects to a cluster. Without an address, it starts a local cluster of child processes, which stops on
+ * `close` or at the end of `await using`.
  *
  * @example
  * await using skein = await connect();
@@ -41,7 +41,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const { dataDir, signal, retryMs } = options;
   const masters = parseMasters(options.url ?? process.env["SKEIN_URL"] ?? "");
   if (masters.length === 0 && process.env["SKEIN_SLOT"]) {
-    // Functions never come here: their bundles hold another connect. A command may, and may name a cluster.
+    // Only commands get here, because a function's bundle has a different `connect` (see in-task.ts).
     const message = "connect() would start a cluster inside a task.";
     throw new SkeinError("inside_task", message, { hint: "Set SKEIN_URL for the command." });
   }
@@ -61,9 +61,9 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
       transport: laptop ? guarded(transport, laptop) : transport,
       retryMs,
     });
-    // A wrong address or token is told here, not at the first submit.
+    // Report a wrong address or token now rather than at the first submit.
     await client.version({ signal, retryMs: Math.min(retryMs ?? connectMs, connectMs) });
-    // So that the death of the one master that was named is survived too. Without an answer: so be it.
+    // Learn the other masters now, in case the named one dies. Ignore failure.
     if (!laptop) await client.masters({ signal, retryMs: 0 }).catch(() => {});
     return new Skein(client, closeAll);
   } catch (error) {
@@ -72,7 +72,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   }
 }
 
-/** A laptop cluster that ended does not come back: calls fail at once, and say so. */
+/** A laptop cluster never comes back after it exits, so calls then fail without retrying. */
 function guarded(transport: Transport, laptop: Laptop): Transport {
   return async (request) => {
     try {

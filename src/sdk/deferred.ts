@@ -1,4 +1,4 @@
-// A promise with its ends outside: Promise.withResolvers, which Node 20 lacks.
+// A substitute for Promise.withResolvers, which Node 20 lacks.
 
 export interface Deferred<T> {
   readonly promise: Promise<T>;

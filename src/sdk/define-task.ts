@@ -1,5 +1,5 @@
-// Task definitions: plain objects with a mark, so that a slot finds them among a module's exports whatever
-// copy of this file made them. This file ends up in every bundle: it imports little.
+// Defines tasks. A definition is a plain object marked with a global symbol, so a slot can recognize it no
+// matter which copy of Skein created it. This file is part of every bundle, so keep its imports small.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
@@ -13,53 +13,53 @@ import type { Duration, Size } from "./units.ts";
 export const taskMark: unique symbol = Symbol.for("skein.task");
 const moduleMark: unique symbol = Symbol.for("skein.task.module");
 
-/** What one attempt occupies on its worker, and which workers will do. */
+/** The resources that one attempt uses, and the workers that may run it. */
 export interface TaskNeeds {
-  /** Cores; 1 unless set. Fractions are fine: 0.5. */
+  /** Cores, which may be a fraction such as 0.5. Defaults to 1. */
   readonly cpu?: number | undefined;
-  /** "512MiB", "2GiB", or a number of MiB. A function may use 100 MiB in any case: Node itself needs some. */
+  /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
   readonly memory?: Size | number | undefined;
   readonly gpu?: number | undefined;
-  /** Amounts of your own naming that workers offer: { license: 1 }. */
+  /** Custom resources that workers offer, such as { license: 1 }. */
   readonly custom?: Readonly<Record<string, number>> | undefined;
   readonly labels?:
     | {
         /** The worker must have these. */
         readonly required?: Readonly<Record<string, string>> | undefined;
-        /** The worker had better have these. */
+        /** Workers with these labels are preferred. */
         readonly preferred?: Readonly<Record<string, string>> | undefined;
       }
     | undefined;
 }
 
 export interface TaskTimeouts {
-  /** From ready to started. */
+  /** The longest time that a ready task may wait to start. */
   readonly queued?: Duration | undefined;
-  /** One attempt's run. */
+  /** The longest run time of one attempt. */
   readonly run?: Duration | undefined;
-  /** Without output, progress or end. */
+  /** The longest time that an attempt may run without output or progress. */
   readonly silence?: Duration | undefined;
 }
 
 export interface TaskRetry {
-  /** Attempts in all; 1, the default, means no retry. The loss of a worker never counts. */
+  /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
   readonly attempts?: number | undefined;
-  /** Before the second attempt; doubles with each. "1s" unless set. */
+  /** The delay before the second attempt, which doubles with each failure. Defaults to "1s". */
   readonly backoff?: Duration | undefined;
-  /** "1m" unless set. */
+  /** The longest delay. Defaults to "1m". */
   readonly backoffMax?: Duration | undefined;
   /** Names of errors that are never retried. */
   readonly finalErrors?: readonly string[] | undefined;
 }
 
-/** How a task is to be treated; each of these can be set anew at a submit. */
+/** The settings for running a task. A submit can override each of them. */
 export interface TaskPolicy {
   readonly needs?: TaskNeeds | undefined;
   readonly timeouts?: TaskTimeouts | undefined;
   readonly retry?: TaskRetry | undefined;
   /** At most `limit` attempts with this key run at once, over all jobs that use it. */
   readonly concurrency?: { readonly key: string; readonly limit: number } | undefined;
-  /** When a task fails for good: go on with the others (default), or cancel them. */
+  /** When a task fails permanently, either continue with the others (the default) or cancel them. */
   readonly onFailure?: "continue" | "stop" | undefined;
   /** Only the latest attempt's outcome counts. */
   readonly fenced?: boolean | undefined;
@@ -68,27 +68,24 @@ export interface TaskPolicy {
 export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
   /** Letters, digits and _ . : @ # -; unique within its module. */
   readonly name: string;
-  /** Once per slot and bundle, before the first run; its value is `ctx.setup`. */
+  /** Runs once per slot and bundle, before the first task. Its result becomes `ctx.setup`. */
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
   readonly run: (input: Input, ctx: TaskContext<Setup>) => Output | Promise<Output>;
-  /** `import.meta.url` of the module that exports the task, where it cannot be found by itself. */
+  /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
 }
 
 declare const inputType: unique symbol;
 declare const outputType: unique symbol;
 
-/**
- * Made by `defineTask` and `defineCommand`; taken by `submit`, `map` and `run`. `Input` is what a submit
- * takes, `Output` what the result is.
- */
+/** A task definition from `defineTask` or `defineCommand`. Pass it to `submit`, `map`, or `run`. */
 export interface Task<in Input, out Output> {
   readonly [taskMark]: true;
   readonly kind: "function" | "command";
   readonly name: string;
   readonly policy: TaskPolicy;
   readonly input?: StandardSchemaV1 | undefined;
-  /** Functions only. Slots call these, with what the schema made of the input. */
+  /** Functions only. A slot calls `run` with the input as parsed by the schema. */
   readonly run?: ((input: never, ctx: never) => unknown) | undefined;
   readonly setup?: ((ctx: never) => unknown) | undefined;
   /** Commands only. */
@@ -108,8 +105,8 @@ export interface Command {
 }
 
 /**
- * Defines a task: a function that runs on a worker. Export it from its module; the module is bundled and
- * shipped by itself. Inputs and results travel as JSON.
+ * Defines a task: a function that runs on a worker. Export the task from its module, which Skein bundles and
+ * ships automatically. Inputs and results are sent as JSON.
  *
  * @example
  * export const shade = defineTask({
@@ -120,7 +117,7 @@ export interface Command {
  *   retry: { attempts: 3 },
  *   run: async ({ frame }, ctx) => render(frame, ctx.signal),
  * });
- * @throws SkeinError `invalid` when the name is not one.
+ * @throws SkeinError `invalid` if the name is not valid.
  */
 export function defineTask<Schema extends StandardSchemaV1, Output, Setup = undefined>(
   options: TaskOptions<SchemaOutput<Schema>, Output, Setup> & { readonly input: Schema },
@@ -150,7 +147,7 @@ export interface CommandOptions<Input> extends TaskPolicy {
   readonly argv: readonly [string, ...string[]];
   /** "fields": "{name}" in an argument is replaced by that field of the input, too. */
   readonly fill?: "fields" | undefined;
-  /** The folder that it starts in, on its worker; an empty one of its own unless set. */
+  /** The working directory on the worker. By default, each attempt gets an empty one. */
   readonly cwd?: string | undefined;
   /** Added to a clean environment. */
   readonly env?: Readonly<Record<string, string>> | undefined;
@@ -160,8 +157,8 @@ export interface CommandOptions<Input> extends TaskPolicy {
 }
 
 /**
- * Defines a task that runs a command. Its result is its exit, the tail of its output, and the files it
- * left in `$SKEIN_OUT`.
+ * Defines a task that runs a command. The result holds the exit code, the tail of the output, and the files
+ * that the command left in `$SKEIN_OUT`.
  *
  * @example
  * const thumb = defineCommand<string>({
@@ -177,7 +174,7 @@ export function defineCommand<Input = unknown>(
   return { [taskMark]: true, kind: "command", name: checkName(name), policy, input, command };
 }
 
-/** Whether a value is a task definition, of this copy of Skein or another. */
+/** Whether a value is a task definition, from any copy of Skein. */
 export function isTask(value: unknown): value is Task<never, unknown> {
   return typeof value === "object" && value !== null && Reflect.get(value, taskMark) === true;
 }
@@ -188,7 +185,7 @@ export function moduleOf(task: Task<never, unknown>): string | undefined {
   return typeof module === "string" ? module : undefined;
 }
 
-/** The same task, said to come from `module`. Not enumerable: it is no part of the definition. */
+/** Tags the task with its module. The tag is not enumerable, because it is not part of the definition. */
 export function withModule<T extends object>(task: T, module: string | undefined): T {
   return Object.defineProperty(task, moduleMark, { value: module, configurable: true });
 }
@@ -200,9 +197,9 @@ function checkName(name: string): string {
   });
 }
 
-/** The file that called `callee`, as a URL: from the call stack, since no caller passes it. */
+/** The URL of the file that called `callee`, taken from the call stack. */
 function callerUrl(callee: (options: never) => unknown): string | undefined {
-  // Put back as it was, never called here.
+  // The method is only saved and restored, never called.
   // oxlint-disable-next-line typescript/unbound-method
   const before = Error.prepareStackTrace;
   try {
@@ -214,7 +211,7 @@ function callerUrl(callee: (options: never) => unknown): string | undefined {
     // Loaders add a query to tell versions of a file apart.
     return file?.replace(/[?#].*$/, "");
   } catch {
-    // Another engine, or somebody's frozen Error: `module` or a clear message at the submit must do.
+    // This is not V8, or Error is frozen. The submit will ask the user to pass `module`.
     return undefined;
   } finally {
     Error.prepareStackTrace = before;

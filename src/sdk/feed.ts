@@ -1,22 +1,22 @@
-// From an iterable to a job: takes inputs as fast as the cluster takes parts, and no faster.
+// Feeds an iterable into a job, reading inputs only as fast as the cluster accepts parts.
 
 import { onAbort } from "../client/wait.ts";
 import { setImmediate } from "node:timers/promises";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";
 
-/** A slow source is not waited for longer than this: what there is of a part goes out. */
+/** How long to wait for a slow source before sending an incomplete part. */
 const lingerMs = 20;
 
 export interface Feeding {
   readonly builder: PartBuilder;
   readonly writer: JobWriter;
   readonly signal: AbortSignal | undefined;
-  /** With a key the same inputs must make the same parts, however slowly they come: only size cuts them. */
+  /** With a key, the same inputs must produce the same parts, so parts are cut by size and never by time. */
   readonly keyed: boolean;
 }
 
-/** Feeds all inputs; afterwards what is left of the last part is still in the builder. */
+/** Feeds all inputs. The last, incomplete part stays in the builder. */
 export async function feed(
   inputs: Iterable<unknown> | AsyncIterable<unknown>,
   feeding: Feeding,
@@ -29,7 +29,7 @@ export async function feed(
     if (!builder.full) continue;
     signal?.throwIfAborted();
     await writer.write(builder.take(), builder.jobs);
-    // A turn of the loop for each part: so that it leaves, and the program around us lives.
+    // Yield to the event loop, so that the part is sent and the program stays responsive.
     await setImmediate();
   }
 }
@@ -69,7 +69,7 @@ async function feedSlowly(
   if (failure !== undefined) throw failure;
 }
 
-/** The same items; an abort ends the wait for the next one. */
+/** Yields the same items, but stops waiting for the next one on abort. */
 async function* untilAborted<Item>(
   items: AsyncIterable<Item>,
   signal: AbortSignal,
@@ -81,7 +81,7 @@ async function* untilAborted<Item>(
   try {
     for (;;) {
       signal.throwIfAborted();
-      // A promise for each item: a race against one that lives on would grow with every item.
+      // Use a new promise per item. Racing against one long-lived promise would leak memory.
       const next = await new Promise<IteratorResult<Item>>((resolve, reject) => {
         stop = () => reject(signal.reason);
         iterator.next().then(resolve, reject);
@@ -91,7 +91,7 @@ async function* untilAborted<Item>(
     }
   } finally {
     signal.removeEventListener("abort", over);
-    // A source that hangs in next() never answers return() either: it is told, not waited for.
+    // Do not wait: a source that hangs in next() will not answer return() either.
     void iterator.return?.()?.catch(() => {});
   }
 }

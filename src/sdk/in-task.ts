@@ -1,5 +1,5 @@
-// What `import … from "skein"` means inside a bundle: definitions and errors, without the SDK behind them.
-// The bundler puts this file in the package root's place, so a task does not carry a client with it.
+// Replaces `import … from "skein"` inside a bundle. It exports task definitions and errors without the rest
+// of the SDK, so that bundles do not include a client.
 
 import { SkeinError } from "../protocol/errors.ts";
 
@@ -7,7 +7,7 @@ export { defineCommand, defineTask, isTask } from "./define-task.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export { parseDuration, parseSize } from "./units.ts";
 
-/** Always throws `inside_task`: a module is loaded by slots too, which must not start work of their own. */
+/** Always throws `inside_task`, because loading a module in a slot must not submit work. */
 export function connect(): never {
   throw new SkeinError(
     "inside_task",
@@ -15,7 +15,7 @@ export function connect(): never {
   );
 }
 
-/** Absent inside a task; named so that modules which import it can be bundled. */
+/** Always throws. It is exported so that modules that import it can still be bundled. */
 export function loadTasks(): never {
   throw new SkeinError("inside_task", "loadTasks() was called inside a task.");
 }

@@ -10,7 +10,7 @@
  * import { connect } from "skein";
  * import { square } from "./square.ts";
  *
- * await using skein = await connect(); // $SKEIN_URL, else a cluster of child processes
+ * await using skein = await connect(); // $SKEIN_URL, or a cluster of child processes
  * const job = await skein.map(square, [1, 2, 3], { queue: "demo" });
  * for await (const outcome of job.outcomes()) console.log(outcome.task, outcome.state);
  * console.log(await job.results()); // [1, 4, 9]

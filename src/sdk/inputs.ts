@@ -1,9 +1,9 @@
-// Inputs on their way out: checked, serialised, packed into parts of NDJSON.
+// Validates and serializes inputs, and packs them into parts of NDJSON.
 //
-//   I1. The schema checks what travels, as the slot will: a Date has become a string by then. An input that
-//       holds references is checked in the slot only, where their values are known.
-//   I2. A line above `inlineBytesMax` becomes a stored payload, and a reference line takes its place.
-//   I3. A part never exceeds `partBytesMax`, whatever the inputs are.
+// - The schema checks the input after a JSON round trip, just as the slot will, so a Date is a string by
+//   then. An input with references is checked only in the slot, where their values are known.
+// - A line above `inlineBytesMax` becomes a stored payload and is replaced by a reference line.
+// - A part never exceeds `partBytesMax`.
 
 import { createHash } from "node:crypto";
 import { validateJson } from "../lib/validate-json.ts";
@@ -20,22 +20,22 @@ export interface Part {
   /** NDJSON. */
   readonly body: Uint8Array;
   readonly tasks: number;
-  /** Stored payloads its lines name, by hash. */
+  /** The stored payloads that the lines reference, by hash. */
   readonly payloads: ReadonlyMap<string, Uint8Array>;
 }
 
 const packLines = 256;
 const packChars = 16 * 1024;
-/** A pack is at most packChars before its last line, three bytes each, and that line. */
+/** The worst case for a pack: `packChars` three-byte characters plus one full line. */
 const packBytesMax = 3 * packChars + limits.inlineBytesMax + 1;
-/** Hashes travel in the part's URL. */
+/** Limited because the hashes are sent in the part's URL. */
 const payloadsPerPartMax = 100;
 
 /** Turns inputs into lines and lines into parts. */
 export class PartBuilder {
   readonly #schema: StandardSchemaV1 | undefined;
   readonly #isCommand: boolean;
-  /** Jobs whose outputs the inputs name. */
+  /** The jobs whose outputs the inputs reference. */
   readonly jobs = new Set<string>();
   /** Inputs taken so far. */
   taken = 0;
@@ -55,7 +55,7 @@ export class PartBuilder {
     return this.#tasks === 0;
   }
 
-  /** Time to take the part. */
+  /** Whether the part must be taken before another input is added. */
   get full(): boolean {
     return (
       this.#bytes > limits.partBytesMax - packBytesMax || this.#payloads.size >= payloadsPerPartMax
@@ -63,9 +63,9 @@ export class PartBuilder {
   }
 
   /**
-   * Takes one input. A promise comes back only if the schema gives one; `full` is to be asked after each.
+   * Adds one input. Returns a promise only if the schema is async. Check `full` after each call.
    *
-   * @throws SkeinError `bad_input` naming the input, `too_large`
+   * @throws SkeinError `bad_input` or `too_large`
    */
   add(input: unknown): void | Promise<void> {
     const index = this.taken++;
@@ -78,7 +78,7 @@ export class PartBuilder {
     this.#addChecked(result, json, index);
   }
 
-  /** What was added since the last part. */
+  /** Returns everything added since the last call as one part. */
   take(): Part {
     this.#pack();
     const [only = new Uint8Array()] = this.#packs;
@@ -93,7 +93,7 @@ export class PartBuilder {
 
   #addChecked(result: SchemaResult<unknown>, json: string, index: number): void {
     if (result.issues) throw refusal(result.issues, index);
-    // No slot applies a command's schema: what it makes of the input, defaults say, is what the command gets.
+    // Slots do not apply a command's schema, so send the parsed value, which includes defaults.
     const line = this.#isCommand ? stringify(result.value ?? null, index).json : json;
     this.#addLine(line, [], index);
   }
@@ -148,7 +148,7 @@ function stringify(input: unknown, index: number) {
   });
 }
 
-/** JSON would turn it into something else without a word. Looked at on top only: deeper is the schema's affair. */
+/** Detects values that JSON would silently change. Nested values are left to the schema. */
 function silentlyLost(input: unknown): string | undefined {
   if (typeof input === "number") return Number.isFinite(input) ? undefined : `it is ${input}`;
   return input instanceof Map || input instanceof Set ? "it is a Map or a Set" : undefined;
@@ -174,7 +174,7 @@ function referenceLine(json: string, refs: readonly OutputRef[], index: number):
   });
 }
 
-/** Counts bytes only where characters cannot decide. */
+/** Counts bytes only if the character count is inconclusive. */
 function isLong(line: string): boolean {
   if (line.length > limits.inlineBytesMax) return true;
   return line.length * 3 > limits.inlineBytesMax && Buffer.byteLength(line) > limits.inlineBytesMax;

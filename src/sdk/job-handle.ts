@@ -1,5 +1,5 @@
-// A submitted job as its client sees it. A handle holds nothing but an id: any number of them, in any
-// process, may stand for one job.
+// Handles for submitted jobs. A handle holds only an id, so any number of them, in any process, can refer to
+// the same job.
 
 import type { Client } from "../client/index.ts";
 import type { JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
@@ -21,8 +21,8 @@ export interface WaitOptions {
 
 export interface ResultsOptions extends WaitOptions {
   /**
-   * Of a job that `retry()` made: also what succeeded before it was retried, in the order of the first inputs. Other
-   * jobs are whole by themselves.
+   * For a job created by `retry()`: also include the tasks that succeeded before the retry, in the order of
+   * the original inputs. Other jobs are already whole.
    */
   readonly whole?: boolean | undefined;
 }
@@ -31,15 +31,15 @@ export interface JobProgress {
   readonly state: JobView["state"];
   readonly tasks: number;
   readonly counts: JobView["counts"];
-  /** Tasks that have ended, however. */
+  /** Tasks that have succeeded, failed, or been cancelled. */
   readonly done: number;
 }
 
 export interface LogOptions extends WaitOptions {
-  /** The latest unless given. */
+  /** Defaults to the latest attempt. */
   readonly attempt?: number | undefined;
   readonly stream?: "stdout" | "stderr" | "both" | undefined;
-  /** Go on until the attempt has ended. */
+  /** Keep streaming until the attempt has ended. */
   readonly follow?: boolean | undefined;
   /** Only lines that contain this text. */
   readonly grep?: string | undefined;
@@ -49,20 +49,20 @@ export interface LogOptions extends WaitOptions {
 
 /** The longest time one request waits for a job's end. */
 const waitMsMax = 25_000;
-/** At the end of a wait the answer is on its way. */
+/** Extra time for the response that is sent when a wait expires. */
 const graceMs = 500;
-/** Timers take no more. */
+/** The longest delay that setTimeout supports. */
 const timerMsMax = 2 ** 31 - 1;
 /** Stored values of one block fetched at once. */
 const fetchAhead = 8;
 
-/** A job. Made by `skein.map` and `skein.job`. */
+/** A submitted job, as returned by `skein.map` and `skein.job`. */
 export class JobHandle<out Output> {
   readonly id: string;
-  /** All results, in order: put it into the input of another submit, or map over it. */
+  /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
   readonly outputs: OutputsRef<Output>;
   readonly #client: Client;
-  /** Called whenever it is seen that the job has ended. */
+  /** Called whenever the job is seen to have ended. */
   readonly #onEnd: () => void;
 
   constructor(client: Client, id: string, onEnd = () => {}) {
@@ -72,7 +72,7 @@ export class JobHandle<out Output> {
     this.outputs = allOutputs(id);
   }
 
-  /** Outcomes as they are recorded, from the first one, until the job has ended. */
+  /** Yields every outcome in the order recorded, until the job has ended. */
   async *outcomes(options: ResultsOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
     const { whole, ...rest } = options;
     if (whole) {
@@ -88,16 +88,17 @@ export class JobHandle<out Output> {
         const length = Math.min(fetchAhead, block.columns.count - first);
         const some = Array.from({ length }, (_, i) => block.outcome(first + i));
         const outcomes = stored ? await Promise.all(some.map((one) => Promise.resolve(one))) : some;
-        // What a task returned is what its definition says: the type ends at the wire.
+        // Types do not cross the wire, so trust the task's definition.
         yield* outcomes as Outcome<Output>[];
       }
     }
   }
 
   /**
-   * All results, in the order of the inputs, when the job has ended.
+   * Waits for the job to end and returns all results in input order.
    *
-   * @throws SkeinError `task_failed` naming the first task that did not succeed; its error is the cause.
+   * @throws SkeinError `task_failed` for the first task that did not succeed, with that task's error as the
+   * cause.
    */
   async results(options: ResultsOptions = {}): Promise<Output[]> {
     if (options.whole) return resultsFrom(this.id, this.outcomes(options));
@@ -106,7 +107,7 @@ export class JobHandle<out Output> {
     return results as Output[];
   }
 
-  /** Results in the order of the inputs, each as soon as it and those before it are there. */
+  /** Yields results in input order, each as soon as it and all earlier ones are available. */
   async *resultsInOrder(options: ResultsOptions = {}): AsyncGenerator<Output, void, undefined> {
     const early = new Map<number, Outcome<Output>>();
     let next = 0;
@@ -121,9 +122,9 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * The job when it has ended.
+   * Waits for the job to end and returns it.
    *
-   * @throws SkeinError `wait_expired` after `timeout`, `unreachable` when no master answered until then
+   * @throws SkeinError `wait_expired` after `timeout`, or `unreachable` if no master responded by then
    */
   async wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
     const { timeout, signal } = options;
@@ -145,7 +146,7 @@ export class JobHandle<out Output> {
     }
   }
 
-  /** The job when it has ended, or after `ms`. */
+  /** Returns the job once it has ended or `ms` have passed. */
   async #untilEnded(ms: number, { signal }: WaitOptions): Promise<JobView> {
     const endAt = performance.now() + ms;
     for (;;) {
@@ -157,12 +158,12 @@ export class JobHandle<out Output> {
     }
   }
 
-  /** The job now. */
+  /** Returns the job's current state. */
   view(options: WaitOptions = {}): Promise<JobView> {
     return this.#job(options);
   }
 
-  /** Counts whenever they have changed, looked at every `every` (500 ms), until the job has ended. */
+  /** Yields the task counts whenever they change, until the job has ended. `every` defaults to 500 ms. */
   async *progress(
     options: WaitOptions & { readonly every?: Duration } = {},
   ): AsyncGenerator<JobProgress, void, undefined> {
@@ -182,17 +183,17 @@ export class JobHandle<out Output> {
     }
   }
 
-  /** Cancels what has not ended. Attempts that run are told, and killed soon after. */
+  /** Cancels all unfinished tasks. Running attempts are asked to stop and are killed soon after. */
   cancel(reason?: string, options: WaitOptions = {}): Promise<JobView> {
     return this.#client.cancelJob(this.id, reason === undefined ? {} : { reason }, options);
   }
 
   /**
-   * A new job of the inputs whose tasks did not succeed. Its tasks have numbers of their own.
+   * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0.
    *
    * @example
    * const again = await job.retry();
-   * const all = await again.results({ whole: true }); // with those that succeeded before, in the order of all inputs
+   * const all = await again.results({ whole: true }); // includes the earlier successes, in input order
    */
   async retry(options: WaitOptions = {}): Promise<JobHandle<Output>> {
     const job = await this.#client.retryJob(this.id, options);
@@ -204,12 +205,12 @@ export class JobHandle<out Output> {
     return new JobHandle(this.#client, id);
   }
 
-  /** Why a task is where it is. */
+  /** Explains a task's current state. */
   why(task: number, options: WaitOptions = {}): Promise<WhyView> {
     return this.#client.why(this.id, task, options);
   }
 
-  /** What an attempt of a task printed. */
+  /** Streams the output of one attempt of a task. */
   logs(task: number, options: LogOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
     return this.#client.logs(this.id, task, options);
   }
@@ -232,12 +233,12 @@ export class JobHandle<out Output> {
   }
 }
 
-/** A job of one task. Made by `skein.submit`. */
+/** A job with a single task, as returned by `skein.submit`. */
 export class TaskHandle<out Output> {
   /** The job's id. */
   readonly id: string;
   readonly job: JobHandle<Output>;
-  /** The result: put it into the input of another submit. */
+  /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
 
   constructor(client: Client, id: string, onEnd?: () => void) {
@@ -246,17 +247,17 @@ export class TaskHandle<out Output> {
     this.output = oneOutput(id, 0);
   }
 
-  /** The result, when the task has ended. @throws SkeinError `task_failed` */
+  /** Waits for the task's result. @throws SkeinError `task_failed` */
   async result(options: WaitOptions = {}): Promise<Output> {
     const outcome = await this.outcome(options);
     if (outcome.state === "succeeded") return outcome.value;
     throw taskFailed(this.id, outcome);
   }
 
-  /** How the task ended, when it has. */
+  /** Waits for the task to end and returns its outcome. */
   async outcome(options: WaitOptions = {}): Promise<Outcome<Output>> {
     let found: Outcome<Output> | undefined;
-    // To the end of the stream, which comes at once: so its connection can be used again.
+    // Read to the end of the stream, which follows immediately, so that the connection can be reused.
     for await (const outcome of this.job.outcomes(options)) found ??= outcome;
     if (found) return found;
     throw new SkeinError("internal", `Job ${this.id} ended without an outcome.`);

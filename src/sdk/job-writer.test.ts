@@ -47,7 +47,7 @@ async function idle() {
 it("the client of an open job gives a sign of life while its source is quiet", async () => {
   const { clock, looks } = await idle();
   for (const times of [1, 2, 3]) {
-    // A look is followed by the next only when it has its answer.
+    // The next poll is scheduled only after the previous one has returned.
     await expect.poll(() => (clock.pass(lookMs), looks())).toBeGreaterThanOrEqual(times);
   }
 });

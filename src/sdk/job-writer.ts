@@ -1,12 +1,13 @@
-// One job's inputs to the cluster: whole in one request if they are few, else open, parts, close (K1).
+// Sends one job's inputs to the cluster. A small job takes one request. A large one is opened, sent in parts,
+// and closed (K1).
 //
-//   P-1. Parts are numbered in the order they are written and sent a few at a time; one that overtook its
-//        predecessor is told so (`part_gap`) and sent again after it.
-//   P-2. After `finish` every input is acknowledged, that is durable. After a failure the job is cancelled.
-//   P-3. A key may name a job that was there. It is sent everything all the same: only the master can tell
-//        whether these are its inputs, and refuses what differs, is too much or too little.
-//   P-4. While inputs are awaited the job is looked at now and then: a master closes an open job whose client is
-//        silent, and one that somebody cancelled is noticed before the source gives its next input.
+// - Parts are numbered in order and sent a few at a time. A part that overtakes its predecessor gets
+//   `part_gap` and is resent after it.
+// - After `finish`, every input is durable. After a failure, the job is cancelled.
+// - A key may match an existing job. All inputs are still sent, because only the master can tell whether they
+//   are the same. It refuses different, extra, or missing parts.
+// - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
+//   detects a cancellation without waiting for the next input.
 
 import type { Client } from "../client/index.ts";
 import type { JobSpecInput, JobView, SubmittedView } from "../client/index.ts";
@@ -27,12 +28,12 @@ export interface JobPlan {
   readonly options: SubmitOptions;
   /** The bundle, if the job has one. */
   readonly bundle: Payloads;
-  /** Dependencies known beforehand; those that inputs name are added. */
+  /** The dependencies known in advance. Jobs that the inputs reference are added to them. */
   readonly dependencies: readonly Dependency[];
   readonly onJob?: ((id: string) => void) | undefined;
-  /** W3C trace context to hand on. */
+  /** The W3C trace context to propagate. */
   readonly traceparent: string | undefined;
-  /** Times the looks at an open job. */
+  /** The clock for polling an open job. */
   readonly clock?: Clock;
 }
 
@@ -40,13 +41,13 @@ interface Place {
   readonly number: number;
   /** The number of its first task. */
   readonly first: number;
-  /** Settled when the part before is. */
+  /** Settles when the previous part does. */
   readonly before: Promise<void>;
 }
 
 const partsInFlightMax = 3;
 export const lookMs: number = limits.openJobSilenceMs / 10;
-/** What a job answers that does not fit these inputs. */
+/** The errors that mean that the job does not match these inputs. */
 const refusals: ReadonlySet<ErrorCode> = new Set([
   "conflict",
   "job_closed",
@@ -62,13 +63,13 @@ export class JobWriter {
   #known = new Set<string>();
   #parts = 0;
   #tasks = 0;
-  /** The fate of each part under way, oldest first; never rejected. */
+  /** The parts in flight, oldest first. These promises never reject. */
   #inFlight: Promise<void>[] = [];
   #last: Promise<void> = Promise.resolve();
   /** Aborted with the first failure. */
   readonly #failed = new AbortController();
   #stopLooking = () => {};
-  /** Of the job that the key stands for, where that holds the same code, packed by another version of Skein. */
+  /** The bundle hash of the key's existing job, if it is the same code bundled by another version of Skein. */
   #packedBefore: string | undefined;
 
   constructor(client: Client, uploads: Uploads, plan: JobPlan) {
@@ -82,7 +83,7 @@ export class JobWriter {
     return this.#opening !== undefined;
   }
 
-  /** Aborted when the job takes no more inputs: whoever waits for the next one need not. */
+  /** Aborted when the job accepts no more inputs, so that callers can stop waiting for the next one. */
   get failed(): AbortSignal {
     return this.#failed.signal;
   }
@@ -109,7 +110,7 @@ export class JobWriter {
     const job = await this.#opening;
     if (!job) throw new TypeError("nothing was written");
     const closed = await this.#close(job);
-    // Of a job that left the state long ago the master knows no parts.
+    // The master cannot check the parts of a retired job, so compare the task count.
     if (closed.tasks !== this.#tasks) throw this.#keyReused(job);
     return closed;
   }
@@ -122,7 +123,7 @@ export class JobWriter {
     }
   }
 
-  /** The whole job in one request; with `waitMs` the answer comes when it has ended. */
+  /** Submits the whole job in one request. With `waitMs`, the response waits for the job to end. */
   async whole(part: Part, jobs: ReadonlySet<string>, waitMs?: number) {
     const { options, traceparent } = this.#plan;
     const { signal } = options;
@@ -140,12 +141,12 @@ export class JobWriter {
     return job;
   }
 
-  /** Cancels what was sent, as far as the cluster can be reached: a job of its own, none that a key named. */
+  /** Tries to cancel the job, unless it existed before and was only matched by the key. */
   async abandon(reason: string): Promise<void> {
     const job = await this.#opening?.catch(() => undefined);
     this.#stopLooking();
     if (!job || this.#wasThere(job)) return;
-    // The caller throws what went wrong first; that this failed as well would hide it.
+    // Ignore a failure here, which would hide the caller's original error.
     await this.#client.cancelJob(job.id, { reason }, { retryMs: 5_000 }).catch(() => {});
   }
 
@@ -160,14 +161,14 @@ export class JobWriter {
     const job = await this.#submitted(() =>
       this.#uploads.sendWith(bundle, options.signal, () => whenThereIsRoom(options.signal, open)),
     );
-    // One whose upstream failed takes no inputs either.
+    // A job whose dependency failed is cancelled from the start and accepts no inputs.
     if (job.state === "cancelled") throw this.#cancelled(job);
     onJob?.(job.id);
     this.#lookLater(job);
     return job;
   }
 
-  /** A key's job may have the same code as this one, packed by another version: then it is meant. */
+  /** If the key's job has the same code, bundled by another version of Skein, resubmits with that bundle. */
   async #submitted(send: () => Promise<SubmittedView>): Promise<SubmittedView> {
     try {
       return await send();
@@ -180,7 +181,7 @@ export class JobWriter {
     }
   }
 
-  /** P-4. */
+  /** Schedules the next poll of the open job. */
   #lookLater(job: SubmittedView): void {
     const { clock = systemClock } = this.#plan;
     this.#stopLooking = clock.after(lookMs, () => void this.#look(job));
@@ -189,11 +190,11 @@ export class JobWriter {
   async #look(job: SubmittedView): Promise<void> {
     let isLooking = true;
     this.#stopLooking = () => (isLooking = false);
-    // No answer says nothing about the job: the next look may have one.
+    // A failed poll says nothing about the job, so keep polling.
     const now = await this.#client.job(job.id, this.#call()).catch(() => job);
     if (!isLooking) return;
     if (now.state === "cancelled") return this.#failed.abort(this.#cancelled(now));
-    // Under a key another program may have sent all of it already: the parts will tell.
+    // With a key, another program may have completed the job. Sending the parts will show whether it matches.
     if (now.open || this.#plan.options.key !== undefined) return this.#lookLater(job);
     const message = `Job ${job.id} was closed before it had all its inputs.`;
     this.#failed.abort(new SkeinError("job_closed", message));
@@ -231,7 +232,7 @@ export class JobWriter {
     }
   }
 
-  /** Without a key a job that was there is one's own: the answer of the first try was lost. */
+  /** Without a user key, an existing job is our own: the response to the first try was lost. */
   #wasThere(job: SubmittedView): boolean {
     return this.#plan.options.key !== undefined && job.isNew === false;
   }
@@ -244,7 +245,7 @@ export class JobWriter {
     });
   }
 
-  /** What a refusal of inputs means to who mapped them; any other error as it is. */
+  /** Translates a refusal of inputs into an error that makes sense to the caller of `map`. */
   async #explained(job: SubmittedView, error: unknown): Promise<unknown> {
     if (!(error instanceof SkeinError && refusals.has(error.code))) return error;
     const now = await this.#client.job(job.id, this.#call()).catch(() => job);
@@ -277,7 +278,7 @@ export class JobWriter {
     };
   }
 
-  /** What a job waits for is said when it is opened: later inputs cannot add to it. */
+  /** A job's dependencies are fixed when it is opened, so later inputs cannot add any. */
   #checkKnown(jobs: ReadonlySet<string>): void {
     const named = new Set([
       ...this.#known,

@@ -1,8 +1,8 @@
-// What a value is once it has travelled as JSON: the type of a task's result is that of what arrives.
+// The type of a value after a JSON round trip, which is the type in which a task's result arrives.
 
 type Plain = string | number | boolean | null;
 
-/** `JSON.parse(JSON.stringify(value))`, where no value at all is null. */
+/** The type of `JSON.parse(JSON.stringify(value))`, except that undefined becomes null. */
 export type Json<T> = unknown extends T
   ? T
   : T extends Plain
@@ -18,5 +18,5 @@ export type Json<T> = unknown extends T
             ? { [Key in keyof T]: Field<T[Key]> }
             : never;
 
-/** JSON leaves out what is undefined or a function. */
+/** JSON omits fields that are undefined or functions. */
 type Field<T> = T extends undefined | ((...args: never) => unknown) ? undefined : Json<T>;

@@ -1,5 +1,5 @@
-// A laptop cluster: `skein up` as a child process, with everything in a temporary directory, which ends with
-// whoever started it: by a signal, or, should this process die, because its stdin closes.
+// Starts a laptop cluster: `skein up` as a child process, by default in a temporary directory. `close` stops
+// it with a signal. If this process dies instead, the cluster exits because its stdin closes.
 
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -14,16 +14,16 @@ import { SkeinError } from "../protocol/errors.ts";
 import { defer } from "./deferred.ts";
 
 export interface LaptopOptions {
-  /** Worker processes; 1 unless set. */
+  /** Defaults to 1. */
   readonly workers?: number | undefined;
-  /** Master processes, of which one leads; 1 unless set. */
+  /** Defaults to 1. */
   readonly masters?: number | undefined;
-  /** Kept afterwards if given; else a temporary directory that is removed. */
+  /** This directory is kept. By default, a temporary one is used and removed. */
   readonly dataDir?: string | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** The CLI's JavaScript; that of this package unless given. */
+  /** The path of the CLI script. Defaults to this package's. */
   readonly cli?: string | undefined;
-  /** How long it may take to end by itself, in milliseconds. */
+  /** How long the cluster may take to exit before it is killed. */
   readonly endMs?: number | undefined;
 }
 
@@ -31,14 +31,14 @@ export interface Laptop {
   /** Addresses of its masters. */
   readonly urls: readonly string[];
   readonly token: string;
-  /** Process ids: of master and workers, as `skein up` names them. */
+  /** The process ids of the masters and workers, as reported by `skein up`. */
   readonly pids: Readonly<Record<string, unknown>>;
-  /** Why it is no more, once it has ended by itself. */
+  /** How the cluster exited, or undefined while it is running. */
   readonly ended: () => string | undefined;
   readonly close: () => Promise<void>;
 }
 
-/** For a cluster that hangs: one that cannot start ends, and is noticed at once. A busy machine starts processes slowly. */
+/** Generous, because a busy machine starts processes slowly. A failed start exits and is noticed immediately. */
 const readyMs = 120_000;
 const endMsDefault = 8_000;
 const stderrCharsMax = 8_192;
@@ -80,12 +80,12 @@ function spawnUp(cli: string, dataDir: string, options: LaptopOptions): ChildPro
   const { SKEIN_URL: _url, SKEIN_DATA: _data, SKEIN_TOKEN: _token, ...env } = process.env;
   const counts = ["--masters", String(masters), "--workers", String(workers)];
   const args = ["--data", dataDir, "--port", "0", ...counts];
-  // This process may be killed, and then removes nothing: its token must not stay behind.
+  // The cluster removes its own data, so that its token is not left behind if this process is killed.
   const temporary = options.dataDir === undefined ? ["--remove-data"] : [];
   return spawn(
     process.execPath,
     [cli, "up", ...args, "--json", "--exit-with-stdin", ...temporary],
-    // Not detached: Ctrl-C in a terminal reaches it too, and it ends as this process does.
+    // Not detached, so that Ctrl-C in a terminal stops the cluster too.
     { stdio: ["pipe", "pipe", "pipe"], env },
   );
 }
@@ -107,7 +107,7 @@ function watch(child: ChildProcess) {
   child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
     text = (text + chunk).slice(-stderrCharsMax);
   });
-  // Writing to it is never tried, but its end may come as an error.
+  // Nothing is written to stdin, but its closing may still raise an error.
   child.stdin?.on("error", () => {});
   const exited = new Promise<void>((resolve) => {
     child.once("error", (error) => {
@@ -150,12 +150,12 @@ async function readyLine(
     return await found.promise;
   } finally {
     lines.close();
-    // What it prints later is nobody's, but must not fill the pipe.
+    // Discard later output so that it does not fill the pipe.
     child.stdout.resume();
   }
 }
 
-/** As `skein up --json` prints it. */
+/** The line that `skein up --json` prints when it is ready. */
 interface ReadyLine {
   readonly ready: boolean;
   readonly token: string;

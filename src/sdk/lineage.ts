@@ -1,12 +1,12 @@
-// A job that retries another repeats only what did not succeed there. Together they hold one result for each input.
+// Finds a job's chain of retries. Together, the jobs in a chain hold one result for each original input.
 
 import type { CallOptions, Client } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 /**
- * The jobs of which each retries the one before it, the first one first and `job` last.
+ * The ids in the retry chain, from the original job to `job`.
  *
- * @throws SkeinError `not_found` when the cluster has forgotten one of them
+ * @throws SkeinError `not_found` if the cluster no longer keeps one of them
  */
 export async function lineageOf(
   client: Client,

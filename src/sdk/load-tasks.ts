@@ -1,4 +1,4 @@
-// Loading the tasks of a file that this process cannot import itself: TypeScript under plain Node.
+// Loads tasks from a file that this process cannot import directly, such as TypeScript under plain Node.
 
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -26,7 +26,7 @@ export async function loadTasks(
   const exported = await importBytes(file, bytes);
   const tasks = new Map<string, Task<unknown, unknown>>();
   for (const [name, value] of Object.entries(flat(exported))) {
-    // What a task takes is for its schema to say: a command line has no types.
+    // The input type is unknown at run time, so only the task's schema can check it.
     if (isTask(value)) tasks.set(name, withModule(value, file) as Task<unknown, unknown>);
   }
   checkNames(file, new Set(tasks.values()));
@@ -44,7 +44,7 @@ function flat(exported: Record<string, unknown>): Record<string, unknown> {
   return { ...inner, ...others };
 }
 
-/** A worker finds a task by its name. */
+/** Names must be unique, because a worker finds a task by its name. */
 function checkNames(file: string, tasks: ReadonlySet<Task<unknown, unknown>>): void {
   const names = [...tasks].map(({ name }) => name);
   const twice = names.find((name, i) => names.indexOf(name) < i);

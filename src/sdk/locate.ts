@@ -1,4 +1,4 @@
-// Where the cluster is and what opens its door (D1): from options, the environment, or the data directory.
+// Finds the cluster's addresses and token in the options, the environment, or the data directory.
 
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
@@ -7,13 +7,13 @@ import { SkeinError } from "../protocol/errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** `$SKEIN_DATA`, else `$XDG_STATE_HOME/skein`, else `~/.local/state/skein`. */
+/** The first that is set of `$SKEIN_DATA`, `$XDG_STATE_HOME/skein`, and `~/.local/state/skein`. */
 export function defaultDataDir(env: Environment = process.env): string {
   if (env["SKEIN_DATA"]) return env["SKEIN_DATA"];
   return join(env["XDG_STATE_HOME"] || join(homedir(), ".local", "state"), "skein");
 }
 
-/** Addresses of masters from a list with commas. */
+/** Splits a comma-separated list of addresses. */
 export function parseMasters(urls: string): string[] {
   return urls
     .split(",")
@@ -27,9 +27,9 @@ export interface TokenOptions {
 }
 
 /**
- * The token: given, else `$SKEIN_TOKEN`, else from the file `token` of the data directory.
+ * Returns the given token, `$SKEIN_TOKEN`, or the content of `token` in the data directory, in that order.
  *
- * @throws SkeinError `unauthorized` naming the places that were looked at
+ * @throws SkeinError `unauthorized` if none is available
  */
 export async function findToken(
   { token, dataDir }: TokenOptions = {},

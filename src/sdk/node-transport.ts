@@ -1,5 +1,5 @@
-// HTTP in Node: undici with one pool of connections for each master. Never the global fetch, which doubles
-// the latency of a call.
+// The HTTP transport for Node: undici with one connection pool per master. The global fetch would double the
+// latency of a call.
 
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
@@ -7,18 +7,18 @@ import { SkeinError } from "../protocol/errors.ts";
 
 export interface NodeTransport {
   readonly transport: Transport;
-  /** Closes all connections; what is under way fails. */
+  /** Closes all connections. Pending requests fail. */
   readonly close: () => Promise<void>;
 }
 
-/** Connections to one master: beyond them requests wait their turn. */
+/** Connections per master. Further requests are queued. */
 const connectionsMax = 256;
 const connectMs = 5_000;
 const keepAliveMs = 30_000;
 
-/** Transports of their own pools: close what you open. */
+/** Creates a transport with its own pools. The caller must close it. */
 export async function openNodeTransport(): Promise<NodeTransport> {
-  // Loaded here: what only defines tasks does not pay for it.
+  // Loaded lazily, so that modules that only define tasks do not pay for it.
   const undici = await import("undici");
   const all: Pool[] = [];
   let closed = false;
@@ -38,7 +38,7 @@ export async function openNodeTransport(): Promise<NodeTransport> {
       return pool;
     };
     return async ({ method, url, headers, body, signal, silenceMs }) => {
-      // A SkeinError, so that nobody tries again.
+      // The caller does not retry a SkeinError from the transport.
       if (closed) throw new SkeinError("unreachable", "The connection to the cluster was closed.");
       const slash = url.indexOf("/", 8);
       const response = await poolOf(url.slice(0, slash)).request({

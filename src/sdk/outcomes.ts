@@ -1,4 +1,4 @@
-// Outcomes on their way in: columns of a block become values, each parsed once, when somebody looks.
+// Turns outcome blocks into outcomes. Each value is parsed on demand.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { endReason } from "../protocol/model.ts";
@@ -10,11 +10,11 @@ interface Ended {
   /** The task's number within its job, from 0. */
   readonly task: number;
   readonly attempt: number;
-  /** Why it ended so: "succeeded", "error", "run_timeout", "upstream" … */
+  /** The end reason: "succeeded", "error", "run_timeout", "upstream" … */
   readonly reason: string;
-  /** Run time of the last attempt, in milliseconds; not whole. */
+  /** The run time of the last attempt, in fractional milliseconds. */
   readonly runMs: number;
-  /** What the last attempt printed, in bytes. */
+  /** The size of the last attempt's output. */
   readonly logBytes: number;
   /** Set by `outcomes({ whole: true })`: the job that ran the task, and its number there. */
   readonly ranAs?: { readonly job: string; readonly task: number };
@@ -28,11 +28,11 @@ export type Outcome<Output> =
 /** Fetches a stored payload by its hash. */
 export type Fetch = (hash: string) => Promise<Uint8Array>;
 
-/** One block, read: values are parsed one by one. */
+/** A decoded block whose values are parsed individually. */
 export class OutcomeBlock {
   readonly columns: OutcomeColumns;
   readonly #fetch: Fetch;
-  /** All values as text, where each character is one byte; else they are decoded one by one. */
+  /** All values as one string if every character is one byte. Otherwise they are decoded individually. */
   readonly #text: string | undefined;
 
   constructor(block: Uint8Array, fetch: Fetch) {
@@ -43,7 +43,7 @@ export class OutcomeBlock {
     this.#text = text.length === bytes.length ? text : undefined;
   }
 
-  /** A value that lies in the block, or a promise of one that is stored elsewhere. */
+  /** An inline value, or a promise of a stored one. */
   value(i: number): unknown {
     const { offsets, bytes, codes } = this.columns;
     const from = offsets[i] ?? 0;
@@ -58,7 +58,7 @@ export class OutcomeBlock {
     return ((this.columns.codes[i] ?? 0) & ~storedBit) === 0;
   }
 
-  /** Whether a value of it lies elsewhere: then `outcome` gives a promise for that one. */
+  /** Whether any value is a stored payload, for which `outcome` returns a promise. */
   get stored(): boolean {
     return this.columns.codes.some((code) => code >= storedBit);
   }
@@ -98,11 +98,11 @@ function textOf(bytes: Uint8Array): string {
 
 function toTaskError(value: unknown): TaskError | undefined {
   if (typeof value !== "object" || value === null || !("message" in value)) return undefined;
-  // Written by a slot or a master of ours.
+  // Only Skein's own slots and masters write this value.
   return value as TaskError;
 }
 
-/** The error a failed task is thrown as; its own error is the cause. */
+/** The error to throw for a failed task. The task's own error is the cause. */
 export function taskFailed(
   job: string,
   outcome: Outcome<unknown>,
@@ -121,7 +121,7 @@ export function taskFailed(
     `${others}task ${place} ${state}${said} in attempt ${attempt}: ` +
     `${error.name}: ${error.message}`;
   const hint = error.hint ?? `skein why ${place} and skein logs ${place} tell more.`;
-  // Who has some of the results wants the others, not all of them again.
+  // If some tasks succeeded, explain how to rerun only the others.
   const rest =
     failures < tasks
       ? ` \`skein.job("${job}").retry()\` runs what did not succeed, and \`results({ whole: true })\` of that gives all results.`

@@ -1,24 +1,24 @@
-// References to results of other jobs, inside inputs. A reference turns itself into a placeholder while an
-// input is serialised, and is collected: inputs without any pay nothing for it.
+// References to other jobs' results inside inputs. During serialization, a reference's `toJSON` records it
+// and returns a placeholder, so inputs without references cost nothing extra.
 
 import type { OutputRef } from "../protocol/lines.ts";
 
 declare const refersTo: unique symbol;
 
-/** Stands for a value that a worker puts in its place before the task runs. */
+/** A reference that the worker replaces with its value before the task runs. */
 export interface Ref<out Value> {
-  /** Types only. Required: else anything with a job and a task would do. */
+  /** Types only. Without it, any object with `job` and `task` would pass as a reference. */
   readonly [refersTo]: Value;
   readonly job: string;
   readonly task: number | undefined;
 }
 
-/** The results of all tasks of a job, in order. As the inputs of a map: one task for each. */
+/** The results of all tasks of a job, in order. Mapping over it creates one task per result. */
 export interface OutputsRef<out Output> extends Ref<Output[]> {
   readonly task: undefined;
 }
 
-/** `T`, or a reference, here or anywhere inside. */
+/** `T` with references allowed at any depth. */
 export type WithRefs<T> =
   | T
   | Ref<T>
@@ -36,7 +36,7 @@ class Reference<Value> implements Ref<Value> {
 
   toJSON(): unknown {
     const ref = this.task === undefined ? { job: this.job } : { job: this.job, task: this.task };
-    // Outside of an input, in a log say, it shows what it is.
+    // Outside an input, for example in a log, serialize the reference itself.
     if (!collecting) return ref;
     return { $skein: collected.push(ref) - 1 };
   }
@@ -58,14 +58,14 @@ let collecting = false;
 let collected: OutputRef[] = [];
 const none: readonly OutputRef[] = [];
 
-/** JSON.stringify, and the references met on the way. Throws what JSON.stringify throws. */
+/** Like JSON.stringify, but also returns the references in the value. */
 export function stringifyWithRefs(value: unknown): {
   readonly json: string | undefined;
   readonly refs: readonly OutputRef[];
 } {
   collecting = true;
   try {
-    // The declared type forgets that undefined and functions give undefined.
+    // TypeScript's declaration omits that undefined and functions yield undefined.
     const json = JSON.stringify(value) as string | undefined;
     return { json, refs: collected.length === 0 ? none : collected };
   } finally {

@@ -25,7 +25,7 @@ async function connected(): Promise<{ master: FakeMaster; skein: Skein }> {
   return { master, skein };
 }
 
-// Commands need no bundle: what is tried here is the way of inputs and outcomes.
+// These tests cover inputs and outcomes, so they use a command, which needs no bundle.
 const echo: Task<unknown, unknown> = defineCommand({ name: "echo", argv: ["cat"], stdin: "input" });
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -140,7 +140,7 @@ describe("map", () => {
     const waited = await skein.submit(echo, 1, { signal });
     await skein.submit(echo, 1, { signal });
     await Promise.all([ended.results(), waited.wait()]);
-    // One of the client, for all its calls, and one that cancels jobs.
+    // The client adds one listener for all its calls, and the SDK adds one to cancel jobs.
     expect(getEventListeners(signal, "abort")).toHaveLength(before + 2);
     controller.abort();
     await skein.close();
@@ -241,7 +241,7 @@ describe("a map with a key", () => {
     const { master, skein } = await connected();
     async function* paced(pauses: readonly number[]) {
       for (const i of numbers(10)) {
-        // Long enough for a part to be sent by time, were it a map without a key.
+        // Long enough that a map without a key would send an incomplete part.
         if (pauses.includes(i)) await new Promise((resolve) => setTimeout(resolve, 100));
         yield i;
       }

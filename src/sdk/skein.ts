@@ -1,4 +1,4 @@
-// The SDK's front: submit, run, map. It owns its connections and, if it started one, a laptop cluster.
+// The SDK's main class, with `submit`, `run`, and `map`. It owns its connections and any laptop cluster.
 
 import type { CallOptions, Client, JobSpecInput } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -22,14 +22,14 @@ import type { SubmitOptions } from "./spec.ts";
 import { Uploads } from "./uploads.ts";
 import type { Payloads } from "./uploads.ts";
 
-/** What a map takes: each item one task. A job's `outputs` pairs them: input i is output i. */
+/** The inputs of a map, one per task. With a job's `outputs`, input i is that job's result i. */
 export type MapInputs<Input> =
   | Iterable<WithRefs<Input>>
   | AsyncIterable<WithRefs<Input>>
   | OutputsRef<Input>;
 
 export interface MapOptions<Output> extends SubmitOptions {
-  /** Called once the job exists, while inputs are still on their way: for watching a long map. */
+  /** Called as soon as the job exists, while inputs are still being sent. Use it to watch a long map. */
   readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;
 }
 
@@ -38,7 +38,7 @@ const runWaitMs = 10_000;
 
 /** A connection to a cluster. Made by `connect`; `await using` closes it. */
 export class Skein implements AsyncDisposable {
-  /** Everything the API offers, without the comfort. */
+  /** The low-level client, which has a method for every API route. */
   readonly client: Client;
   readonly #uploads: Uploads;
   readonly #close: () => Promise<void>;
@@ -52,7 +52,7 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Submits one task. Resolves when the cluster has it for good.
+   * Submits one task. Resolves when the cluster has stored it durably.
    *
    * @example
    * const handle = await skein.submit(encode, { frames: job.outputs });
@@ -85,7 +85,7 @@ export class Skein implements AsyncDisposable {
       const outcome = await this.#outcomeOf(job.outcome, { signal });
       if (outcome === undefined) return await handle.result({ signal });
       if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
-      // The type of a result ends at the wire: it is what the definition says.
+      // Types do not cross the wire, so trust the task's definition.
       return outcome.value as Output;
     } catch (error) {
       if (signal?.aborted) await this.#cancel(job.id);
@@ -94,15 +94,15 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Submits a task for each input. Resolves when all inputs are in the cluster for good; tasks may start,
-   * and end, before that. An input that is refused, or an iterable that throws, cancels the job. A full queue
-   * makes it wait.
+   * Submits a task for each input. Resolves when all inputs are stored durably. Tasks may start, and even
+   * end, before that. If an input is refused or the iterable throws, the job is cancelled. If the queue is
+   * full, `map` waits for room.
    *
    * @example
    * const job = await skein.map(shade, frames, { queue: "film", priority: 10 });
    * for await (const outcome of job.outcomes()) …
    * const pixels = await job.results();
-   * @throws SkeinError `bad_input` naming the input …
+   * @throws SkeinError `bad_input`, which names the input, and others
    */
   async map<Input, Output>(
     task: Task<Input, Output>,
@@ -132,7 +132,7 @@ export class Skein implements AsyncDisposable {
     const builder = new PartBuilder(task);
     const writer = new JobWriter(this.client, this.#uploads, plan);
     try {
-      // A reference to all outputs was turned into its pairs above.
+      // An `outputs` reference was expanded into an array above.
       await feed(items as Iterable<unknown> | AsyncIterable<unknown>, {
         builder,
         writer,
@@ -155,17 +155,17 @@ export class Skein implements AsyncDisposable {
     }
   }
 
-  /** A handle of a job submitted earlier, by this process or another. */
+  /** Returns a handle for a job that any process submitted earlier. */
   job<Output = unknown>(id: string): JobHandle<Output> {
     return new JobHandle(this.client, id);
   }
 
-  /** The bytes of a stored payload: a command's named output, say. */
+  /** Downloads a stored payload, such as a command's named output. */
   payload(stored: Pick<StoredPayload, "hash">, options: CallOptions = {}): Promise<Uint8Array> {
     return this.client.payload(stored.hash, options);
   }
 
-  /** Closes connections and ends a laptop cluster. Jobs of any other cluster go on. */
+  /** Closes the connections and stops a laptop cluster. Jobs on any other cluster keep running. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -213,7 +213,7 @@ export class Skein implements AsyncDisposable {
     return Array.from({ length: tasks }, (_, i) => oneOutput(job, i));
   }
 
-  /** The outcome that a waiting submit brought along. */
+  /** Decodes the outcome in the response to a waiting submit. */
   async #outcomeOf(encoded: unknown, options: CallOptions) {
     if (typeof encoded !== "string") return undefined;
     for (const record of new RecordReader().push(Buffer.from(encoded, "base64"))) {
@@ -226,14 +226,14 @@ export class Skein implements AsyncDisposable {
 
   async #cancel(id: string): Promise<void> {
     const reason = "its client aborted it";
-    // Whoever aborted is told by the abort itself; a cluster out of reach changes nothing for it.
+    // Best effort: the caller gets the abort error whether or not the cluster is reachable.
     await this.client.cancelJob(id, { reason }, { retryMs: 5_000 }).catch(() => {});
   }
 }
 
 /**
- * A task without an input is called with null: JSON has no undefined. Where a command has braces of its own, the input
- * is what keeps them as they are on every worker, the oldest included: `{}` is replaced by `{}`.
+ * A task without an input gets null, because JSON has no undefined. A command that contains a literal `{}`
+ * gets "{}" instead, so that even the oldest workers leave its braces unchanged.
  */
 function noInputFor({ command }: Task<never, unknown>): "{}" | null {
   return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
@@ -246,7 +246,7 @@ async function codeOf(
 ): Promise<{ readonly code: JobSpecInput["code"]; readonly bundle: Payloads }> {
   if (task.command) {
     const { argv, env, stdin, fill, cwd, pieces } = task.command;
-    // What is not asked for is left out: older masters know none of it.
+    // Omit unused fields, which older masters would reject.
     const more = {
       ...(fill && { fill }),
       ...(cwd !== undefined && { cwd }),

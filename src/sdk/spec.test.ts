@@ -4,7 +4,7 @@ import { connect, defineCommand } from "./index.ts";
 import type { SubmitOptions, TaskNeeds, TaskOptions, TaskRetry, TaskTimeouts } from "./index.ts";
 import { toSpec } from "./spec.ts";
 
-/** All that may be left out, said to be undefined: compiles only while each of these options takes that. */
+/** Sets every optional field to undefined, which compiles only if each option accepts it. */
 type Unset<T> = {
   readonly [Key in keyof T as object extends Pick<T, Key> ? Key : never]-?: undefined;
 };

@@ -1,4 +1,4 @@
-// From a definition and a submit's options to what travels: defaults are left out, the master fills them.
+// Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
@@ -6,21 +6,21 @@ import type { Task, TaskNeeds, TaskPolicy } from "./define-task.ts";
 import { parseDuration, parseMemoryMiB } from "./units.ts";
 import type { Duration } from "./units.ts";
 
-/** Options of one submit. Those of the policy replace the definition's, field by field. */
+/** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions extends TaskPolicy {
-  /** "default" unless set. */
+  /** Defaults to "default". */
   readonly queue?: string | undefined;
   /** Higher goes first inside a queue; -1000 to 1000. */
   readonly priority?: number | undefined;
   /**
-   * Your own name for this submit: within 24 hours the same key and inputs give the same job, and other inputs are
-   * refused. Inputs of a slow source then go out in whole parts, not as they come.
+   * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
+   * refused. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
    */
   readonly key?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The tasks wait at least this long. */
   readonly delay?: Duration | undefined;
-  /** Jobs that must have succeeded first. Jobs whose outputs stand in the inputs are added by themselves. */
+  /** Jobs that must succeed first. Jobs whose outputs appear in the inputs are added automatically. */
   readonly after?: readonly (string | { readonly id: string })[] | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;
@@ -34,7 +34,7 @@ export interface Dependency {
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 type Code = JobSpecInput["code"];
 
-/** All but `after`. Throws SkeinError `invalid` naming the field that is wrong. */
+/** Builds everything except `after`. Throws SkeinError `invalid` with the name of an invalid field. */
 export function toSpec(
   task: Task<never, unknown>,
   code: Code,
@@ -44,7 +44,7 @@ export function toSpec(
   checkNames("", policy, policyNames);
   checkNames("", options, submitNames);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
-  // An option that is there and undefined says nothing: the definition's own holds.
+  // An option that is set to undefined does not override the definition.
   const timeouts = { ...policy.timeouts, ...defined(options.timeouts ?? {}) };
   const retry = { ...policy.retry, ...defined(options.retry ?? {}) };
   const needs = { ...policy.needs, ...defined(options.needs ?? {}) };
@@ -79,7 +79,7 @@ export function toSpec(
   return spec;
 }
 
-/** What the options name and what the inputs refer to, each job once. */
+/** Merges `options.after` with the jobs that the inputs reference, without duplicates. */
 export function allDependencies(
   options: SubmitOptions,
   dependencies: readonly Dependency[],
@@ -106,11 +106,11 @@ const submitNames: readonly string[] = [
   ...policyNames,
   ...(["queue", "priority", "key", "labels"] satisfies (keyof SubmitOptions)[]),
   ...(["delay", "after", "signal"] satisfies (keyof SubmitOptions)[]),
-  // Of a map.
+  // Only `map` uses this option.
   "onJob",
 ];
 
-/** Types are gone at run time: a need that is misspelt would let the task run anywhere. */
+/** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
 function checkNames(where: string, given: object, names: readonly string[]): void {
   const wrong = Object.keys(given).find((name) => !names.includes(name));
   if (wrong === undefined) return;
@@ -154,9 +154,8 @@ function isSet(fields: object): boolean {
 
 type Defined<T> = { [Key in keyof T]?: Exclude<T[Key], undefined> };
 
-/** Without the fields that are undefined. */
 function defined<T extends object>(fields: T): Defined<T> {
   const set = Object.entries(fields).filter(([, value]) => value !== undefined);
-  // Object.fromEntries forgets which keys it was given.
+  // Object.fromEntries loses the types of the keys.
   return Object.fromEntries(set) as Defined<T>;
 }

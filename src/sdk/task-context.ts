@@ -1,8 +1,8 @@
-// What a task's code is given while it runs: a type only. Slots (src/worker) make it.
+// The types of the context that a task's code receives. Slots (src/worker) implement them.
 
 import type { LogFields, LogLevel } from "../lib/log.ts";
 
-/** Lines beside what the attempt prints: debug, info, warn, error. */
+/** Writes lines to the attempt's log: debug, info, warn, error. */
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
 /** Given to `setup`, once per slot and bundle. */
@@ -17,7 +17,7 @@ export interface SetupContext {
 export interface TaskContext<Setup = undefined> extends SetupContext {
   /** Aborted when this attempt is cancelled or runs out of time; its process is killed soon after. */
   readonly signal: AbortSignal;
-  /** Percent, 0 to 100, and what is going on. Also proves that the task is not silent. */
+  /** Reports progress from 0 to 100, with an optional status. It also resets the silence timeout. */
   progress(percent: number, message?: string): void;
   /** The job's id. */
   readonly job: string;
@@ -28,12 +28,12 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
   /** 1 for the first try. */
   readonly attempt: number;
   /**
-   * Rises with every attempt of the task. Hand it to what you write to, so that an attempt that was
-   * believed dead cannot overwrite its successor's work (K5).
+   * A fencing token that increases with every attempt of the task. Pass it to the systems you write to, so
+   * that an attempt that was presumed dead cannot overwrite its successor's work.
    */
   readonly fence: number;
-  /** W3C trace context of this attempt, to be handed on; undefined when its submit had none. */
+  /** The W3C trace context of this attempt, for outgoing calls. Undefined if the submit had none. */
   readonly traceparent: string | undefined;
-  /** What `setup` returned. */
+  /** The value that `setup` returned. */
   readonly setup: Setup;
 }

@@ -38,7 +38,7 @@ describe("in a program that traces", () => {
   afterAll(() => {
     trace.disable();
     context.disable();
-    // The API leaves the place where it keeps them; by that `tracing` knows that somebody traces.
+    // The API leaves its global registry behind, which `tracing` would take as a sign of a tracer.
     delete (globalThis as Record<symbol, unknown>)[Symbol.for("opentelemetry.js.api.1")];
   });
 

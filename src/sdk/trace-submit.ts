@@ -1,11 +1,10 @@
-// A submit of the SDK in a trace: if the program traces, the submit is a span under the one that is active, and its
-// context travels with the job. If it does not, a context that the program was itself started with (TRACEPARENT: a
-// command of Skein, or a CI system) is handed on.
+// Traces submits. If the program uses tracing, a submit is a child of the active span, and its context is
+// sent with the job. Otherwise the context in TRACEPARENT is sent, if Skein or a CI system has set one.
 
 import { parentOf, startSpan, tracing } from "../lib/tracing.ts";
 import { formatTraceparent, parseTraceparent } from "../protocol/traceparent.ts";
 
-/** Runs a submit; gives it what to send as `traceparent`. */
+/** Runs `submit` with the `traceparent` that it should send. */
 export function traced<T>(
   task: string,
   queue: string | undefined,

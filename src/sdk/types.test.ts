@@ -1,4 +1,4 @@
-// Expectations that the compiler checks (tsc -p tsconfig.test.json); at run time there is little to see.
+// Type tests, checked by the compiler (tsc -p tsconfig.test.json) rather than at run time.
 
 import { describe, expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
@@ -36,7 +36,7 @@ const dated = defineTask({
 });
 const silent = defineTask({ name: "silent", run: (text: string) => console.log(text) });
 
-// Never called: only its types are looked at.
+// This function is only type-checked, never called.
 async function uses(skein: Skein) {
   const squares = await skein.map(square, [1, 2, 3]);
   expectTypeOf(squares).toEqualTypeOf<JobHandle<number>>();
@@ -49,7 +49,7 @@ async function uses(skein: Skein) {
   const shaded = await skein.map(shade, [{ frame: 1 }]);
   expectTypeOf(await shaded.results()).toEqualTypeOf<{ frame: number; name: string }[]>();
 
-  // Outputs stand for what they will be.
+  // A reference is accepted wherever its value would be.
   await skein.submit(encode, { frames: shaded.outputs, fps: 25 });
   await skein.submit(square, (await skein.submit(square, 2)).output);
   await skein.map(square, squares.outputs);
@@ -78,7 +78,7 @@ async function uses(skein: Skein) {
   // @ts-expect-error no reference, though it looks like one
   await skein.submit(square, { job: "a", task: 1 });
 
-  // Results are what JSON makes of them.
+  // Results have the type that a JSON round trip gives them.
   expectTypeOf(await skein.run(silent, "a")).toEqualTypeOf<null>();
   const at = await skein.run(dated, 1);
   expectTypeOf(at).toEqualTypeOf<{ at: string; note: string | undefined; all: number[] }>();

@@ -1,4 +1,4 @@
-// Durations and sizes as people write them. Strict: what is not understood is refused, never guessed.
+// Parses human-readable durations and sizes. Anything unclear is rejected rather than guessed.
 
 import { SkeinError } from "../protocol/errors.ts";
 
@@ -71,7 +71,7 @@ export function parseSize(value: Size, what = "size"): number {
   throw notA(what, "size", value, "below 8 PiB");
 }
 
-/** MiB of an amount of memory: text with a unit, or a number of MiB. */
+/** Converts text with a unit, or a number of MiB, to MiB. */
 export function parseMemoryMiB(value: Size | number, what = "memory"): number {
   if (typeof value === "string") return parseSize(value, what) / 2 ** 20;
   if (Number.isFinite(value) && value >= 0) return value;

@@ -1,7 +1,7 @@
-// Stored payloads on their way to the cluster: bundles and large inputs.
+// Uploads stored payloads: bundles and large inputs.
 //
-// A bundle is not sent before a master says that it misses it: most often it is there. Its hash is checked
-// at every submit anyway (A1), so no memory of what was sent can be wrong.
+// A bundle is usually stored already, so it is uploaded only after a master reports it missing. The master
+// checks the hash on every submit anyway, so the client needs no cache that could go stale.
 
 import type { Client } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -12,14 +12,14 @@ const uploadsMax = 4;
 
 export class Uploads {
   readonly #client: Client;
-  /** One upload of a hash at a time, whoever asks. */
+  /** The uploads in progress. Concurrent callers share the upload of a hash. */
   readonly #underWay = new Map<string, Promise<void>>();
 
   constructor(client: Client) {
     this.#client = client;
   }
 
-  /** Sends; when a payload is missing there, uploads these and sends once more. */
+  /** Calls `send`. On `payload_missing`, uploads the payloads and calls it once more. */
   async sendWith<T>(
     payloads: Payloads,
     signal: AbortSignal | undefined,
@@ -47,7 +47,7 @@ export class Uploads {
 
   #putOne(hash: string, bytes: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
     const known = this.#underWay.get(hash);
-    // Another's upload may be aborted by another's signal: then it is ours to do.
+    // If the other caller aborts its upload, start our own.
     if (known) {
       return known.catch((error: unknown) => {
         if (error instanceof SkeinError) throw error;

@@ -1,20 +1,20 @@
-// A job and its retries as one. A retry has the inputs of the tasks that did not succeed, in rising order: so its
-// task n repeats the n-th of them. How a task ended never changes, and only a job that has ended can be retried: the
-// numbers can be told at any time from the outcomes alone.
+// Merges the outcomes of a job and its retries. Task n of a retry repeats the nth unsuccessful task of the
+// job before it. Outcomes never change and only an ended job can be retried, so the original task numbers can
+// always be recovered from the outcomes alone.
 
 import { taskFailed } from "./outcomes.ts";
 import type { Outcome } from "./outcomes.ts";
 
 /**
- * One outcome for each task of the first job, under its number there: of the latest job that ran it.
+ * Yields the latest outcome of each task of the original job, under its original number.
  *
- * @param lineage the first job, its retry, the retry of that …
+ * @param lineage the original job, its retry, the retry of that, and so on
  */
 export async function* wholeOutcomes<Output>(
   lineage: readonly string[],
   outcomesOf: (job: string) => AsyncIterable<Outcome<Output>>,
 ): AsyncGenerator<Outcome<Output>, void, undefined> {
-  /** What the job at hand repeats, in the order of its tasks; the first job repeats nothing. */
+  /** The outcomes that the current job retries, in task order. Undefined for the original job. */
   let repeated: readonly Outcome<Output>[] | undefined;
   for (const [n, job] of lineage.entries()) {
     const isLatest = n === lineage.length - 1;
@@ -28,9 +28,9 @@ export async function* wholeOutcomes<Output>(
       if (isLatest || placed.state === "succeeded") yield placed;
       else lost.push(placed);
     }
-    // A retry that was cancelled while it was made lacks the last tasks: these are as they were.
+    // A retry that was cancelled during creation lacks its last tasks, which keep their earlier outcomes.
     if (repeated) yield* repeated.slice(count);
-    // Numbers in the first job rise with those in each of its retries.
+    // A retry keeps the order of the original task numbers.
     repeated = lost.toSorted((a, b) => a.task - b.task);
   }
 }

@@ -1,4 +1,4 @@
-// A master and workers in this process; only slots are processes of their own. Nothing outlives it.
+// Runs a master and workers inside the current process, for tests. Only slots are separate processes.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -15,9 +15,9 @@ import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
 
 export interface TestClusterOptions {
-  /** Workers; 1 unless set. */
+  /** The number of workers. Defaults to 1. */
   readonly workers?: number | undefined;
-  /** CPUs that each worker offers; 2 unless set. */
+  /** The CPUs that each worker offers. Defaults to 2. */
   readonly cpus?: number | undefined;
   readonly log?: Log | undefined;
 }
@@ -31,7 +31,7 @@ export interface TestCluster extends AsyncDisposable {
   readonly workers: readonly RunningWorker[];
 }
 
-/** Starts a cluster in a temporary directory, which goes with it. */
+/** Starts a cluster in a temporary directory. Disposing of it stops everything and removes the directory. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { log = silentLog } = options;
   await using opening = new Closer();

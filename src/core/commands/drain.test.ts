@@ -60,7 +60,7 @@ test("a worker that registers while it leaves gets nothing, not even in that ver
   const worker = cluster.worker("w1", { cpu: 1_000 }, {}, { deadlineMs: 0 });
   expect(cluster.letters(first)).toBe("r");
   expect(cluster.workerOf(worker)).toMatchObject({ drainExit: true });
-  // Said again by the next session, it is no news.
+  // Repeating it in the next session changes nothing.
   cluster.worker("w1", { cpu: 1_000 }, {}, { deadlineMs: 0 });
   expect(cluster.entries.map(({ kind }) => kind)).toEqual(["workerRegistered"]);
 });

@@ -33,7 +33,7 @@ describe("a master that says hello", () => {
     expect(mixed.state.featureLevel).toBe(1);
     mixed.ask(master("old", { incarnation: "old-2", top: 2 }));
     expect(mixed.state.featureLevel).toBe(2);
-    // It never falls: what was written by it stands in the journal.
+    // The level never drops, because the journal may hold entries written at that level.
     mixed.ask(master("older", { top: 1 }));
     expect([mixed.state.featureLevel, kinds(mixed)]).toEqual([2, ["masterJoined"]]);
   });

@@ -51,7 +51,7 @@ test("payloads that a value names inside are used as long as the archive names t
   cluster.ask({ ...report, n: 1, blocks: [block], returned: [] });
   expect(job.ended).toBe("succeeded");
   expect(cluster.ask({ kind: "freePayloads", hashes: [hash] })).toMatchObject({ freed: [] });
-  // Told again, it is not counted again.
+  // A repeated report is not counted twice.
   cluster.ask({ ...report, n: 2, blocks: [block], returned: [] });
   expect(cluster.state.payloads.get(hash)?.uses).toBe(1);
 });

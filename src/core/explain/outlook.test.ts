@@ -126,7 +126,7 @@ describe("the smallest change", () => {
         if (stateOf(job.tasks, 0) !== taskState.ready) return;
         const { change } = look(cluster, job);
         for (const step of change) apply(cluster, step);
-        // What goes first may still do so, but it ends; without a step to take that alone must do.
+        // Other tasks may still go first. Finishing them must be enough, even if no change was suggested.
         if (stateOf(job.tasks, 0) === taskState.ready) endAll(cluster, job);
         expect(stateOf(job.tasks, 0), JSON.stringify(change)).toBe(taskState.assigned);
       }),
@@ -175,7 +175,7 @@ function drain(cluster: Cluster, worker: number, undo: boolean): void {
   cluster.ask({ kind: "drain", worker, deadlineMs: 3_600_000, exit: false, undo });
 }
 
-/** Whatever else is assigned succeeds, until nothing else is. */
+/** Lets all other assigned tasks succeed until none are left. */
 function endAll(cluster: Cluster, job: Job): void {
   for (let round = 0; round < 20; round++) {
     for (const other of cluster.state.jobs.values()) {

@@ -1,5 +1,5 @@
-// K7: what one call of placement does is bounded, however many jobs, classes and workers there are. Counted in
-// looks at what a worker has, since time would say more about the machine.
+// Checks that the work of one placement call is bounded, however many jobs, classes, and workers there are.
+// It counts reads of worker capacity, because timings would depend on the machine.
 
 import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
@@ -8,7 +8,7 @@ import { decide, openTurn } from "../machine.ts";
 import type { State } from "../state.ts";
 import { place } from "./place.ts";
 
-/** Workers and jobs of which nothing is placed yet. */
+/** A cluster with workers and jobs, before any placement. */
 function filled(workers: number, cpu: number, jobs: number, needs = (_i: number) => 1_000) {
   const cluster = new Cluster();
   cluster.setQueue({}, true);
@@ -21,7 +21,7 @@ function filled(workers: number, cpu: number, jobs: number, needs = (_i: number)
   return cluster;
 }
 
-/** A job in each, without a turn of its own. */
+/** Submits one job per queue without running placement. */
 function submitToQueues({ state, time }: Cluster, queues: number): void {
   const turn = openTurn(state, 1, time, time);
   const more = { open: false, key: null, archived: new Map(), strictQueues: false };
@@ -31,13 +31,13 @@ function submitToQueues({ state, time }: Cluster, queues: number): void {
   }
 }
 
-/** Without a turn of its own. */
+/** Pauses or resumes the queue without running placement. */
 function pause(cluster: Cluster, paused: boolean): void {
   const queue = cluster.state.queues.get("q");
   if (queue) queue.paused = paused;
 }
 
-/** Counts how often anybody asks what a worker has. */
+/** Counts the reads of worker capacity. */
 function countLooks(state: State): () => number {
   let looks = 0;
   for (const { total } of state.workers.values()) {
@@ -101,7 +101,7 @@ describe("placement's work", () => {
   });
 
   it("is bounded for classes that fit nowhere although something is free, and reaches those behind", () => {
-    // Each needs another amount, all more than any worker has in one piece; the last and least urgent one fits.
+    // Each job has different needs that fit no worker. Only the last, least urgent job fits.
     const cluster = filled(200, 4_000, 0);
     const memory = (i: number) => ({ amounts: { cpu: 3_000, memory: 1_000 + i } });
     for (let i = 0; i < 200; i++)

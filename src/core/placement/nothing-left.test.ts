@@ -1,5 +1,4 @@
-// P6: no task waits beside a worker that would take it, whatever else waits. Held against the filters that tell
-// people why a task does not run.
+// Checks that no task waits while a worker would take it (P6), according to the filters that `explain` uses.
 
 import fc from "fast-check";
 import { expect, it } from "vitest";
