@@ -22,7 +22,7 @@ afterEach(() => {
   rmSync(root, { recursive: true });
 });
 
-/** A process that opens the directory and keeps it; says "has it", or why not. */
+/** Starts a process that opens and holds the directory. It prints "has it" or the error. */
 async function starter(): Promise<{ readonly child: ChildProcess; readonly said: string }> {
   const module = pathToFileURL(runnableFile(new URL("./data-dir.ts", import.meta.url)));
   const code = `

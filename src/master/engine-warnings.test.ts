@@ -10,7 +10,7 @@ test("a warning of the journal's engine is logged when it begins and when it is 
     info: (text: string) => lines.push(text),
   };
   const journal: { warnings?: readonly EngineWarning[] } = {};
-  // Of a log only these two are used.
+  // Only these two methods of the log are used.
   const warnings = new EngineWarnings(journal, log as unknown as Log);
   warnings.tell();
   expect(lines).toEqual([]);

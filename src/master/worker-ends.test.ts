@@ -6,7 +6,7 @@ import { encodeOutcomes } from "../protocol/outcome-block.ts";
 import type { State } from "../core/state.ts";
 import { WorkerEnds } from "./worker-ends.ts";
 
-/** Jobs by their number: what their tasks are called. */
+/** The task name of each job, by job number. */
 const state = {
   jobs: new Map([
     [1, { spec: { task: "shade" } }],

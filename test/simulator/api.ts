@@ -1,6 +1,6 @@
-// How clients reach the masters: a request with latency there and back, either of which can be lost or late, and a
-// time after which the client gives up waiting. It asks the master that it was told leads, else one after the other.
-// What handlers do between the two is the loop's.
+// Client requests to the masters. A request or response can be late or lost, and the client times out. A
+// client asks the master that was named as leader, or tries them in turn. Requests go straight to the loop,
+// without HTTP handlers.
 
 import type { AnswerOf, Request } from "../../src/core/machine.ts";
 import type { Refusal } from "../../src/core/refusal.ts";
@@ -16,7 +16,7 @@ export interface Taker extends Parts {
   readonly life: MasterLife;
 }
 
-/** One machine's way to the masters. */
+/** One client machine's access to the masters. */
 export class SimApi {
   readonly node: string;
   /** The master that is asked next. */
@@ -54,8 +54,8 @@ export class SimApi {
   }
 
   /**
-   * Brings a request to one master. `taken` gets that master, or null when nobody answered in time; what it wants
-   * done at the client it gives to `answer`, unless `dead` says that the client waits no more.
+   * Delivers a request to one master. `taken` gets that master, or null after a refusal or timeout. It passes
+   * `answer` the code to run at the client. `dead` returns true once the client has stopped waiting.
    */
   reach(
     master: SimMaster,
@@ -107,7 +107,7 @@ export class SimApi {
     return master;
   }
 
-  /** Who is asked next follows from the answer: the leader that was named, or the next in the list. */
+  /** Picks the next master to ask: the leader that the answer names, or the next in the list. */
   #learn(master: SimMaster, answer: { readonly ok: true } | Refusal | null): void {
     if (answer?.ok === true) return;
     if (answer !== null && !unknown.has(answer.code)) return;
@@ -117,7 +117,7 @@ export class SimApi {
     this.#target = named >= 0 && named !== at ? named : (at + 1) % masters.length;
   }
 
-  /** Tries until it is answered with ok, or refused in a way that will not change. */
+  /** Retries until the request succeeds or is refused permanently. */
   insist<R extends Request>(
     make: (taker: Taker) => R,
     onAnswer: (answer: AnswerOf<R>) => void,
@@ -139,12 +139,12 @@ export class SimApi {
   }
 }
 
-/** How often no sure answer came, and how often it was a refusal that may pass. */
+/** How many tries had an unknown result, and how many got a temporary refusal. */
 export interface Tries {
   lost: number;
   refused: number;
 }
 
-/** It may have been done, or may still be. */
+/** After these errors, the request may have taken effect or may still do so. */
 const unknown = new Set(["outcome_unknown", "not_leading", "stalled"]);
 const passing = new Set(["journal_full", "overloaded", "queue_full"]);

@@ -17,7 +17,7 @@ interface Added {
 export class SimArchive implements Pick<Archive, "add"> {
   added = 0;
   watermark = 0;
-  /** Something was gone from the journal before it was added here: this archive lacks it for good. */
+  /** Batches were trimmed before they were added here, so this archive has a permanent gap. */
   lacks = false;
   #log: Added[] = [];
   #life = 0;
@@ -38,13 +38,13 @@ export class SimArchive implements Pick<Archive, "add"> {
     });
   }
 
-  /** Fsynced up to an index now; false when it has not got that. */
+  /** Fsyncs up to an index. Returns false if the archive does not reach it. */
   flush(index: number): boolean {
     this.watermark = Math.max(this.watermark, Math.min(index, this.added));
     return this.watermark >= index;
   }
 
-  /** What lies before is gone: it is never added here (A6). */
+  /** Skips batches that were trimmed before they were added. */
   skipTo(index: number): void {
     if (index <= this.added) return;
     this.lacks = true;
@@ -52,7 +52,7 @@ export class SimArchive implements Pick<Archive, "add"> {
     this.watermark = index;
   }
 
-  /** A copy of another master's, as far as that one has it on disk (A6). */
+  /** Copies the fsynced part of another master's archive. */
   copy(other: SimArchive): void {
     this.#life++;
     this.#log = other.#log.filter(({ index }) => index <= other.watermark);
@@ -60,7 +60,7 @@ export class SimArchive implements Pick<Archive, "add"> {
     this.lacks = other.lacks;
   }
 
-  /** What is on the disk now; the answer puts that back. */
+  /** Saves the fsynced content, and returns a function that restores it. */
   copied(): () => void {
     const { watermark, lacks } = this;
     const log = this.#log.filter(({ index }) => index <= watermark);
@@ -72,14 +72,14 @@ export class SimArchive implements Pick<Archive, "add"> {
     };
   }
 
-  /** The master died: what was not fsynced is gone. */
+  /** Loses everything that was not fsynced. */
   crash(): void {
     this.#life++;
     this.#log = this.#log.filter(({ index }) => index <= this.watermark);
     this.added = this.watermark;
   }
 
-  /** The first index at which another archive was given something else; both are whole. */
+  /** The first index at which two complete archives differ. */
   differsAt(other: SimArchive): number | undefined {
     const differs = (added: Added, at: number) => {
       const theirs = other.#log[at];
@@ -92,7 +92,7 @@ export class SimArchive implements Pick<Archive, "add"> {
     for (const { events } of this.#log) yield* events;
   }
 
-  /** How each job that has ended did. */
+  /** The final state of each ended job, by number. */
   ends(): Map<number, string> {
     const ends = new Map<number, string>();
     for (const event of this.events()) {
@@ -101,7 +101,7 @@ export class SimArchive implements Pick<Archive, "add"> {
     return ends;
   }
 
-  /** Ids of ended jobs, for dependencies that have left the state. */
+  /** The same by job id, for dependencies that have left the state. */
   endsById(): Map<string, string> {
     const ids = new Map<number, string>();
     const ends = new Map<string, string>();
@@ -120,7 +120,7 @@ export class SimArchive implements Pick<Archive, "add"> {
       for (let i = 0; i < columns.count; i++) {
         const item = outcomeItem(columns, i);
         const key = `${event.job}/${item.task}`;
-        this.#world.check(!found.has(key), `I6: the archive has two outcomes of ${key}`);
+        this.#world.check(!found.has(key), `one outcome: the archive has two outcomes of ${key}`);
         found.set(key, item);
       }
     }

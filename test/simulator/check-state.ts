@@ -1,5 +1,5 @@
-// Recounts a state from its columns: whatever is kept as a number must be what counting gives. Throws with the
-// first difference. Also holds what is derived (timers, unsettled, sweeping) against what it must cover.
+// Recounts a state from its columns and throws at the first counter that differs. It also checks that the
+// derived structures (timers, unsettled, sweeping) cover everything that they must.
 
 import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
 import {
@@ -16,7 +16,7 @@ import { sumAnew } from "../../src/core/sums.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import { taskState } from "../../src/protocol/model.ts";
 
-/** The digest of a state, computed whole, without touching what belongs to the state's owner. */
+/** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
 export function digestOf(state: State): string {
   const touched = { jobs: new Set(state.jobs.keys()), workers: new Set(state.workers.keys()) };
   return digest({ ...state, touched }, createDigestMemory());
@@ -204,7 +204,7 @@ function checkWorker(state: State, worker: Worker, counted: Counted): void {
   same(worker.aheadCount, ahead, `${name} aheadCount`);
   for (const [amount, value] of worker.used) {
     same(value, used.get(amount) ?? 0, `${name} used ${amount}`);
-    holds(value <= (worker.total.get(amount) ?? 0), `I14: ${name} uses ${value} ${amount}`);
+    holds(value <= (worker.total.get(amount) ?? 0), `capacity: ${name} uses ${value} ${amount}`);
   }
   for (const [amount, value] of used) same(worker.used.get(amount) ?? 0, value, `${name} used`);
 }
@@ -265,7 +265,7 @@ function checkClasses(state: State, counted: Counted): void {
     holds(state.classes.has(key), `class ${key} is missing`);
 }
 
-/** Those without a concurrency key, and the first of each key that has room. */
+/** The jobs without a concurrency key, and the first job of each key that has room. */
 function openOf(state: State, jobs: readonly number[]): number[] {
   const seen = new Set<string>();
   return jobs.filter((number) => {
@@ -294,7 +294,7 @@ function checkKeys(state: State, counted: Counted): void {
   }
 }
 
-/** Retired jobs still use theirs until the archive forgets them. */
+/** Retired jobs still use their payloads until the archive drops them. */
 function checkPayloads(state: State, counted: Counted): void {
   counted.bytes += state.payloads.size * bytesPerPayload;
   for (const job of state.jobs.values()) counted.bytes += job.payloads.size * bytesPerUse;
@@ -317,7 +317,7 @@ function checkFinished(state: State): void {
   same(state.jobNumbers.size, state.jobs.size, "jobNumbers");
 }
 
-// ── what makes things go on ──────────────────────────────────────────────────────────────
+// ── progress ─────────────────────────────────────────────────────────────────────────────
 
 function checkProgress(state: State, job: Job): void {
   if (job.ended !== "") return;

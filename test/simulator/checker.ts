@@ -1,9 +1,8 @@
-// What must hold, checked as it happens (names as in high-availability.md §4.3 and design.md §2). The journal is
-// the order of everything: each batch that it stores is folded into a shadow of the state, entry by entry, and
-// every entry, answer, order and start is held against what came before it.
+// Checks the invariants of jobs, tasks and attempts during a run. Each stored batch is folded into a shadow
+// state, entry by entry, and every entry, answer, order and start is checked against what came before it.
 //
-// Here: I1 I2 I4 I5 I6 I7 I8 I9 I10 I11 I12 I14 I15 I16 I17 I22 I23, P1 P2 P3 P6. What replicas must have in common
-// is in replicas.ts, what workers obey in obedience.ts.
+// A failure message starts with the invariant's name, or with a number from docs/rules.md. replicas.ts checks
+// that masters agree, and obedience.ts that workers refuse old terms.
 
 import { apply } from "../../src/core/apply.ts";
 import { createDigestMemory, digest } from "../../src/core/digest.ts";
@@ -28,7 +27,7 @@ import type { SimInput } from "./executor.ts";
 import { backTo } from "./replicas.ts";
 import type { World } from "./world.ts";
 
-/** More attempts of one task than this are no bad luck: somebody and somebody else disagree. */
+/** More attempts of one task than this mean a livelock between master and worker, not bad luck. */
 const attemptsMax = 60;
 
 interface Dispatched {
@@ -36,7 +35,7 @@ interface Dispatched {
   readonly incarnation: string;
 }
 
-/** What is known of a job for good, its retirement included. */
+/** The facts about a job that outlive its retirement. */
 interface JobMemory {
   readonly id: string;
   ended: string;
@@ -52,12 +51,12 @@ export class Checker {
   explained = 0;
   /** The highest number of a job that was acknowledged. */
   ackedMax = 0;
-  /** The last batch that says more than that its leader lives. */
+  /** Index of the last batch that is more than a lease renewal. */
   newsIndex = 0;
-  /** Of the last election. */
+  /** The term of the last election. */
   #term = 0;
   #digests = createDigestMemory();
-  /** An older copy was put back: slots may still run attempts of the lost time, whose names are given out again. */
+  /** An older copy was restored. Slots may still run erased attempts, whose numbers are being reused. */
   #isRewound = false;
   readonly #world: World;
   readonly #dispatched = new Map<string, Dispatched>();
@@ -72,7 +71,7 @@ export class Checker {
     this.shadow = createState(world.store.journalId);
   }
 
-  /** What it knows now; the answer puts that back. */
+  /** Saves the checker's knowledge, and returns a function that restores it. */
   copy(): () => void {
     const state = encodeState(this.shadow);
     const { ackedMax, newsIndex } = this;
@@ -109,14 +108,14 @@ export class Checker {
     const { shadow } = this;
     const effects: Effect[] = [];
     const entries = decodeEntries(batch.bytes, batch.format);
-    this.#check(batch.term >= shadow.term, "I2: a batch of a lower term was stored");
+    this.#check(batch.term >= shadow.term, "term order: a batch of a lower term was stored");
     const most = this.#world.timeline.now * 1.02 + 1_000;
     this.#check(batch.time <= most, `T1: cluster time is ${batch.time} after ${most} ms`);
     for (const entry of entries) {
       if (entry.kind === "elected" || entry.kind === "digest" || entry.kind === "resigned") {
         const own = this.digest();
         const same = entry.digest === own || this.#world.corruption?.isBy(by) === true;
-        this.#check(same, `I4: batch ${batch.index} says ${entry.digest}, is ${own}`);
+        this.#check(same, `same state: batch ${batch.index} says ${entry.digest}, is ${own}`);
       }
       if (shadow.index !== batch.index) openBatch(shadow, batch);
       this.#before(entry);
@@ -134,7 +133,7 @@ export class Checker {
     if (batch.index % 4 === 0) this.#explainAll();
   }
 
-  /** Of the shadow, as masters make theirs: of what has changed. What replicas have is hashed whole. */
+  /** The shadow's digest, computed incrementally as masters do. Replicas are hashed from scratch. */
   digest(): string {
     return digest(this.shadow, this.#digests);
   }
@@ -143,7 +142,7 @@ export class Checker {
     if (entry.kind === "assigned") this.#beforeAssigned(entry);
     else if (entry.kind === "elected") {
       // openBatch has taken the batch's term already.
-      this.#check(entry.term > this.#term, "I1: terms rise with every election");
+      this.#check(entry.term > this.#term, "one leader: terms rise with every election");
       this.#term = entry.term;
     } else if (entry.kind === "attemptFailed") this.#beforeFailed(entry);
   }
@@ -153,11 +152,14 @@ export class Checker {
     const job = shadow.jobs.get(entry.job);
     const worker = shadow.workers.get(entry.worker);
     if (!job || !worker)
-      return this.#world.fail(`I7: ${JSON.stringify(entry)} is of nothing known`);
+      return this.#world.fail(`assignment: ${JSON.stringify(entry)} is of nothing known`);
     const queue = shadow.queues.get(job.spec.queue);
     const where = `job ${job.number}`;
-    this.#check(job.stopping === null && job.ended === "", `I11: ${where} is stopped and assigned`);
-    this.#check(queue?.paused === false, `I22: ${where} of a paused queue is assigned`);
+    this.#check(
+      job.stopping === null && job.ended === "",
+      `cancellation: ${where} is stopped and assigned`,
+    );
+    this.#check(queue?.paused === false, `limits: ${where} of a paused queue is assigned`);
     this.#check(worker.state === "active", `${where} is assigned to a ${worker.state} worker`);
     this.#check(worker.term === shadow.term, `${where} is assigned to a worker of an old term`);
     for (const [name, value] of Object.entries(job.spec.needs.required)) {
@@ -180,10 +182,10 @@ export class Checker {
     const last = this.#lastAttempt.get(key);
     const fence = this.shadow.index;
     const rises = attempt > (last?.attempt ?? 0) && fence > (last?.fence ?? 0);
-    this.#check(rises, `I9: attempt ${attempt} of ${key} does not rise`);
+    this.#check(rises, `one start: attempt ${attempt} of ${key} does not rise`);
     this.#lastAttempt.set(key, { attempt, fence });
     const { id, incarnation } = worker;
-    // A worker that was told to leave gives back whatever comes, until its own drain has found the leader.
+    // A leaving worker returns all new work until its own drain reaches the leader.
     const leaves = this.#world.workers.some(({ life }) => {
       return life?.incarnation === incarnation && life.leaves;
     });
@@ -192,7 +194,7 @@ export class Checker {
     this.#check(sent <= attemptsMax, `${key} is sent back and forth: attempt ${attempt}`);
     this.#dispatched.set(`${key}#${attempt}`, { worker: id, incarnation });
     const failures = this.#failures.get(key) ?? 0;
-    this.#check(failures < job.spec.retry.attempts, `I12: ${key} has failed ${failures} times`);
+    this.#check(failures < job.spec.retry.attempts, `retries: ${key} has failed ${failures} times`);
     for (const { job: id, mode } of job.spec.after) this.#dependency(key, id, mode, task);
   }
 
@@ -200,7 +202,7 @@ export class Checker {
     const upstream = this.jobs.get(this.numbers.get(id) ?? 0);
     const whole = upstream?.ended === "succeeded";
     const own = mode === "each" && upstream?.outcomes.get(task) === 0;
-    this.#check(whole || own, `I10: ${key} is assigned before ${id} (${mode}) is done`);
+    this.#check(whole || own, `dependencies: ${key} is assigned before ${id} (${mode}) is done`);
   }
 
   #beforeFailed(entry: AttemptFailed): void {
@@ -209,7 +211,7 @@ export class Checker {
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
     const retry = this.shadow.jobs.get(entry.job)?.spec.retry;
-    this.#check(failures < (retry?.attempts ?? 0), `I12: ${key} tries again after ${failures}`);
+    this.#check(failures < (retry?.attempts ?? 0), `retries: ${key} tries again after ${failures}`);
     const wait = entry.until - this.shadow.time;
     const most = retry?.backoffMaxMs ?? 0;
     this.#check(wait >= 0 && wait <= most, `${key} backs off for ${wait} of at most ${most} ms`);
@@ -218,13 +220,13 @@ export class Checker {
   #after(entry: Entry, batch: StoredBatch): void {
     const { shadow } = this;
     if (entry.kind === "jobCreated") {
-      this.#check(!this.numbers.has(entry.id), `I5: the id ${entry.id} is used twice`);
+      this.#check(!this.numbers.has(entry.id), `idempotency: the id ${entry.id} is used twice`);
       this.numbers.set(entry.id, entry.job);
       this.jobs.set(entry.job, { id: entry.id, ended: "", outcomes: new Map() });
       if (entry.key !== null) {
         const key = keyText(entry.key);
-        this.#check(!this.keys.has(key), `I5: key ${key} has made two jobs`);
-        this.#check(!this.refusedKeys.has(key), `I17: ${key} was refused and appears`);
+        this.#check(!this.keys.has(key), `idempotency: key ${key} has made two jobs`);
+        this.#check(!this.refusedKeys.has(key), `refusals: ${key} was refused and appears`);
         this.keys.set(key, entry.job);
       }
     } else if (entry.kind === "assigned") {
@@ -232,9 +234,9 @@ export class Checker {
       const queue = shadow.queues.get(job?.spec.queue ?? "");
       const most = queue?.settings.runningMax ?? 0;
       const running = queue ? runningOf(queue) : 0;
-      this.#check(most === 0 || running <= most, "I22: a queue runs too many");
+      this.#check(most === 0 || running <= most, "limits: a queue runs too many");
       const use = shadow.concurrency.get(job?.spec.concurrency?.key ?? "");
-      this.#check(!use || use.active <= use.limit, "I22: a key runs too many");
+      this.#check(!use || use.active <= use.limit, "limits: a key runs too many");
     } else if (entry.kind === "workerLost") {
       this.#world.timeline.trace(`worker ${entry.worker} is lost: ${entry.reason}`);
     } else if (entry.kind === "elected") {
@@ -260,7 +262,7 @@ export class Checker {
     }
   }
 
-  /** P2: it is the result of this very task. */
+  /** A result must belong to its own task. */
   #result(number: number, task: number, value: Uint8Array): void {
     const id = this.jobs.get(number)?.id ?? "";
     const input = this.#world.inputs.get(`${id}/${task}`);
@@ -277,16 +279,20 @@ export class Checker {
     const { task, attempt, code } = item;
     const key = `${number}/${task}`;
     const outcomes = this.jobs.get(number)?.outcomes;
-    this.#check(outcomes !== undefined && !outcomes.has(task), `I6: ${key} has two outcomes`);
+    this.#check(
+      outcomes !== undefined && !outcomes.has(task),
+      `one outcome: ${key} has two outcomes`,
+    );
     outcomes?.set(task, code);
     if (worker === 0) return;
     const spec = this.shadow.jobs.get(number)?.spec;
     this.#check(
       this.#dispatched.has(`${key}#${attempt}`),
-      `I7: ${key}#${attempt} was not assigned`,
+      `assignment: ${key}#${attempt} was not assigned`,
     );
     const real = this.#isRewound ? code : this.#codes.get(`${key}#${attempt}`);
-    if (code === 0) this.#check(real === 0, `I7: ${key}#${attempt} succeeded only in a report`);
+    if (code === 0)
+      this.#check(real === 0, `assignment: ${key}#${attempt} succeeded only in a report`);
     if (spec?.fenced && code === 0) {
       const latest = this.#lastAttempt.get(key)?.attempt;
       this.#check(attempt === latest, `K5: ${key} is fenced, ${attempt} is not ${latest}`);
@@ -300,10 +306,10 @@ export class Checker {
     const stopped = this.shadow.jobs.get(number)?.stopping;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     const spent = failures >= (spec?.retry.attempts ?? 1) || stopped;
-    this.#check(Boolean(spent), `I12: ${key} failed for good after ${failures} tries`);
+    this.#check(Boolean(spent), `retries: ${key} failed for good after ${failures} tries`);
   }
 
-  /** P1, W6: what is not recorded is still with its worker. */
+  /** A worker must keep every report that is not recorded yet. */
   #noReportIsForgotten(): void {
     if (this.#isRewound) return;
     for (const { life, plan } of this.#world.workers) {
@@ -315,16 +321,16 @@ export class Checker {
     }
   }
 
-  /** I15, I16, P3: none of these faults may cost a running task. */
+  /** Master faults and short silences must not cost a running task. */
   #mayNotBeLost(effect: Extract<Effect, { kind: "attempt" }>): void {
     if (this.#world.knobs.profile === "everything") return;
     if (effect.reason !== endReasons.workerLost.code) return;
     const key = `${effect.job}/${effect.task}#${effect.attempt}`;
     const ran = this.#begun.has(key) && !this.#codes.has(key);
-    this.#check(!ran, `P3/I16: ${key} was running and is lost without a reason`);
+    this.#check(!ran, `P3: ${key} was running and is lost without a reason`);
   }
 
-  /** P6: every task that does not run has a reason. */
+  /** Every task that is not running must have a reason. */
   #explainAll(): void {
     const { shadow } = this;
     for (const job of shadow.jobs.values()) {
@@ -354,7 +360,10 @@ export class Checker {
     this.#check(this.jobs.has(number), `P1: job ${number} is acknowledged and not durable`);
     if (key === null) return;
     const own = this.keys.get(keyText(key));
-    this.#check(own === number, `I5: key ${keyText(key)} stands for ${own}, answered ${number}`);
+    this.#check(
+      own === number,
+      `idempotency: key ${keyText(key)} stands for ${own}, answered ${number}`,
+    );
   }
 
   partAcked(number: number, part: number): void {
@@ -367,7 +376,7 @@ export class Checker {
     if (!job) return;
     const over =
       task === null ? job.stopping !== null || job.ended !== "" : isEnded(job.tasks, task);
-    this.#check(over, `I11: the cancel of ${number} is acknowledged and not durable`);
+    this.#check(over, `cancellation: the cancel of ${number} is acknowledged and not durable`);
   }
 
   // ── workers ────────────────────────────────────────────────────────────────────────────
@@ -376,10 +385,16 @@ export class Checker {
     if (this.#isRewound) return;
     const key = `${job.number}/${given.task}#${given.attempt}`;
     const before = this.#begun.get(key);
-    this.#check(before === undefined, `I9: ${key} starts on ${worker}, started on ${before}`);
+    this.#check(
+      before === undefined,
+      `one start: ${key} starts on ${worker}, started on ${before}`,
+    );
     this.#begun.set(key, worker);
     const sent = this.#dispatched.get(key);
-    this.#check(sent?.worker === worker, `I7: ${key} starts on ${worker}, sent to ${sent?.worker}`);
+    this.#check(
+      sent?.worker === worker,
+      `assignment: ${key} starts on ${worker}, sent to ${sent?.worker}`,
+    );
     const expected = this.#world.inputs.get(`${job.id}/${given.task}`);
     this.#check(expected?.n === input.n, `${key} is given the input of another task`);
   }

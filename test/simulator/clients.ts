@@ -1,5 +1,5 @@
-// Clients: they submit whole and open jobs with keys, send the same again when no answer came, wait for what
-// they submitted by depending on it, and cancel. What they were told they remember, and hold against the end.
+// Simulated clients. They submit closed and open jobs with idempotency keys and dependencies, and retry when
+// no answer comes. They remember every acknowledgment for the final checks.
 
 import { crc32 } from "node:zlib";
 import type { PartInput, SubmitRequest } from "../../src/core/commands/submit.ts";
@@ -20,7 +20,7 @@ export interface AckedJob {
   readonly plan: JobPlan;
   /** Parts that were acknowledged. */
   parts: number;
-  /** The cluster lost it with an older copy of its data. */
+  /** The job was erased when an older copy of the data was restored. */
   isLost: boolean;
 }
 
@@ -47,7 +47,7 @@ export class SimClient {
     return this.#left === 0 && this.#busy === 0;
   }
 
-  /** An older copy of the cluster's data was put back: what it lacks was promised by what is gone. */
+  /** Drops the acknowledgments that the restore of an older copy has erased. */
   forgotten(): void {
     const { jobs, shadow } = this.#world.checker;
     for (const job of this.acked) {
@@ -171,13 +171,13 @@ export class SimClient {
     const id = world.random.ids.hex(16);
     this.api.call(
       (taker) => submitRequest(world, taker, id, job.plan, key),
-      (answer) => world.check(!answer.ok, `I5: key ${name} was taken with another body`),
+      (answer) => world.check(!answer.ok, `idempotency: key ${name} was taken with another body`),
       () => {},
     );
   }
 }
 
-/** Requests name a job by its id; nobody has the number 0. */
+/** Real requests name a job by id, so a lost job maps to 0, which no job has. */
 function numberOf({ isLost, number }: AckedJob): number {
   return isLost ? 0 : number;
 }

@@ -1,7 +1,7 @@
-// A flipped bit in the memory of one life of a master: its state is not what the journal makes (L10), and it does not
-// know. It may lead, be elected so, or only follow. A new life, or a state that is built anew, is sound again.
+// Flips a bit in one master's memory, so that its state silently differs from the journal's fold (L10). The
+// master may be the leader, become it, or stay a standby. A restart or a rebuild repairs it.
 //
-// What is held against it: no other master stops for its sake, and somebody leads in the end.
+// No other master may halt because of it, and some master must lead in the end.
 
 import type { MasterLife } from "./master-life.ts";
 import type { SimMaster } from "./master.ts";
@@ -9,9 +9,9 @@ import type { World } from "./world.ts";
 
 export class Corruption {
   readonly life: MasterLife;
-  /** Until its state is built anew. */
+  /** True until the state is rebuilt. */
   lasts = true;
-  /** It stopped, since it was found out. */
+  /** The corruption was detected, and the master halted. */
   met = false;
   readonly #world: World;
 
@@ -19,11 +19,11 @@ export class Corruption {
     this.#world = world;
     this.life = life;
     world.timeline.trace(`from here on the memory of ${life.process.name} is corrupt`);
-    // A count that no decision rests on: what it decides stays right, so that all else can be checked on.
+    // No decision depends on this count, so all other checks still apply.
     life.parts?.loop.peek((state) => state.totals.submitted++);
   }
 
-  /** Whoever has it, at any time: its batches may say a wrong digest. */
+  /** Whether this writer was ever corrupt, so that its batches may carry a wrong digest. */
   isBy(by: string): boolean {
     const { id, incarnation } = this.life.identity;
     return by === `${id} ${incarnation}`;
@@ -33,12 +33,11 @@ export class Corruption {
     return this.lasts && this.life === life;
   }
 
-  /** The state of a life was built anew. */
   rebuilt(life: MasterLife): void {
     if (this.life === life) this.lasts = false;
   }
 
-  /** Only who has it may stop for it; a supervisor starts it again. */
+  /** Only the corrupt master may halt. A supervisor restarts it. */
   explains(master: SimMaster, why: Error): boolean {
     if (master.life !== this.life || !/digest|other state|memory/.test(why.message)) return false;
     this.met = true;
@@ -48,7 +47,7 @@ export class Corruption {
   }
 }
 
-/** Once in a run, at a moment of its own; whoever leads is hit more often than the others. */
+/** Schedules one corruption per run. The leader is hit more often than the others. */
 export function planCorruption(world: World): void {
   const { timeline, random, knobs, masters } = world;
   const ms = knobs.faultsMs * (0.1 + 0.7 * random.faults.float());

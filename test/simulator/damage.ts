@@ -1,6 +1,5 @@
-// A damaged journal, as one master is shown it: a flipped bit, a missing batch, another batch in the place of the
-// right one, batches of another journal, an end that went back. Whoever meets it stops with a typed halt (J5); the
-// others carry on, and nothing of it spreads.
+// Shows one master a damaged journal: a flipped bit, a missing or replaced batch, batches of another journal,
+// or a head that went back. That master must stop with a typed halt (J5), and the others must be unaffected.
 
 import { decodeBatch, encodeBatch } from "../../src/journal/batch.ts";
 import { checkExtends, headOf } from "../../src/journal/chain.ts";
@@ -13,7 +12,7 @@ import type { World } from "./world.ts";
 
 type Kind = "corrupt" | "gap" | "fork" | "foreign" | "head went back";
 
-/** What a master may stop with. */
+/** The halts that each kind of damage may cause. */
 const halts: { readonly [kind in Kind]: readonly HaltKind[] } = {
   corrupt: ["corrupt"],
   gap: ["gap"],
@@ -25,7 +24,7 @@ const halts: { readonly [kind in Kind]: readonly HaltKind[] } = {
 export class Damage {
   readonly victim: SimMaster;
   readonly kind: Kind;
-  /** It has been met. */
+  /** The victim has detected the damage. */
   met = false;
   #fooled = false;
   readonly #world: World;
@@ -43,7 +42,7 @@ export class Damage {
         : new DamagedView(world, kind, from + random.faults.between(0, 3));
   }
 
-  /** The victim has followed a batch: one that is not in the journal may fool it only until the next. */
+  /** The victim may accept one wrong batch, but must notice at the next. */
   followed(index: number, hash: string): void {
     const fooled = this.#fooled;
     this.#fooled = this.#world.replicas.at(index)?.hash !== hash;
@@ -64,7 +63,7 @@ export class Damage {
 
 const kinds: readonly Kind[] = ["corrupt", "gap", "fork", "foreign", "head went back"];
 
-/** Once in a run, at a moment of its own. */
+/** Schedules the damage, once per run. */
 export function planDamage(world: World): void {
   const { timeline, random, knobs, masters } = world;
   const ms = knobs.faultsMs * (0.1 + 0.6 * random.faults.float());
@@ -74,7 +73,7 @@ export function planDamage(world: World): void {
   });
 }
 
-/** Everything behind an index is not what was written. */
+/** A view in which the batches after an index are damaged. */
 class DamagedView implements View {
   readonly #world: World;
   readonly #kind: Kind;
@@ -109,13 +108,13 @@ class DamagedView implements View {
     }
     const batch = decodeBatch(bytes);
     if (this.#kind === "foreign") return encodeBatch({ ...batch, journalId: "another-01" }).bytes;
-    // Only the first is another one; the next does not continue it.
+    // Only the first batch is replaced, so the next one breaks the chain.
     const other = { ...batch, batchId: "f".repeat(32) };
     return index === this.#from + 1 ? encodeBatch(other).bytes : bytes;
   }
 }
 
-/** As after the restore of an old copy. */
+/** A view that ends early, as after the restore of an old copy. */
 class ShorterView implements View {
   readonly head: Head;
   readonly trimmed: number;
@@ -139,7 +138,7 @@ class ShorterView implements View {
     const { index, term } = this.head;
     checkExtends(this.#journalId, this.head, batch);
     if (index !== batch.index - 1 || term > batch.term) return { kind: "conflict" };
-    // Two journals from here on: nobody can promise anything for them.
+    // Accepting this append would create a second journal, for which nothing is promised.
     return { kind: "unknown", cause: new Error("what it says now is of no use") };
   }
 }

@@ -1,4 +1,5 @@
-// One connection of a worker to one master, from the dial to its end: what session.ts of the worker does.
+// One connection from a worker to a master, from the dial to its end. It stands in for the worker's real
+// socket.
 
 import { limits } from "../../src/protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages.ts";
@@ -10,17 +11,17 @@ import type { Link, Place } from "./network.ts";
 import type { Process } from "./process.ts";
 import type { World } from "./world.ts";
 
-/** The life of a worker that dials. */
+/** The worker incarnation that dials. */
 export interface Dialler extends Place {
   readonly incarnation: string;
-  /** What it says of the journal in its hello. */
+  /** The journal position and term that it reports in its hello. */
   readonly seen: Pick<WorkerHello, "position" | "term">;
 }
 
 export interface DialledEvents {
   readonly onWelcome: () => void;
   readonly onMessages: (messages: readonly MasterMessage[]) => void;
-  /** `refusal`: its code, if the master will not have this worker. */
+  /** `refusal` is the error code, if the master refused the worker. */
   readonly onEnd: (reason: string, refusal?: string) => void;
 }
 

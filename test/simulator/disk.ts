@@ -1,5 +1,5 @@
-// One master's disk: its archive, with what of it is fsynced, and its snapshots. What snapshot-keeper.ts does, but
-// at any index that the archive has on disk.
+// One master's disk: its archive and its snapshots. It stands in for snapshot-keeper.ts, but takes snapshots
+// at any index up to the archive's watermark.
 
 import { createState } from "../../src/core/state.ts";
 import type { State } from "../../src/core/state.ts";
@@ -43,13 +43,13 @@ export class SimDisk {
     return file && decodeSnapshot(file);
   }
 
-  /** Everything that another master has on its disk (A6). */
+  /** Copies another master's disk, as a new master does. */
   copy(other: SimDisk): void {
     this.archive.copy(other.archive);
     this.snapshots = other.snapshots.filter(({ index }) => index <= other.archive.watermark);
   }
 
-  /** What it has now; the answer puts that back. */
+  /** Saves the disk's content, and returns a function that restores it. */
   copied(): () => void {
     const { snapshots } = this;
     const archive = this.archive.copied();
@@ -59,7 +59,7 @@ export class SimDisk {
     };
   }
 
-  /** Folds one, checks it as it is written, and keeps it; undefined when there is nothing to fold. */
+  /** Folds, verifies and stores a snapshot. Returns undefined if there is nothing to fold. */
   makeSnapshot(): SnapshotFile | undefined {
     const { random, store, calm } = this.#world;
     const from = this.newest?.index ?? 0;
@@ -96,11 +96,14 @@ export class SimDisk {
   #witness(): DigestWitness {
     return new DigestWitness(({ index, own, recorded }) => {
       const excused = this.#world.corruption !== undefined;
-      this.#world.check(excused, `I4: a fold gives ${own} before batch ${index}, not ${recorded}`);
+      this.#world.check(
+        excused,
+        `same state: a fold gives ${own} before batch ${index}, not ${recorded}`,
+      );
     });
   }
 
-  /** A state as a master had it in memory. */
+  /** Stores a snapshot that was taken from a master's memory. */
   keepMemory(bytes: Uint8Array): SnapshotFile | undefined {
     const state = decodeWhole(bytes);
     if (!this.archive.flush(state.index)) return undefined;

@@ -1,5 +1,5 @@
-// Slots under virtual time. What a task does stands in its input, so that its result is a function of job,
-// task and attempt alone: { run: ms, fail: attempts that fail, final, kill }.
+// Slots in virtual time. A task's input describes its behavior (see `SimInput`), so its result depends only
+// on the job, the task and the attempt.
 
 import { endReasons } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
@@ -13,10 +13,10 @@ import type { World } from "./world.ts";
 export interface SimInput {
   readonly n: number;
   readonly run: number;
-  /** So many attempts fail before one succeeds. */
+  /** The number of attempts that fail before one succeeds. */
   readonly fail?: number;
   readonly final?: boolean;
-  /** Whoever runs it dies. */
+  /** The task kills its worker. */
   readonly kill?: boolean;
 }
 
@@ -26,7 +26,7 @@ export function inputLine(input: SimInput): string {
   return `${JSON.stringify(input)}\n`;
 }
 
-/** What a client must find as the result. */
+/** The result that a client must find. */
 export function resultOf(job: string, task: number, input: SimInput): string {
   return JSON.stringify({ job, task, n: input.n, square: input.n * input.n });
 }
@@ -54,7 +54,7 @@ export class SimExecutor implements Executor {
     this.slots.clear();
   }
 
-  /** I14, by what really runs. */
+  /** The tasks that actually run must fit in the worker's resources. */
   checkAmounts(): void {
     const used = new Map<string, number>();
     for (const slot of this.slots) {
@@ -65,7 +65,10 @@ export class SimExecutor implements Executor {
     }
     for (const [name, amount] of used) {
       const total = this.plan.amounts[name] ?? 0;
-      this.world.check(amount <= total, `I14: ${this.plan.id} runs ${amount} of ${total} ${name}`);
+      this.world.check(
+        amount <= total,
+        `capacity: ${this.plan.id} runs ${amount} of ${total} ${name}`,
+      );
     }
   }
 }
@@ -147,7 +150,7 @@ export class SimSlot implements ReusableSlot {
     });
   }
 
-  /** The slot's process dies: what ran has crashed, the rest is handed back (X2). */
+  /** Kills the slot: the running attempt crashes, and the queued ones are returned. */
   crash(reason: string): void {
     if (!this.#alive) return;
     if (this.running) {
@@ -163,7 +166,7 @@ export class SimSlot implements ReusableSlot {
     this.#handlers.onExit(reason);
   }
 
-  /** The worker is dead: nobody is told. */
+  /** Ends the slot silently, because its worker is dead. */
   vanish(): void {
     this.#alive = false;
   }

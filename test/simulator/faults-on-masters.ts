@@ -1,4 +1,4 @@
-// What happens to masters: to their processes, to their way to the journal, and between them.
+// Faults of masters: in their processes, their connections to the journal, and the network.
 
 import { drawMs } from "./fault-ms.ts";
 import type { MasterRates } from "./knobs.ts";
@@ -12,7 +12,7 @@ export function masterFaults(world: World): Acts {
   return { ...onProcesses(world), ...onEngines(world), ...onWires(world) };
 }
 
-/** Whoever leads is hit more often than the others. */
+/** Picks a master, favoring the leader. */
 function someone(world: World): SimMaster {
   const { random, masters, leader } = world;
   return leader && random.faults.chance(0.5) ? leader : random.faults.pick(masters);
@@ -45,7 +45,7 @@ function onProcesses(world: World): Pick<Acts, OnProcesses> {
   };
 }
 
-/** Its supervisor starts it again, sooner or later. */
+/** Kills a master. Its supervisor restarts it sooner or later. */
 function crash(world: World, master: SimMaster): void {
   if (!master.life) return;
   master.crash();
@@ -53,7 +53,7 @@ function crash(world: World, master: SimMaster): void {
   world.timeline.after(drawMs(world, 20, 8_000), "master starts", () => master.start());
 }
 
-/** `skein master step-down`, of whoever believes to lead. */
+/** Sends `skein master step-down` to a master that believes it leads. */
 function stepDown(world: World): void {
   const { random, masters, timeline } = world;
   const master = masters.find(({ leads }) => leads);
@@ -68,7 +68,7 @@ function stepDown(world: World): void {
   });
 }
 
-/** One after the other is told to end, and started again. */
+/** Stops and restarts the masters one by one. */
 function rollingRestart(world: World, left: SimMaster[]): void {
   const next = left.shift();
   if (!next || world.calm) return;
@@ -82,8 +82,8 @@ function rollingRestart(world: World, left: SimMaster[]): void {
 }
 
 /**
- * Only while somebody else has all of it: two lost disks at once are more than is promised, and so is one beside a
- * damaged journal.
+ * Wipes a disk, but only while another master has all the data. Skein does not promise to survive two lost
+ * disks at once, or a lost disk together with a damaged journal.
  */
 function lostDisk(world: World): void {
   if (world.knobs.damage) return;
@@ -143,7 +143,7 @@ function onEngines(
   };
 }
 
-// ── between them ─────────────────────────────────────────────────────────────────────────
+// ── the network ──────────────────────────────────────────────────────────────────────────
 
 function onWires(world: World): Pick<Acts, "mastersCut" | "clientCut" | "mastersReset"> {
   const { random, masters, network } = world;

@@ -1,4 +1,4 @@
-// What happens to workers, and to what lies between them and the masters.
+// Faults of workers, and of the network between them and the masters.
 
 import { drawMs } from "./fault-ms.ts";
 import type { WorkerRates } from "./knobs.ts";
@@ -11,7 +11,7 @@ type How = "both" | "to the worker" | "from the worker";
 
 export class WorkerFaults {
   readonly #world: World;
-  /** Until when a worker is in trouble already: in some profiles troubles must not add up. */
+  /** When each worker may get its next fault. In some profiles, faults must not add up. */
   readonly #troubledUntil = new Map<SimWorker, number>();
 
   constructor(world: World) {
@@ -77,7 +77,7 @@ export class WorkerFaults {
     this.#trouble((worker, ms) => this.#cut(worker, worker.wires, how, ms));
   }
 
-  /** One master, and one worker or all of them, in one direction or both. */
+  /** Cuts one master off from one or all workers, in one or both directions. */
   #cutFromMaster(): void {
     const { random, masters, network, workers } = this.#world;
     const master: SimMaster = random.faults.pick(masters);
@@ -107,7 +107,7 @@ export class WorkerFaults {
     for (const wire of hit) wire.reset();
   }
 
-  /** All workers register anew while the journal is slow: much happens between their words and its answer. */
+  /** Makes all workers register again while the journal is slow, so that much happens before the verdicts. */
   #storm(): void {
     const { store, timeline, workers, random } = this.#world;
     const ms = drawMs(this.#world, 50, 4_000);

@@ -1,4 +1,4 @@
-// Nemeses (high-availability.md §4.4): each comes now and then, as often as the seed's knobs say.
+// Injects each kind of fault at random times, at the rate that the seed's knobs set.
 
 import { masterFaults } from "./faults-on-masters.ts";
 import { WorkerFaults } from "./faults-on-workers.ts";

@@ -1,4 +1,4 @@
-// The end of a run: has everything come to rest, and is what clients find what they were promised?
+// The end of a run: checks that everything has settled and that clients find what they were promised.
 
 import { attemptOf, isHeld, stateOf, workerOf } from "../../src/core/columns.ts";
 import { unended } from "../../src/core/commands/end-job.ts";
@@ -15,7 +15,7 @@ export function isSettled(world: World): boolean {
   return unsettledText(world) === "";
 }
 
-/** What has not come to rest, in words; empty when all has. */
+/** Describes what has not settled yet. Empty if everything has. */
 export function unsettledText(world: World): string {
   const { shadow } = world.checker;
   const left: string[] = [];
@@ -35,7 +35,7 @@ export function unsettledText(world: World): string {
   for (const master of world.masters) {
     const { id, life, disk } = master;
     if (master === world.damage?.victim) continue;
-    // With standbys around, the journal grows for ever, but not by much that matters.
+    // With standbys, renewals keep the journal growing, so only batches with news count.
     const isBehind = disk.archive.watermark < world.checker.newsIndex;
     if (!life?.parts) left.push(`${id} is down`);
     else if (isBehind) left.push(`the archive of ${id} is behind`);
@@ -44,7 +44,7 @@ export function unsettledText(world: World): string {
   return left.join(", ");
 }
 
-/** For people who look at a run that does not end. */
+/** Diagnostics for a run that does not end. */
 export function stuckText(world: World): string {
   const { shadow } = world.checker;
   const lines: string[] = [];
@@ -78,7 +78,7 @@ export function finalChecks(world: World): void {
     const { id, life } = master;
     if (master === world.damage?.victim) continue;
     life?.parts?.loop.peek((state) => {
-      // Nothing may have been compared since the bit flipped.
+      // It is possible that no digest was compared since the bit flipped.
       if (world.corruption?.has(life) === true) return;
       if (state.index <= world.store.head.index) world.replicas.stands(state, `${id} in the end`);
     });
@@ -86,21 +86,24 @@ export function finalChecks(world: World): void {
   for (const queue of shadow.queues.values()) {
     const { name, waiting, assigned, jobs } = queue;
     const empty = waiting === 0 && assigned === 0 && jobs === 0;
-    world.check(empty, `I23: queue ${name} is not empty in the end`);
+    world.check(empty, `no leaks: queue ${name} is not empty in the end`);
     for (const [amount, used] of queue.used) {
-      world.check(used === 0, `I23: queue ${name} uses ${used} ${amount} in the end`);
+      world.check(used === 0, `no leaks: queue ${name} uses ${used} ${amount} in the end`);
     }
   }
   for (const worker of shadow.workers.values()) {
     for (const [amount, used] of worker.used) {
-      world.check(used === 0, `I23: ${worker.info.id} uses ${used} ${amount} in the end`);
+      world.check(used === 0, `no leaks: ${worker.info.id} uses ${used} ${amount} in the end`);
     }
   }
-  world.check(shadow.concurrency.size === 0, "I23: concurrency keys are left in the end");
-  world.check(shadow.classes.size === 0, "I23: classes are left in the end");
+  world.check(shadow.concurrency.size === 0, "no leaks: concurrency keys are left in the end");
+  world.check(shadow.classes.size === 0, "no leaks: classes are left in the end");
   for (const { life, plan } of world.workers) {
     for (const [amount, used] of life?.agent.used ?? []) {
-      world.check(used === 0, `I23: the agent of ${plan.id} uses ${used} ${amount} in the end`);
+      world.check(
+        used === 0,
+        `no leaks: the agent of ${plan.id} uses ${used} ${amount} in the end`,
+      );
     }
   }
   const whole = world.masters.filter(
@@ -108,11 +111,11 @@ export function finalChecks(world: World): void {
   );
   world.check(whole.length > 0, "P1: no archive is whole in the end");
   for (const { disk } of whole) checkClients(world, disk.archive);
-  // T1 of docs/events.md: rows are made of what an archive is given, which is the same on every master.
+  // Every master must give its archive the same events, so that all show the same timeline.
   const [first, ...others] = whole.map(({ disk }) => disk.archive);
   for (const other of others) {
     const at = first?.differsAt(other);
-    world.check(at === undefined, `T1: two archives were given different things at ${at}`);
+    world.check(at === undefined, `same events: two archives were given different things at ${at}`);
   }
 }
 

@@ -1,5 +1,5 @@
-// Mutants that nobody thought of: small changes of single lines, made by rule. What the simulator does not notice of
-// them is listed: a line that may be wrong, or one that is not needed.
+// Generates mutants by applying small rules to single lines. A survivor points to an untested or unneeded
+// line.
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ interface Rule {
   readonly replace: string;
 }
 
-/** Each is tried at its first place in a line. */
+/** Each rule is applied to its first match in a line. */
 const rules: readonly Rule[] = [
   { name: "guard dropped", find: /^(\s*)if \(.*\) (return\b.*|continue;|break;)$/, replace: "$1" },
   { name: "condition turned", find: /\bif \((.*)\) (\S)/, replace: "if (!($1)) $2" },
@@ -47,7 +47,7 @@ export function generateMutants(file: string): Mutant[] {
   return made;
 }
 
-/** With as many lines around it as it takes to name this place alone. */
+/** Builds a patch with enough context lines to match only this place. */
 function unique(text: string, lines: readonly string[], at: number, changed: string) {
   for (let around = 0; around < 6; around++) {
     const before = lines.slice(Math.max(0, at - around), at);

@@ -1,7 +1,7 @@
 // npm run mutants:generated -- [--seeds N] [--units TESTS]… [--only TEXT]… FILE…
 //
-// Generated mutants that survive so many seeds of the simulator, and then the unit tests named. `--only` keeps those
-// whose names hold one of the texts: the survivors of an earlier hunt.
+// Lists the generated mutants that survive N seeds and then the named unit tests. `--only` selects mutants by
+// part of their name, for example the survivors of an earlier run.
 
 import { parseArgs } from "node:util";
 import { generateMutants } from "./generate.ts";

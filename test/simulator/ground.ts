@@ -1,5 +1,5 @@
-// What ground.ts of the master does: the newest snapshot that fits the archive, and every batch after it. Here
-// through a connection where things go wrong, and step by step.
+// Loads a state as the real master does: the newest snapshot that fits the archive, then every batch after
+// it. This version works step by step over a faulty connection.
 
 import { createState } from "../../src/core/state.ts";
 import type { State } from "../../src/core/state.ts";
@@ -18,7 +18,6 @@ import type { World } from "./world.ts";
 export interface GroundOptions {
   readonly world: World;
   readonly master: MasterMachine;
-  /** Of this life of it. */
   readonly incarnation: string;
   readonly process: Process;
   readonly journal: SimJournal;
@@ -49,7 +48,7 @@ export class Ground {
       const excused = options.world.corruption !== undefined;
       options.world.check(
         excused,
-        `I4: replay gives ${own} before batch ${index}, not ${recorded}`,
+        `same state: replay gives ${own} before batch ${index}, not ${recorded}`,
       );
     });
   }
@@ -117,7 +116,7 @@ export class Ground {
   }
 }
 
-/** A6: what the journal has not any more another master has. True: none that has it can be reached now. */
+/** Copies trimmed data from another master (A6). Returns true if it is needed and no source is reachable. */
 function copyIfNeeded({ world, master }: GroundOptions): boolean {
   const { trimmed } = master.engine.view;
   const reaches = (index: number | undefined) => (index ?? 0) >= trimmed;
@@ -128,7 +127,7 @@ function copyIfNeeded({ world, master }: GroundOptions): boolean {
   );
   const rank = ({ disk }: MasterMachine) => disk.archive.watermark - (disk.archive.lacks ? 1e9 : 0);
   const best = others.toSorted((a, b) => rank(b) - rank(a))[0];
-  // One that has a snapshot of its own goes on from there, and lacks what lies before.
+  // A master with a usable snapshot of its own continues from it, with a gap in its archive.
   if (!best) return !reaches(newest?.index);
   world.timeline.trace(`${master.id} copies what ${best.id} has`);
   master.disk.copy(best.disk);

@@ -1,7 +1,10 @@
-// One master's connection to the journal, nastier than any engine's (high-availability.md §4.2): slow, stalled for
-// up to a minute, cut off one way or both, answers that are lost while the batch is stored, stored late or never,
-// refusals, appends that arrive twice, tails that see an old head, and rings that are lost, late or about nothing.
-// Only what engines promise holds: the fence, `refused`, and that `read` and `head` see what was acknowledged.
+// One master's connection to the journal, less reliable than any real engine's. It can be slow, stalled for
+// up to a minute, or cut in either direction. An append can be refused or duplicated, or lose its response
+// and be stored now, later or never. Tails can see an old head, and notifications can be lost, late or
+// spurious.
+//
+// Only the engines' promises hold: the fence, the meaning of `refused`, and that `read` and `head` see every
+// acknowledged batch.
 
 import { headWentBack, trimmedAway } from "../../src/journal/chain.ts";
 import { JournalHalt } from "../../src/journal/halt.ts";
@@ -12,15 +15,15 @@ import { batchAt, batchesAfter } from "./store.ts";
 import type { SimStore, View } from "./store.ts";
 import type { World } from "./world.ts";
 
-/** What stands between one master's machine and the engine, life after life. */
+/** The link between a master's machine and the engine. It outlives the master's process. */
 export class EngineLink {
-  /** Nothing is done for this master until then. */
+  /** The engine does nothing for this master until then. */
   stalledUntil = 0;
   /** Requests, or answers, do not arrive until then. */
   readonly blockedUntil = { request: 0, answer: 0 };
-  /** A tail sees the journal as it was so many ms ago. */
+  /** A tail sees the journal as it was this long ago. */
   lagMs = 0;
-  /** What this master is shown instead of the store. */
+  /** The content that this master sees: the store, or a damaged view of it. */
   view: View;
   /** Requests and answers that wait for the trouble to end. */
   readonly waiting = new Set<() => void>();
@@ -29,7 +32,7 @@ export class EngineLink {
     this.view = view;
   }
 
-  /** The master and the engine reach each other, as far as that goes. */
+  /** Whether the master and the engine can reach each other now. */
   isSound(now: number, store: SimStore): boolean {
     const { request, answer } = this.blockedUntil;
     return Math.max(store.stalledUntil, this.stalledUntil, request, answer) <= now;
@@ -44,7 +47,7 @@ export class EngineLink {
 
 type Done<T> = (answer: T | Error) => void;
 
-/** Of one life of a master. */
+/** The connection of one master incarnation. */
 export class SimJournal {
   readonly journalId: string;
   readonly #world: World;
@@ -56,7 +59,7 @@ export class SimJournal {
   /** The highest index this connection has seen. */
   #seen = 0;
 
-  /** `by`: who appends. */
+  /** `by` identifies the writer. */
   constructor(world: World, link: EngineLink, process: Process, by: string) {
     this.#world = world;
     this.#by = by;
@@ -69,7 +72,7 @@ export class SimJournal {
     const { random, knobs, calm } = this.#world;
     const chance = random.journal;
     const { lostThenNever, lostThenLate, lostButStored, refused, duplicated } = knobs.journal;
-    this.#world.check(batch.index === expected + 1, `E1: ${batch.index} after ${expected}`);
+    this.#world.check(batch.index === expected + 1, `next index: ${batch.index} after ${expected}`);
     const answer = (result: AppendResult | Error): void => {
       const late = result instanceof EngineUnavailable;
       done(late ? { kind: "unknown", cause: result } : result);
@@ -82,7 +85,7 @@ export class SimJournal {
       if (result.kind === "appended") this.#seen = batch.index;
       return result;
     };
-    // What is found wrong when nobody waits for the answer any more, nobody hears of.
+    // A late append has no caller left to report a halt to.
     const late_ = () => {
       try {
         store_();
@@ -105,7 +108,7 @@ export class SimJournal {
       };
       return this.#ask("append", both, answer, 100);
     }
-    // Trouble seldom comes alone.
+    // A refusal is more likely right after a lost response.
     const wasLost = this.#lostLast;
     this.#lostLast = false;
     if (hits(wasLost && refused > 0 ? 0.3 : refused))
@@ -114,14 +117,14 @@ export class SimJournal {
     this.#ask("append", store_, answer);
   }
 
-  /** Sees what was acknowledged (J3 rests on it); it may fail. */
+  /** Sees every acknowledged batch, as J3 requires, but may fail. */
   read(index: number, done: Done<StoredBatch | undefined | "trimmed">): void {
     const { view } = this.#link;
     const look = () => (index <= view.trimmed ? ("trimmed" as const) : batchAt(view, index));
     this.#ask("read", () => this.#failing(look), done);
   }
 
-  /** Sees what was acknowledged (L5 rests on it). */
+  /** Sees every acknowledged batch, as strong reads require. */
   head(done: Done<Head>): void {
     const look = () => {
       const { head } = this.#link.view;
@@ -132,7 +135,7 @@ export class SimJournal {
     this.#ask("head", () => this.#failing(look), done);
   }
 
-  /** May show less than there is. `unchecked`: what is damaged is not noticed by the engine. */
+  /** May lag behind the head. With `unchecked`, the engine does not detect damage. */
   readAfter(index: number, done: Done<StoredBatch[]>, unchecked = false): void {
     this.#ask("tail", () => this.#failing(() => this.#tail(index, unchecked)), done);
   }
@@ -145,7 +148,7 @@ export class SimJournal {
     );
   }
 
-  /** Rings when there may be news, and also when there are none. */
+  /** Calls `ring` after appends. A notification may be late or lost. */
   follow(ring: () => void): () => void {
     const { random, knobs, calm } = this.#world;
     return this.#world.store.follow(() => {
@@ -185,7 +188,7 @@ export class SimJournal {
     return { kind: "refused", code, why: "a test wants it" };
   }
 
-  /** When a request that is made now can be done. */
+  /** The earliest time at which the engine handles a request made now. */
   get #openAt(): number {
     const { stalledUntil, blockedUntil } = this.#link;
     return Math.max(this.#world.store.stalledUntil, stalledUntil, blockedUntil.request);
@@ -203,7 +206,7 @@ export class SimJournal {
     timeline.after(time - timeline.now, label, once);
   }
 
-  /** The same, once more and later: an append that was on its way twice. */
+  /** Runs a late or duplicate append. */
   #later(ms: number, work: () => void): void {
     const label = "journal append, late";
     this.#at(this.#openAt, label, () => this.#world.timeline.after(ms, label, work));
@@ -231,7 +234,7 @@ export class SimJournal {
     const openAt = this.#openAt;
     if (openAt - began + requestMs > knobs.engineTimeoutMs) {
       giveUp();
-      // What waited in a socket may still arrive when nobody waits for it any more.
+      // A request buffered in a socket may still arrive after its timeout.
       if (random.journal.chance(0.5)) return;
     }
     const answer = (given: T | Error) => {

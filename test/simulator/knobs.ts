@@ -1,10 +1,10 @@
-// What one seed is like: sizes, and which faults it has and how often ("swarm testing": every seed leaves
-// some of them out, so that the others are met in combinations of their own).
+// The parameters of one seed: its sizes, its faults and their rates. Every seed omits some faults, so that
+// the rest occur in new combinations ("swarm testing").
 
 import { limits } from "../../src/protocol/limits.ts";
 import type { Random } from "./random.ts";
 
-/** Mean times between faults in ms; 0: never. */
+/** The mean time between faults in ms, or 0 for never. */
 export interface MasterRates {
   readonly masterCrash: number;
   readonly masterMachineCrash: number;
@@ -15,12 +15,12 @@ export interface MasterRates {
   readonly lostDisk: number;
   readonly clockStep: number;
   readonly journalStall: number;
-  /** One master and the engine: stalled, cut off, shown what was, or rung for nothing. */
+  /** Faults between one master and the engine: stall, cut, stale reads, spurious notifications. */
   readonly engineStall: number;
   readonly engineCut: number;
   readonly tailLag: number;
   readonly falseRing: number;
-  /** Masters from each other, and from their clients. */
+  /** Faults that cut masters off from each other or from their clients. */
   readonly mastersCut: number;
   readonly mastersReset: number;
   readonly clientCut: number;
@@ -32,7 +32,7 @@ export interface WorkerRates {
   readonly workerStall: number;
   readonly workerLeaves: number;
   readonly slotCrash: number;
-  /** A worker from all masters, and a master from one worker or all. */
+  /** Faults that cut a worker off from all masters, or a master from one or all workers. */
   readonly netCut: number;
   readonly netOneWay: number;
   readonly netReset: number;
@@ -69,23 +69,23 @@ export interface Knobs {
   readonly faultsMs: number;
   readonly latencyMs: number;
   readonly appendMs: number;
-  /** After so long the engine's client gives up waiting. */
+  /** The timeout of the engine's client. */
   readonly engineTimeoutMs: number;
-  /** An append that was on its way lands within this. */
+  /** A late append lands within this time. */
   readonly lateMs: number;
-  /** Batches that one read of the tail gives at most. */
+  /** The most batches that one read of the tail returns. */
   readonly readBatches: number;
   readonly silenceMaxMs: number;
   readonly lostAnswers: number;
   readonly snapshotMs: number;
-  /** Mean time between reads of a client; 0: it reads nothing. */
+  /** The mean time between a client's reads, or 0 for no reads. */
   readonly readMs: number;
   readonly operatorMs: number;
   readonly shortTasks: boolean;
   readonly poison: boolean;
   readonly rates: FaultRates;
   readonly journal: JournalOdds;
-  /** Smaller limits than in production, so that slices, retirement and windows are met. */
+  /** Smaller limits than in production, so that runs exercise slices, retirement and windows. */
   readonly limits: Partial<Record<keyof typeof limits, number>>;
 }
 
@@ -195,7 +195,7 @@ const ofWorkers: Kinds = [
   "slotCrash",
 ];
 
-/** What a profile leaves out of all faults. */
+/** The faults that each profile omits. */
 const absent: { readonly [profile in Knobs["profile"]]: (all: Kinds) => Kinds } = {
   quiet: (all) => all,
   "master only": () => ofWorkers,
@@ -221,7 +221,7 @@ function drawLimits(random: Random): Knobs["limits"] {
   };
 }
 
-/** Sets limits for one run; what it returns sets them back. The table is constant only by its type. */
+/** Overrides limits for one run and returns a function that restores them. Only their type is read-only. */
 export function applyLimits(overrides: Knobs["limits"]): () => void {
   const table = limits as Record<string, number>;
   const before = { ...table };

@@ -1,9 +1,9 @@
-// Once the faults are over: a leader within bounded time, no election after election, and standbys that keep up.
+// Checks that once the faults are over, a leader emerges in time, elections stop, and standbys keep up.
 
 import type { Loop } from "../../src/master/loop/loop.ts";
 import type { World } from "./world.ts";
 
-/** From the end of the faults until somebody must lead: what is on its way may still do harm. */
+/** A master must lead this long after the faults end. Until then, delayed messages may still do harm. */
 const electMs = 20_000;
 const calmMs = 60_000;
 const termsMax = 2;
@@ -33,7 +33,7 @@ export class Liveness {
     const world = this.#world;
     for (const master of world.masters) {
       const { life, id } = master;
-      // One that is shown an old journal cannot know that there is more.
+      // A master that sees an old journal cannot know that there is more.
       if (world.damage?.victim === master) continue;
       if (!life?.parts || life.parts.loop.rebuilding) continue;
       const next = life.parts.loop.durableIndex + 1;

@@ -1,4 +1,4 @@
-// One life of a master's process: from the ground up to its end, and what comes in from the network.
+// One incarnation of a master: its start, its end, and its incoming connections.
 
 import type { Grounded, LoopIdentity } from "../../src/master/loop/loop-ports.ts";
 import type { Connection } from "../../src/master/workers/session-ports.ts";
@@ -19,7 +19,7 @@ export class MasterLife {
   readonly journal: SimJournal;
   readonly identity: LoopIdentity;
   readonly master: MasterMachine;
-  /** Undefined until it is grounded: it answers nobody before. */
+  /** Undefined until the state is loaded. The master accepts no connections before that. */
   parts: Parts | undefined;
   readonly #world: World;
   readonly #links = new Map<Link, Side>();
@@ -56,7 +56,7 @@ export class MasterLife {
     Ground.begin({ world: this.#world, master, incarnation, process, journal, done, halt });
   }
 
-  /** SIGTERM: what hand-over.ts and the end of a master do. */
+  /** Handles SIGTERM as hand-over.ts and a real shutdown do. */
   leave(done: () => void): void {
     const { parts } = this;
     if (!parts) return done();
@@ -73,7 +73,7 @@ export class MasterLife {
     }
     parts.peers.stop("the master ends");
     parts.sessions.stop();
-    // What was said has a moment to go out.
+    // Allow a moment for the last messages to go out.
     this.process.later(20, "exit", done);
   }
 
@@ -83,7 +83,7 @@ export class MasterLife {
     this.#links.clear();
   }
 
-  /** A connection ends with this process. */
+  /** Registers a connection that ends with this process. */
   holds(link: Link, side: Side): void {
     this.#links.set(link, side);
   }
@@ -102,7 +102,7 @@ export class MasterLife {
   }
 }
 
-/** The master's end of one worker's connection: what session-server.ts does. */
+/** The master's end of a worker's connection. It stands in for session-server.ts. */
 class WorkerEnd implements Connection {
   readonly remote = "worker";
   readonly #life: MasterLife;
@@ -149,8 +149,8 @@ class WorkerEnd implements Connection {
 }
 
 /**
- * What the kernel says of this process: after a reboot another boot, and the same pid again; some systems say nothing. It
- * proves nothing about earlier lives, and no master may rest on it.
+ * The kernel's name for this process. A reboot reuses the pid, and some systems report nothing. The name
+ * proves nothing about earlier incarnations, so no master may rely on it.
  */
 function processOf(boots: number, life: number): Pick<LoopIdentity, "process"> {
   if (life % 3 === 0) return {};

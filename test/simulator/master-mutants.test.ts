@@ -1,4 +1,4 @@
-// The mutation gate, second half: bugs in what makes several masters one.
+// The second half of the mutation gate: bugs in the coordination between masters.
 
 import { describe } from "vitest";
 import { masterMutants } from "./master-mutants.ts";

@@ -1,4 +1,4 @@
-// Bugs put in by hand in what makes several masters one: elections, hand-over, following, trims, reads. As mutants.ts.
+// Hand-written bugs in elections, hand-over, following, trims and reads. See mutants.ts.
 
 import { one } from "./mutants.ts";
 import type { Mutant } from "./mutants.ts";

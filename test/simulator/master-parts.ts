@@ -1,4 +1,4 @@
-// What a simulated master is made of: types only. master-wiring.ts makes it.
+// The types of a simulated master's parts. master-wiring.ts creates them.
 
 import type { ClientWatch } from "../../src/master/api/client-watch.ts";
 import type { Performer } from "../../src/master/loop/performing.ts";
@@ -7,7 +7,7 @@ import type { Tail } from "../../src/master/replica/tail.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
 
-/** The machine, as a life of a master on it knows it. */
+/** The machine as a master's process sees it. */
 export interface MasterMachine {
   readonly id: string;
   readonly address: string;
@@ -16,7 +16,7 @@ export interface MasterMachine {
   readonly boots: number;
   readonly engine: EngineLink;
   readonly disk: SimDisk;
-  /** Ends the life that runs here. */
+  /** Ends the master's current process. */
   halt(why: Error): void;
 }
 

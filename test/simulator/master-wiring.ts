@@ -21,7 +21,7 @@ import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
 import type { World } from "./world.ts";
 
-/** Some addresses refuse at once; others never answer, and this long they are waited for. */
+/** The wait for an address that never answers. Other addresses refuse at once. */
 const namesakeMs = 500;
 
 export function wireMaster(world: World, life: MasterLife, grounded: Grounded): Parts {
@@ -42,7 +42,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     headAt: () => tail.headAt,
     live: () => peers.live(),
     leaderCutMs: () => peers.leaderCutMs(),
-    // A machine runs one life of a master at a time: at the address of an earlier one only this life answers.
+    // A machine runs one incarnation at a time, so no other process answers at its address.
     askNamesake: (_leader, done) => {
       const ms = life.master.boots % 2 === 0 ? namesakeMs : 1;
       process.later(ms, "nobody else answers", () => done(false));

@@ -1,5 +1,5 @@
-// A machine that a master's process runs on, life after life: its disk, its way to the journal's engine, and what
-// can happen to it.
+// The machine that runs a master's successive incarnations: its disk, its link to the engine, and its
+// failures.
 
 import type { Process } from "./process.ts";
 import { trimLimit } from "../../src/master/snapshots/trim-limit.ts";
@@ -27,7 +27,7 @@ export class SimMaster implements Listener, MasterMachine {
   boots = 1;
   machineDown = false;
   lostDiskAt = -Infinity;
-  /** A damaged journal made it stop, for good. */
+  /** Set if a damaged journal stopped this master permanently. */
   halted: Error | undefined;
   readonly #world: World;
 
@@ -48,7 +48,7 @@ export class SimMaster implements Listener, MasterMachine {
     return this.life?.parts && this.life.process;
   }
 
-  /** It leads, as far as it knows. */
+  /** Whether this master believes that it leads. */
   get leads(): boolean {
     return this.life?.parts?.loop.leads === true;
   }
@@ -70,7 +70,7 @@ export class SimMaster implements Listener, MasterMachine {
     this.#end(life, how === "machine" ? "vanish" : "drop");
   }
 
-  /** SIGTERM: it hands over if there is somebody, and ends (L6). */
+  /** Sends SIGTERM: the master hands over if it can, and exits. */
   leave(done: () => void = () => {}): void {
     const { life } = this;
     if (!life) return done();
@@ -93,7 +93,6 @@ export class SimMaster implements Listener, MasterMachine {
     this.#end(life, "drop");
   }
 
-  /** Everything that it had kept is gone. */
   loseDisk(): void {
     this.#world.timeline.trace(`${this.id} has lost its disk`);
     this.disk = new SimDisk(this.#world);
@@ -102,11 +101,11 @@ export class SimMaster implements Listener, MasterMachine {
 
   // ── what snapshot-keeper.ts does ───────────────────────────────────────────────────────
 
-  /** Folds a snapshot; a leader names it, and trims what it may. */
+  /** Takes a snapshot. A leader also records it in the journal and trims what it may. */
   snapshot(): void {
     const { parts, process } = this.life ?? {};
     if (!parts || process?.stopped !== false) return;
-    // snapshot-keeper.ts N5: with nothing to fold on, and nobody to copy from, its memory is what there is.
+    // With no snapshot to fold from and no master to copy from, use the state in memory.
     if ((this.disk.newest?.index ?? 0) < this.#world.store.trimmed) {
       const { damage, corruption } = this.#world;
       if (damage?.victim === this || corruption?.has(this.life) === true) return;

@@ -1,4 +1,4 @@
-// The other half of the seeds, and whether they meet what they are there for.
+// The second half of the seeds, and a check that seeds cover the situations they are meant to.
 
 import { describe, expect, it } from "vitest";
 import { runSeed } from "./run.ts";

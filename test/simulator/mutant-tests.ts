@@ -1,4 +1,4 @@
-// What the test files of mutants share: vitest runs the files at the same time.
+// Shared by the mutant test files, which are split so that vitest runs them in parallel.
 
 import { expect, it } from "vitest";
 import type { Mutant } from "./mutants.ts";
@@ -7,7 +7,7 @@ import { huntMutant } from "./mutate.ts";
 const seedsMax = 250;
 const limitMs = 120_000;
 
-/** Each must be noticed within so many seeds. */
+/** Each mutant must be caught within `seedsMax` seeds. */
 export function mutantTests(mutants: readonly Mutant[]): void {
   for (const mutant of mutants) {
     it(mutant.name, async () => {

@@ -1,4 +1,5 @@
-// Whether unit tests notice a generated mutant that the simulator did not: it cares for what may happen, they for when.
+// Runs unit tests on a generated mutant that survived the simulator. The simulator checks safety; they check
+// timing.
 
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";

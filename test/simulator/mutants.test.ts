@@ -9,7 +9,7 @@ describe("the simulator notices", () => {
   mutantTests(mutants);
 
   it("nothing when nothing was changed", async () => {
-    // Few seeds: simulator.test.ts runs them all; here it is the hunt that may not cry wolf.
+    // A few seeds are enough to show that the hunt itself raises no false alarm.
     const { caught, seeds } = await huntMutant({ name: "none", patches: [] }, 3, 60_000);
     expect([caught, seeds]).toEqual([undefined, 3]);
   });

@@ -1,8 +1,8 @@
-// Bugs put in by hand (design.md §8, 5): each is a small change of the product's source that the simulator must
-// notice. One whose text is no longer found is a failure of its own: bring it up to date.
+// Hand-written bugs: small changes to the product's source that the simulator must catch. A mutant whose text
+// is no longer found fails its test and must be updated.
 
 export interface Patch {
-  /** From the repository's root. */
+  /** The path from the repository's root. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
@@ -11,7 +11,7 @@ export interface Patch {
 export interface Mutant {
   readonly name: string;
   readonly patches: readonly Patch[];
-  /** A seed that notices it, tried first: `npm run mutants` names one. Without it, or when it misses, all are. */
+  /** A seed that catches the mutant, tried before the others. `npm run mutants` prints one. */
   readonly seed?: number;
 }
 

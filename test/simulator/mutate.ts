@@ -1,5 +1,5 @@
-// Builds the simulator with a mutant's patches and runs seeds until one fails. A thread of its own, since a bug
-// may never come to an end.
+// Builds the simulator with a mutant's patches and runs seeds until one fails. It uses a worker thread,
+// because a mutant may loop forever.
 
 import { build as bundleWith } from "esbuild";
 import type { Plugin } from "esbuild";
@@ -21,12 +21,12 @@ export interface Verdict {
 const lookMs = 500;
 
 /**
- * Runs seeds until one fails. `limitMs` are for all of them; a single seed that takes half of it has no end, which is
- * a failure too. It is work that counts, not time: on a busy machine every seed takes long.
+ * Runs seeds until one fails. `limitMs` covers all of them, and a seed that takes half of it counts as a
+ * hang, which also catches the mutant. The limit is CPU time, because every seed is slow on a busy machine.
  */
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
   const code = await bundle(mutant);
-  // Not from a data: URL: that would be the name of the file in every line of every stack.
+  // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
   const numbers = Array.from({ length: seeds }, (_, i) => i + 1);
   if (mutant.seed !== undefined) numbers.unshift(mutant.seed);
   const worker = new Worker(code, { eval: true, workerData: { numbers, limitMs } });

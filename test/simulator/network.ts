@@ -1,6 +1,6 @@
-// The network: between any two machines one wire, with latency, which can be cut (frames wait, as in TCP, until
-// the cut heals or somebody gives up), cut one way, or reset. Over a wire go connections: two ordered streams of
-// bytes. What session.ts and its like do around them is the business of those at the ends.
+// The simulated network. Each pair of machines has one wire with latency, which can be cut in one or both
+// directions or reset. As in TCP, frames wait until a cut heals or one end gives up. A wire carries
+// connections, each a pair of ordered streams. Pings and timeouts are left to the endpoints.
 
 import { decode, encode } from "@msgpack/msgpack";
 import { limits } from "../../src/protocol/limits.ts";
@@ -25,7 +25,7 @@ export class Network {
     return wire;
   }
 
-  /** All wires of a machine that somebody has used. */
+  /** The wires of a machine that have been used so far. */
   of(node: string): Wire[] {
     return [...this.#wires.values()].filter(({ ends }) => ends.includes(node));
   }
@@ -35,11 +35,11 @@ export class Network {
   }
 }
 
-/** How the network between two machines is just now. */
+/** The current condition of the network between two machines. */
 export class Wire {
   readonly ends: readonly [string, string];
   readonly links = new Set<Link>();
-  /** By sender. */
+  /** Keyed by sender. */
   readonly #blockedUntil = new Map<string, number>();
   readonly #world: World;
 
@@ -90,10 +90,10 @@ export interface Place {
   readonly process: Process;
 }
 
-/** Who listens at one end of a connection. */
+/** The receiver at one end of a connection. */
 export interface LinkEnd {
   receive(bytes: Uint8Array): void;
-  /** The other end is gone; said once, and not to an end that has gone itself. */
+  /** Called once when the other end is gone, unless this end went first. */
   closed(reason: string): void;
 }
 
@@ -130,12 +130,12 @@ export class Link {
   readonly #wire: Wire;
   readonly #places: { readonly [side in Side]: Place };
   readonly #ends = new Map<Side, LinkEnd>();
-  /** What came in before anybody listened. */
+  /** Items that arrived before `listen`. */
   readonly #early: { readonly [side in Side]: Item[] } = { dialler: [], listener: [] };
-  /** By receiver. */
+  /** Keyed by receiver. */
   readonly #queues: { readonly [side in Side]: Item[] } = { dialler: [], listener: [] };
   readonly #moving = { dialler: false, listener: false };
-  /** May send; and still listens. */
+  /** Whether each side may still send, and whether it still receives. */
   readonly #sends = { dialler: true, listener: true };
   readonly #listens = { dialler: true, listener: true };
 
@@ -146,7 +146,7 @@ export class Link {
     this.#wire.links.add(this);
   }
 
-  /** Who hears what comes in at this side. */
+  /** Sets the receiver for one side. */
   listen(side: Side, end: LinkEnd): void {
     this.#ends.set(side, end);
     for (const item of this.#early[side].splice(0)) this.#arrive(side, item);
@@ -156,7 +156,7 @@ export class Link {
     if (this.#sends[from]) this.#push(other(from), bytes);
   }
 
-  /** This end is gone at once (its process died, or wants no more); what it sent before still goes out. */
+  /** Ends one side abruptly, as when its process dies. Data that it already sent still arrives. */
   drop(side: Side): void {
     this.#listens[side] = false;
     this.#forget();
@@ -165,7 +165,7 @@ export class Link {
     this.#push(other(side), "end");
   }
 
-  /** This end closes: it still hears what comes in until the close is answered, or a second has passed. */
+  /** Closes one side gracefully. It keeps receiving until the close is answered, for up to a second. */
   close(side: Side): void {
     if (!this.#sends[side]) return;
     this.#sends[side] = false;
@@ -174,14 +174,14 @@ export class Link {
     this.#places[side].process.later(ms, "socket close", () => this.#ended(side));
   }
 
-  /** This end's machine died: nobody says anything any more. */
+  /** One side's machine died, so the other side is not notified. */
   vanish(side: Side): void {
     this.#listens[side] = false;
     this.#sends[side] = false;
     this.#forget();
   }
 
-  /** What is on its way is lost; each end hears of it when it can. */
+  /** Drops the data in transit, and notifies each end once it is reachable. */
   reset(): void {
     for (const side of ["listener", "dialler"] as const) {
       this.#queues[side].length = 0;
@@ -202,7 +202,7 @@ export class Link {
     this.#world.timeline.after(this.#wire.delay(from), `net to ${process.name}`, () => {
       this.#moving[to] = false;
       if (this.#wire.isBlocked(from)) return this.#move(to);
-      // What was sent in one go arrives in one go.
+      // Items that were sent together arrive together.
       for (const item of this.#queues[to].splice(0)) {
         process.enter("net", () => this.#arrive(to, item));
       }
@@ -233,7 +233,7 @@ function other(side: Side): Side {
   return side === "dialler" ? "listener" : "dialler";
 }
 
-/** Whoever may be dialled, and takes the connection. */
+/** A machine that accepts connections. */
 export interface Listener {
   readonly node: string;
   /** Nothing answers there, not even a refusal. */
@@ -245,16 +245,16 @@ export interface DialOptions {
   readonly caller: Place;
   readonly target: Listener;
   readonly timeoutMs: number;
-  /** In the process that was dialled: it must listen at its end from here on. */
+  /** Runs in the dialed process, which must start listening at its end. */
   readonly accept: (link: Link) => void;
-  /** In the process that dials: likewise. */
+  /** Runs in the dialing process, which must do the same. */
   readonly connected: (link: Link) => void;
   readonly failed: (why: "refused" | "timeout") => void;
 }
 
 /**
- * A dial: answered, refused at once where no process listens, or without any answer. What it returns is for when
- * the caller dies or wants no more: the connection that may have come to be ends, or the machine vanishes.
+ * Dials a machine. The dial is accepted, refused at once if no process listens, or never answered. Returns a
+ * function that aborts the dial or its connection, for a caller that dies or gives up.
  */
 export function dial(world: World, options: DialOptions): (how: "drop" | "vanish") => void {
   const { caller, target } = options;

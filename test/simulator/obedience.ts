@@ -1,5 +1,5 @@
-// I13: a worker takes no order of a lower term than the highest it has heard of; I24: so whatever a deposed leader
-// still says changes nothing where the new term is known.
+// Checks that a worker obeys no order of a lower term than the highest it has heard of. A deposed leader is
+// therefore powerless wherever the new term is known (P5).
 
 import type { MasterMessage } from "../../src/protocol/messages.ts";
 import type { WorkerLife } from "./worker.ts";
@@ -7,7 +7,7 @@ import type { World } from "./world.ts";
 
 export class Obedience {
   readonly #world: World;
-  /** The highest term each life of a worker has heard of. */
+  /** The highest term that each worker incarnation has heard of. */
   readonly #terms = new WeakMap<WorkerLife, number>();
   readonly #sentToLeaving = new WeakMap<WorkerLife, number>();
   /** Frames whose orders were all of a lower term. */
@@ -31,14 +31,17 @@ export class Obedience {
     this.#terms.set(life, term);
     const before = stale ? traits(life) : "";
     take();
-    this.#world.check(life.agent.term <= term, `I13: ${life.node} is in a term nobody announced`);
+    this.#world.check(
+      life.agent.term <= term,
+      `fencing: ${life.node} is in a term nobody announced`,
+    );
     if (!stale) return;
     this.refused++;
     const same = traits(life) === before;
-    this.#world.check(same, `I13: ${life.node} obeys an order of a lower term than ${term}`);
+    this.#world.check(same, `fencing: ${life.node} obeys an order of a lower term than ${term}`);
   }
 
-  /** One that leaves takes nothing: what is sent to it all the same comes back, and is sent again. */
+  /** A leaving worker returns all work, so the leader must not keep sending it. */
   #leaves(life: WorkerLife, messages: readonly MasterMessage[]): void {
     if (!life.leaves || !life.agent.draining) return;
     const starts = messages.filter(({ kind }) => kind === "start").length;
@@ -48,7 +51,7 @@ export class Obedience {
   }
 }
 
-/** What an order would change. */
+/** The parts of the agent's state that an order would change. */
 function traits({ agent }: WorkerLife): string {
   const { held, known, unrecorded, draining, term, leader } = agent;
   return [held, known, unrecorded.length, draining, term, leader].join();

@@ -1,9 +1,9 @@
-// An older copy of the cluster's data is put back: the journal and what masters keep are as they were, while workers,
-// their spools and clients live on. What they know of the lost time must not become an outcome of the new one.
+// Restores an older copy of the journal and the masters' disks while workers, their spools and clients keep
+// running. Nothing that they remember from the erased period may become an outcome afterward.
 
 import type { World } from "./world.ts";
 
-/** Once in some runs. The loss of running work is a part of it, so it is only where that is no failure. */
+/** Schedules one restore in some runs. It loses running work, so only profiles that allow that get one. */
 export function planOlderCopy(world: World): void {
   const { timeline, knobs, random } = world;
   const { copies } = random;

@@ -1,5 +1,5 @@
-// The operator: pauses and limits queues, drains workers, cancels jobs and tasks. When the faults are over he
-// takes back whatever would keep work from ending.
+// The simulated operator pauses and limits queues, drains workers, and cancels jobs and tasks. When the
+// faults are over, it undoes anything that would keep work from finishing.
 
 import { SimApi } from "./api.ts";
 import { queueNames } from "./plans.ts";
@@ -87,7 +87,7 @@ export class Operator {
     );
   }
 
-  /** The protocol has no word for it: whoever takes back a leaving worker's own drain gets its work sent back. */
+  /** The operator must not undo a leaving worker's own drain: the worker would return all new work. */
   #leaves(worker: number): boolean {
     const id = this.#world.checker.shadow.workers.get(worker)?.info.id;
     return this.#world.workers.find(({ plan }) => plan.id === id)?.life?.leaves === true;
@@ -135,7 +135,7 @@ export class Operator {
     this.#undrain();
   }
 
-  /** What was on its way when the faults were over may have come later. */
+  /** Undoes changes that were still in transit when the faults ended. */
   keepCalm(): void {
     for (const { name, paused, settings } of this.#world.checker.shadow.queues.values()) {
       if (paused || settings.runningMax > 0) this.#queue(name, false, { runningMax: 0 });

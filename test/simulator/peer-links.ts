@@ -1,4 +1,4 @@
-// Connections between masters: what peer-server.ts and its dialler do around sockets.
+// Simulated connections between masters, in place of peer-server.ts and peer-link.ts.
 
 import { limits } from "../../src/protocol/limits.ts";
 import type { FromStandby, ToStandby } from "../../src/protocol/peer-messages.ts";
@@ -35,10 +35,10 @@ export function acceptPeer(world: World, link: Link, peers: Peers): void {
 export interface PeerDial {
   readonly caller: Place;
   readonly target: Listener;
-  /** In the process that was dialled. */
+  /** Runs in the dialed process. */
   readonly accept: (link: Link) => void;
   readonly events: DialEvents;
-  /** For when the caller's process dies. */
+  /** Hands the link to the caller, so that it ends when the caller's process dies. */
   readonly made: (link: Link) => void;
 }
 

@@ -1,4 +1,4 @@
-// What clients submit: specs and inputs drawn from the seed.
+// Draws the specs and inputs of the clients' jobs from the seed.
 
 import type { JobSpec } from "../../src/protocol/model.ts";
 import { inputLine } from "./executor.ts";
@@ -12,7 +12,7 @@ export interface JobPlan {
   readonly spec: JobSpec;
   readonly parts: readonly (readonly SimInput[])[];
   readonly open: boolean;
-  /** The client dies after so many parts, without a word. */
+  /** The client dies silently after this many parts. */
   readonly diesAfter: number;
 }
 

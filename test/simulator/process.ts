@@ -12,16 +12,16 @@ interface Held {
 }
 
 export interface ClockTraits {
-  /** What its monotonic clock says at the beginning of all time. */
+  /** The reading of its monotonic clock when the simulation starts. */
   readonly startedAt: number;
-  /** How much faster than true time it goes; 1: as fast. */
+  /** The clock's speed relative to true time. The default is 1. */
   readonly rate?: number;
 }
 
 export class Process {
   readonly name: string;
   readonly clock: Clock;
-  /** Added to the wall clock by those who set it. */
+  /** The sum of all steps of the wall clock. */
   wallOffset = 0;
   #alive = true;
   #stopped = false;
@@ -49,12 +49,12 @@ export class Process {
     return this.#stopped;
   }
 
-  /** Something comes in from outside, after `delayMs`. */
+  /** Delivers an external event after `delayMs`. */
   later(delayMs: number, label: string, fire: () => void): void {
     this.#timeline.after(delayMs, `${this.name} ${label}`, () => this.enter(label, fire));
   }
 
-  /** Something comes in from outside now; while the process is stopped it waits. */
+  /** Delivers an external event now, or holds it while the process is stopped. */
   enter(label: string, fire: () => void): void {
     if (!this.#alive) return;
     if (this.#stopped) this.#held.push({ kind: "io", label, fire, cancelled: false });
@@ -75,7 +75,7 @@ export class Process {
     };
   }
 
-  /** SIGSTOP, and SIGCONT after `ms`: due timers come first then, before anything from outside. */
+  /** Sends SIGSTOP, and SIGCONT after `ms`. Due timers then fire before any external event. */
   stall(ms: number): void {
     if (!this.#alive || this.#stopped) return;
     this.#stopped = true;

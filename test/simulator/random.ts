@@ -1,4 +1,4 @@
-// Chance from a seed: an sfc32 generator (Chris Doty-Humphrey, PractRand), forked by label so that one
+// Seeded randomness: an sfc32 generator (Chris Doty-Humphrey, PractRand), forked by label so that one
 // subsystem's draws do not shift another's.
 
 export class Random {

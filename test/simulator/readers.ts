@@ -1,11 +1,11 @@
-// Readers (I18): they look at any master, sometimes only at what is at least as new as what they saw before, and
-// sometimes strongly. What they are shown must be what the journal made at that index; a session never goes back
-// and sees its own writes; a strong read sees whatever was acknowledged before it began.
+// Simulated readers, which send plain, `atLeast` and strong reads to any master. A read must match the
+// journal at its index. A session never goes back in time and sees its own writes. A strong read sees
+// everything that was acknowledged before it began.
 
 import { SimApi } from "./api.ts";
 import type { World } from "./world.ts";
 
-/** Whose session it is: it must see its own writes. */
+/** The client whose writes the session must see. */
 export interface Writer {
   readonly name: string;
   /** Jobs that were acknowledged, by their numbers. */
@@ -43,7 +43,7 @@ export class SimReader {
   #read(): void {
     const { random, masters, replicas, checker } = this.#world;
     const strong = random.clients.chance(0.4);
-    // One that led and has not noticed yet is as good as any.
+    // Include deposed leaders that have not noticed yet.
     const leading = strong ? masters.filter(({ leads }) => leads) : [];
     const master = random.clients.pick(leading.length > 0 ? leading : masters);
     const atLeast = random.clients.chance(0.6) ? this.#seen : 0;
@@ -72,9 +72,9 @@ export class SimReader {
     if (world.damage?.victim.id === who.slice(0, 2)) return;
     world.replicas.reads++;
     const stood = index === 0 ? { jobs: 0 } : world.replicas.at(index);
-    world.check(stood !== undefined, `I18: ${who} batch ${index}, which is not durable`);
-    world.check(stood?.jobs === jobs, `I18: ${who} ${jobs} jobs at ${index}, not ${stood?.jobs}`);
-    world.check(index >= atLeast, `I18: ${who} batch ${index}, at least ${atLeast} was asked`);
-    world.check(jobs >= acked, `I18: ${who} ${jobs} jobs, ${acked} were acknowledged before`);
+    world.check(stood !== undefined, `reads: ${who} batch ${index}, which is not durable`);
+    world.check(stood?.jobs === jobs, `reads: ${who} ${jobs} jobs at ${index}, not ${stood?.jobs}`);
+    world.check(index >= atLeast, `reads: ${who} batch ${index}, at least ${atLeast} was asked`);
+    world.check(jobs >= acked, `reads: ${who} ${jobs} jobs, ${acked} were acknowledged before`);
   }
 }

@@ -1,7 +1,5 @@
-// What all replicas must have in common: at each index one batch, and after it one state. The journal's own order
-// is the measure: what any master has applied, performs, or shows is held against what was stored there.
-//
-// Here: I1 I2 I3 I4 I18 I19 I24.
+// Checks that all masters agree: one leader per term, one batch per index, and one state after it. Everything
+// that a master applies, performs or shows is compared with what the journal stored.
 
 import type { State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
@@ -11,31 +9,31 @@ import { digestOf } from "./check-state.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { World } from "./world.ts";
 
-/** What stood after a batch. */
+/** A stored batch and a summary of the state after it. */
 interface Stood {
   readonly hash: string;
   readonly bytes: Uint8Array;
   readonly digest: string;
   readonly term: number;
   readonly jobs: number;
-  /** It says more than that its leader lives. */
+  /** The batch is more than a lease renewal. */
   readonly news: boolean;
 }
 
-/** Of the batches without news: what is due changes with time alone. */
+/** Some renewals are recounted too, because time alone changes what is due. */
 const countedEvery = 8;
 
 export class Replicas {
   readonly #world: World;
   readonly #stood = new Map<number, Stood>();
-  /** Who led in each term. */
+  /** The leader of each term. */
   readonly #leaders = new Map<number, string>();
-  /** Terms that ended well, with their last batch. */
+  /** The last batch of each term that ended with a resignation. */
   readonly #resigned = new Map<number, number>();
   /** The batch that made each job. */
   readonly #madeBy = new Map<number, number>();
   #jobs = 0;
-  /** Masters that were known after each of the last batches. */
+  /** The number of known masters after each of the last batches. */
   #known: number[] = [];
   /** Reads that were answered. */
   reads = 0;
@@ -44,7 +42,7 @@ export class Replicas {
     this.#world = world;
   }
 
-  /** What it knows now; the answer puts that back. */
+  /** Saves the current knowledge, and returns a function that restores it. */
   copy(): () => void {
     const back = [
       backTo(this.#stood),
@@ -61,7 +59,7 @@ export class Replicas {
     };
   }
 
-  /** After each batch that the store takes. */
+  /** Called for each batch that the store accepts. */
   committed(shadow: State, batch: StoredBatch): void {
     const jobs = shadow.nextJob - 1;
     const { index, term } = shadow;
@@ -73,12 +71,12 @@ export class Replicas {
     this.#stood.set(index, { hash, bytes, digest: checker.digest(), term, jobs, news });
   }
 
-  /** Two of five batches only renew a lease: few of them are recounted, on any replica. */
+  /** Two in five batches only renew a lease, and few of those are recounted. */
   isWorthCounting(index: number): boolean {
     return index % countedEvery === 0 || this.#stood.get(index)?.news !== false;
   }
 
-  /** A batch is stored: it must be by whoever was elected in its term, and has not resigned. */
+  /** A stored batch must come from its term's leader, before any resignation. */
   wrote({ index, term }: StoredBatch, by: string): void {
     const leader = this.#leaders.get(term);
     this.#world.check(by === leader, `L2: ${by} writes batch ${index} in the term of ${leader}`);
@@ -92,7 +90,10 @@ export class Replicas {
 
   elected(term: number, who: string): void {
     const other = this.#leaders.get(term);
-    this.#world.check(other === undefined, `I1: ${who} and ${other} are elected in term ${term}`);
+    this.#world.check(
+      other === undefined,
+      `one leader: ${who} and ${other} are elected in term ${term}`,
+    );
     this.#leaders.set(term, who);
   }
 
@@ -108,12 +109,12 @@ export class Replicas {
     return this.#stood.get(index);
   }
 
-  /** A master has taken a batch, as leader or as follower: its state, and what it does about it. */
+  /** Checks a leader's or standby's state when it performs a batch. */
   performed(life: MasterLife, state: State, durable: Durable): void {
     const { name } = life.process;
     const { index, bytes, recalls } = durable;
     const world = this.#world;
-    // Whoever is shown another journal has another state, until it notices.
+    // A master that sees a damaged journal has a different state until it notices.
     if (world.damage?.victim === life.master) {
       if (bytes.length > 0) world.damage.followed(index, decodeBatch(bytes).hash);
       return;
@@ -122,7 +123,7 @@ export class Replicas {
     world.check(index === state.index, `${name}: what is performed is not what is decided`);
     this.#leads(life, state, durable);
     if (bytes.length === 0) {
-      // An `elected` that was found while the state was built anew, or recalls alone.
+      // Only the start of a leadership and recalls are performed without a batch.
       const follows = durable.elected || recalls.length > 0;
       return world.check(follows, `${name} performs nothing`);
     }
@@ -131,7 +132,7 @@ export class Replicas {
     if (this.isWorthCounting(index)) world.checker.sound(state, `the state of ${name}`);
   }
 
-  /** L2: it leads only if the last `elected` that it has applied is its own. */
+  /** A master may lead only if the last `elected` that it applied is its own. */
   #leads({ process, identity, parts }: MasterLife, state: State, durable: Durable): void {
     const { leader } = state;
     const own = leader?.id === identity.id && leader.incarnation === identity.incarnation;
@@ -140,26 +141,26 @@ export class Replicas {
     if (!durable.elected) return;
     this.#world.check(leads, `L2: ${process.name} is told that it leads, and does not`);
     const who = `${identity.id} ${identity.incarnation}`;
-    this.#world.check(this.#leaders.get(state.term) === who, `I1: ${who} was not elected`);
+    this.#world.check(this.#leaders.get(state.term) === who, `one leader: ${who} was not elected`);
   }
 
-  /** I19: whoever starts must be able to reach the head. */
+  /** After a trim, a starting master must still be able to reach the head. */
   trimmed(index: number): void {
     const { masters, timeline } = this.#world;
-    // What a standby said is true when said; its disk may be lost right after that.
+    // A standby may lose its disk right after it truthfully reported a snapshot.
     const holders = masters.filter(({ disk, lostDiskAt }) => {
       return (disk.newest?.index ?? 0) >= index || timeline.now - lostDiskAt < 10_000;
     });
-    // Whoever joins while a trim is on its way starts from the one snapshot that there is.
+    // A master that joins while a trim is in flight starts from the only snapshot.
     const least = Math.min(2, ...this.#known);
     const held = holders.length >= least;
     this.#world.check(
       held,
-      `I19: trimmed up to ${index}, which ${holders.length} have a snapshot of`,
+      `safe trim: trimmed up to ${index}, which ${holders.length} have a snapshot of`,
     );
   }
 
-  /** I4: a state is the one that the journal makes at its index. */
+  /** A state must equal the journal's fold at its index. */
   stands(state: State, what: string): void {
     const { index } = state;
     if (index === 0) return;
@@ -167,18 +168,21 @@ export class Replicas {
     if (!stood) return this.#world.fail(`P1: ${what} stands at ${index}, which is not durable`);
     const own = digestOf(state);
     const same = own === stood.digest;
-    this.#world.check(same, `I4: digests differ at ${index}, ${what}: ${own}, ${stood.digest}`);
+    this.#world.check(
+      same,
+      `same state: digests differ at ${index}, ${what}: ${own}, ${stood.digest}`,
+    );
   }
 
-  /** I3: the batch that somebody has at an index is the one that is stored there. */
+  /** A master's batch at an index must be the stored one. */
   #has(index: number, bytes: Uint8Array, what: string): void {
     const stored = this.#stood.get(index)?.bytes;
     const same = stored !== undefined && Buffer.compare(stored, bytes) === 0;
-    this.#world.check(same, `I3: ${what} has another batch ${index}`);
+    this.#world.check(same, `same batch: ${what} has another batch ${index}`);
   }
 }
 
-/** Puts back what a map has now. */
+/** Returns a function that restores the map's current entries. */
 export function backTo<K, T>(map: Map<K, T>): () => void {
   const entries = [...map];
   return () => {

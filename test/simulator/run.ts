@@ -6,7 +6,7 @@ import { World } from "./world.ts";
 
 export interface RunResult {
   readonly seed: number;
-  /** What went wrong; undefined when nothing did. */
+  /** Undefined if the run passed. */
   readonly failure: Error | undefined;
   readonly steps: number;
   readonly batches: number;
@@ -14,7 +14,7 @@ export interface RunResult {
   readonly virtualMs: number;
   readonly traceHash: string;
   readonly profile: string;
-  /** Terms that began; whether a damaged journal was met. */
+  /** The number of terms, and whether a master detected a damaged journal. */
   readonly terms: number;
   readonly damaged: boolean;
   readonly reads: number;

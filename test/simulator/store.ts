@@ -1,5 +1,5 @@
-// What the journal's engine has stored: real bytes, chained and checked. One for all masters; each has a connection
-// of its own to it (journal.ts), where things go wrong. Nothing but the fence of J2 decides what is stored.
+// The content of the journal's engine: real bytes, chained and checked. All masters share it, each through
+// its own faulty connection (journal.ts). Only the fence on index and term (J2) decides what is stored.
 
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { checkExtends, checkNext, gap, headOf, trimmedAway } from "../../src/journal/chain.ts";
@@ -12,7 +12,7 @@ export interface View {
   readonly head: Head;
   readonly trimmed: number;
   bytes(index: number): Uint8Array | undefined;
-  /** `by`: whose batch it is. */
+  /** `by` identifies the writer. */
   append(batch: EncodedBatch, by: string): AppendResult;
 }
 
@@ -20,9 +20,9 @@ export class SimStore implements View {
   readonly journalId = "simulated-journal-01";
   head: Head = emptyHead;
   trimmed = 0;
-  /** Nothing is done for anybody until then. */
+  /** The engine serves no master until then. */
   stalledUntil = 0;
-  /** Older copies that were put back: what was on its way before reaches nobody. */
+  /** The number of restores so far. Messages from an earlier era are dropped. */
   era = 0;
   readonly #batches = new Map<number, Uint8Array>();
   readonly #storedAt: number[] = [0];
@@ -60,13 +60,13 @@ export class SimStore implements View {
     this.#world.trimmed(until);
   }
 
-  /** Calls `ring` at every append until what it returns is called. */
+  /** Calls `ring` on every append, and returns a function that unsubscribes. */
   follow(ring: () => void): () => void {
     this.#followers.add(ring);
     return () => void this.#followers.delete(ring);
   }
 
-  /** What it has now; the answer puts that back. */
+  /** Saves the content, and returns a function that restores it. */
   copy(): () => void {
     const { head, trimmed } = this;
     const batches = [...this.#batches];
@@ -100,7 +100,7 @@ export function batchAt(view: View, index: number): StoredBatch | undefined {
   return decodeBatch(bytes, index);
 }
 
-/** The batches behind `index` up to `last`, checked as engines check them. */
+/** The batches after `index` up to `last`, checked as real engines check them. */
 export function* batchesAfter(
   view: View,
   journalId: string,

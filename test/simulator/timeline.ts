@@ -1,5 +1,5 @@
-// Virtual time: one heap of events, ordered by time and, at the same time, by a draw from the seed. What
-// happened is traced: a rolling hash for comparing runs, and the last lines for people.
+// Virtual time: one heap of events, ordered by time, with ties broken by the seed. The trace keeps a rolling
+// hash for comparing runs, and its last lines for debugging.
 
 import { hashText } from "./random.ts";
 import type { Random } from "./random.ts";
@@ -34,7 +34,7 @@ export class Timeline {
     return this.#hash.toString(16).padStart(8, "0");
   }
 
-  /** Calls `fire` after `delayMs`; returns what takes it back. */
+  /** Calls `fire` after `delayMs`, and returns a function that cancels it. */
   after(delayMs: number, label: string, fire: () => void): () => void {
     const at = this.now + Math.max(0, delayMs);
     const event: Event = { at, tie: this.#random.next(), order: this.#order++, label, fire };
@@ -44,7 +44,7 @@ export class Timeline {
     };
   }
 
-  /** Does the next event; false when there is none at or before `until`. */
+  /** Runs the next event. Returns false if there is none at or before `until`. */
   step(until: number): boolean {
     for (;;) {
       const first = this.#heap[0];

@@ -1,5 +1,5 @@
-// Looks once a second whether workers run what they should not: an attempt that is not its task's current one, or
-// whose task has ended. With a sound connection it must be over within the grace that a killed attempt has.
+// Checks once a second for obsolete attempts: those that are not their task's current one, or whose task has
+// ended. On a worker with a healthy connection, they must end within the kill grace period.
 
 import { attemptOf, stateOf, workerOf } from "../../src/core/columns.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -12,7 +12,7 @@ const patienceMs = limits.killGraceMs + 5_000;
 
 export class Watchdog {
   readonly #world: World;
-  /** Since when an attempt runs in vain on a worker with a sound connection. */
+  /** When each obsolete attempt was first seen on a worker with a healthy connection. */
   readonly #since = new Map<string, number>();
 
   constructor(world: World) {
@@ -39,7 +39,7 @@ export class Watchdog {
     }
   }
 
-  /** Nothing stands between the worker and the journal. */
+  /** Whether the whole path from the worker through the leader to the journal works. */
   #isSound({ life, node }: SimWorker): boolean {
     const { leader, store, timeline, network } = this.#world;
     if (life?.process.stopped !== false || leader?.life?.process.stopped !== false) return false;

@@ -1,4 +1,4 @@
-// What a worker of a seed offers.
+// Draws each worker's resources and labels from the seed.
 
 import type { WorkerInfo } from "../../src/protocol/model.ts";
 import type { Random } from "./random.ts";

@@ -1,5 +1,4 @@
-// A worker: the real agent and its parts over a simulated network, slots and spool. What is here does what
-// sessions.ts and spool.ts do around the agent.
+// A simulated worker: the real agent, with simulated sessions, slots and spool around it.
 
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { MasterMessage, WorkerReport } from "../../src/protocol/messages.ts";
@@ -16,7 +15,7 @@ import { Process } from "./process.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
 
-/** A machine that a worker's process runs on, life after life. */
+/** The machine that runs a worker's successive incarnations. */
 export class SimWorker {
   readonly plan: WorkerPlan;
   life: WorkerLife | null = null;
@@ -24,9 +23,9 @@ export class SimWorker {
   /** Nothing answers here, not even a refusal. */
   machineDown = false;
   readonly clockRate: number;
-  /** What is on its disk. */
+  /** The reports on its disk. */
   spool: WorkerReport[] = [];
-  /** What it had seen when it wrote the last of them. */
+  /** The journal position that it had seen when it wrote the last report. */
   reached: JournalPosition | null = null;
   readonly #world: World;
 
@@ -66,7 +65,7 @@ export class SimWorker {
     return masters.map(({ node }) => network.between(this.node, node));
   }
 
-  /** Somebody dials the port of one of its lives; what gets no answer does not count as refused. */
+  /** Returns false only if a dial to this address is refused. An unanswered dial is not a refusal. */
   answers(from: string, address: string): boolean {
     if (this.machineDown || !this.#world.network.between(this.node, from).isSound) return true;
     return this.life !== null && address === this.addressOf(this.lives);
@@ -80,11 +79,11 @@ export class WorkerLife {
   readonly incarnation: string;
   readonly #world: World;
   readonly #worker: SimWorker;
-  /** Welcomed ones, by number; and all that were begun and have not ended. */
+  /** The welcomed sessions by number, and all dials that have not ended. */
   readonly #sessions = new Map<number, Dialled>();
   readonly #dials = new Set<Dialled>();
   #lastSession = 0;
-  /** It was told to leave, which nobody takes back. */
+  /** The worker was told to leave, which cannot be undone. */
   leaves = false;
   readonly spool: Spool & { problem: string | undefined };
   readonly #seen: Seen;
@@ -148,7 +147,7 @@ export class WorkerLife {
     for (const session of this.#dials) session.drop(how === "machine" ? "vanish" : "drop");
   }
 
-  /** Refused for good, or ended by a drain. */
+  /** Exits after a permanent refusal or a drain. */
   #exited(reason: string): void {
     this.#world.timeline.trace(`${this.process.name} ends: ${reason}`);
     // A goodbye has 200 ms to leave the socket.
@@ -159,7 +158,7 @@ export class WorkerLife {
     });
   }
 
-  /** What lives.ts does. */
+  /** Starts a new incarnation with an empty spool, as a real worker does after a restore. */
   #beginAnew(): void {
     const worker = this.#worker;
     if (worker.life !== this) return;
@@ -180,7 +179,7 @@ export class WorkerLife {
 
   // ── dialling ───────────────────────────────────────────────────────────────────────────
 
-  /** W1: a session with every master. */
+  /** A worker keeps a session with every master. */
   #dial(master: SimMaster, tries: number): void {
     const session = ++this.#lastSession;
     const { process } = this;

@@ -1,5 +1,5 @@
-// The world of one seed: one to three masters, some workers and clients, a journal, a network, and what goes wrong.
-// Time passes event by event; after the faults are over everything must come to its end.
+// The world of one seed: one to three masters, workers, clients, a journal, a network, and faults. Time
+// advances event by event. After the faults are over, all work must finish.
 
 import type { Entry } from "../../src/core/entry.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
@@ -68,13 +68,13 @@ export class World {
   readonly workers: SimWorker[] = [];
   readonly clients: SimClient[] = [];
   readonly operator: Operator;
-  /** "job id/task" → what the client wants done. */
+  /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
   calm = false;
-  /** What one master sees of the journal is not what was written. */
+  /** Set if one master is shown a damaged journal. */
   damage: Damage | undefined;
-  /** What one master has in memory is not what the journal makes. */
+  /** Set if one master's memory was corrupted. */
   corruption: Corruption | undefined;
   dispatchMax = 20_000;
 
@@ -97,7 +97,7 @@ export class World {
     this.operator = new Operator(this);
   }
 
-  /** Runs the seed to its end; throws what went wrong. */
+  /** Runs the seed to its end, and throws on a violation. */
   run(): void {
     for (const master of this.masters) this.#beginMaster(master);
     for (const worker of this.workers) this.#begin(worker);
@@ -118,7 +118,7 @@ export class World {
     finalChecks(this);
   }
 
-  /** The first one at once; the others find it leading, or stand beside it. */
+  /** The first master starts at once. The others find it leading, or compete with it. */
   #beginMaster(master: SimMaster): void {
     const ms = master === this.masters[0] ? 0 : this.random.faults.float() ** 2 * 5_000;
     this.timeline.after(ms, "master starts", () => master.start());
@@ -148,7 +148,7 @@ export class World {
     });
   }
 
-  /** What has died is started again after a while. */
+  /** Restarts dead processes after a while. */
   #supervise(): void {
     this.timeline.after(1_000, "supervisor", () => {
       for (const worker of this.workers) {
@@ -180,7 +180,7 @@ export class World {
     this.operator.calm();
   }
 
-  /** The master whose `elected` is the last one in the journal, if it lives and knows. */
+  /** The last elected master, if it is alive and knows that it leads. */
   get leader(): SimMaster | undefined {
     const { leader, term } = this.checker.shadow;
     return this.masters.find(
@@ -196,20 +196,19 @@ export class World {
     return master ?? this.fail(`nobody has the address ${address}`);
   }
 
-  // ── what happens ───────────────────────────────────────────────────────────────────────
+  // ── events ─────────────────────────────────────────────────────────────────────────────
 
   committed(batch: StoredBatch, by: string): void {
     this.checker.committed(batch, by);
     this.replicas.wrote(batch, by);
   }
 
-  /** A journal lost a batch at its front. */
   trimmed(index: number): void {
     this.timeline.trace(`the journal is trimmed up to ${index}`);
     this.replicas.trimmed(index);
   }
 
-  /** A master stops: for good with a damaged journal, for this life with a corrupt memory; for nothing else. */
+  /** A master may halt only for a damaged journal (permanently) or corrupt memory (until restarted). */
   halted(master: SimMaster, why: Error): void {
     if (this.damage?.explains(master, why) === true) return;
     if (this.corruption?.explains(master, why) === true) {
@@ -223,12 +222,12 @@ export class World {
     const worker = this.workers.find(({ plan }) => plan.id === id);
     if (!worker?.life) return;
     worker.crash(how);
-    // A supervisor may be quicker than whoever notices the death.
+    // A supervisor may restart the worker before the leader notices its death.
     if (how === "machine" || !this.random.faults.chance(0.5)) return;
     this.timeline.after(this.random.faults.float() * 400, "quick restart", () => worker.start());
   }
 
-  /** W5: two dials, or none when the machine does not answer. */
+  /** Simulates the leader's probe of a worker's port (W5). */
   dialWorker(caller: Place, address: string, done: (answers: boolean) => void): void {
     const worker = this.workers.find(({ plan }) => address.startsWith(`${plan.id}:`));
     const ms = this.knobs.latencyMs + this.random.network.float() * 200;

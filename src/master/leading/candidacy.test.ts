@@ -71,7 +71,7 @@ describe("a candidate", () => {
     expect(place.appended.length).toBe(1);
   });
 
-  test("appends the identical batch again while the place is empty and the answer was lost (C2)", () => {
+  test("appends the identical batch again while the place is empty and the answer was lost", () => {
     candidacy.stand();
     place.answer(unknown);
     expect([looks, place.inFlight]).toEqual([1, false]);
@@ -105,7 +105,7 @@ describe("a candidate", () => {
     place.answer({ kind: "conflict" });
     place.clock.pass(1_000);
     expect(ids().length).toBe(2);
-    // What was unsure is decided: a refusal now is one again.
+    // The uncertain append is settled, so a refusal is final again.
     place.answer(refused);
     place.clock.pass(1_000);
     expect(ids().length).toBe(3);
@@ -119,7 +119,7 @@ describe("a candidate", () => {
     expect(composed.map(({ index }) => index)).toEqual([5, 9]);
   });
 
-  test("that withdrew sends nothing more, and stands again with the very batch that may still land (C3)", () => {
+  test("that withdrew sends nothing more, and stands again with the very batch that may still land", () => {
     candidacy.stand();
     candidacy.withdraw();
     place.answer(unknown);

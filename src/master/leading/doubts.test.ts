@@ -1,4 +1,4 @@
-// L10: the last digest in the journal counts, for who folds from the disk and for who follows.
+// Only the last digest in the journal counts, both when loading from disk and when following (L10).
 
 import { expect, test } from "vitest";
 import { apply } from "../../core/apply.ts";
@@ -17,7 +17,7 @@ import type { GroundOptions } from "../replica/ground.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Replica } from "../replica/replica.ts";
 
-/** A journal that is written as it is read: each `elected` says the digest that it is given, or the right one. */
+/** A hand-built journal. Each `elected` carries the given digest, or the correct one by default. */
 class Written {
   readonly batches: StoredBatch[] = [];
   readonly #state = createState("j");
@@ -71,7 +71,7 @@ class Written {
       log: silentLog,
       incarnation,
     };
-    return ground(options as unknown as GroundOptions); // what it asks of a journal, and nothing else
+    return ground(options as unknown as GroundOptions); // only the methods that loading uses
   }
 }
 
@@ -92,7 +92,7 @@ test("a leader that builds its state anew halts at a digest of its own, and doub
   journal.elect("m2");
   journal.elect("m1", wrong);
   await expect(journal.ground("m1a")).rejects.toThrow("replaying must give the same state");
-  // It led, another one was elected meanwhile, and that one is wrong.
+  // This master led, and then another one with a wrong digest was elected.
   const { index } = journal.elect("m2", wrong);
   expect(await journal.ground("m1a")).toMatchObject({ doubts: index });
 });

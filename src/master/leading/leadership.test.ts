@@ -17,11 +17,11 @@ let leads: boolean;
 let resignedTo: string | null | undefined;
 let halted: string;
 let doubts: number;
-/** What the next look at the journal finds. */
+/** The batches that the next read of the journal finds. */
 let inJournal: (() => void)[];
 let journalAnswers: boolean;
 let standbys: Standby[];
-/** Leaders with this master's id that are being asked whether they live. */
+/** The pending calls of `askNamesake`. */
 let namesakes: { readonly asked: Leader; readonly done: (answers: boolean) => void }[];
 let leadership: Leadership;
 
@@ -59,7 +59,7 @@ beforeEach(() => {
   leadership = new Leadership({
     clock,
     log: silentLog,
-    loop: loop as never, // what leadership asks of a loop, and nothing else
+    loop: loop as never, // only the members that Leadership uses
     identity,
     look(done) {
       for (const found of inJournal.splice(0)) found();

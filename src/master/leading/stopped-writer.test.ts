@@ -14,11 +14,11 @@ let killed: number[];
 let stands: boolean;
 let ready: boolean;
 let silentSince: number;
-/** What the next look at the journal finds. */
+/** Runs at the next read of the journal. */
 let inJournal: () => void;
 let journalAnswers: boolean;
 let holders: readonly number[] | undefined;
-/** By pid. */
+/** The current stop of each pid. */
 let stops: Map<number, string>;
 let mayKill: boolean;
 let writers: StoppedWriters;

@@ -72,7 +72,7 @@ describe("a leader's batch", () => {
     expect([told, place.inFlight]).toEqual([["unknown"], false]);
     place.clock.pass(20);
     expect(place.appended).toEqual([batch.batchId, batch.batchId]);
-    // One whose answer was lost may still land, whatever is refused now.
+    // The append whose response was lost may still land, even though this one is refused.
     place.answer(refused);
     expect(told).toEqual(["unknown"]);
     found(stored(batch));

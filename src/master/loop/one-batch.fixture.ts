@@ -1,4 +1,4 @@
-// A journal of one place, answered by the test: what a candidate or a leader appends there, and what is found there.
+// A journal with a single index, whose appends and reads the test answers by hand.
 
 import { decodeBatch, encodeBatch, newBatchId } from "../../journal/batch.ts";
 import type { EncodedBatch } from "../../journal/journal.ts";
@@ -29,7 +29,7 @@ export function stored(batch: EncodedBatch): StoredBatch {
 /** Appends and reads that wait for the test's answer, one at a time. */
 export class OnePlace {
   readonly clock = new HandClock();
-  /** Ids of what was appended, in order. */
+  /** The ids of the appended batches, in order. */
   readonly appended: string[] = [];
   #append: ((result: AppendResult) => void) | undefined;
 

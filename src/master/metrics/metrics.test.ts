@@ -13,7 +13,7 @@ describe("a master's metrics", () => {
     await world[Symbol.asyncDispose]();
   });
 
-  /** The value of a series as it stands in the text. */
+  /** Scrapes the metrics and returns the value of one series. */
   async function read(series: string): Promise<number | undefined> {
     const { text } = await world.get("/metrics");
     const line = text.split("\n").find((one) => one.startsWith(`${series} `));

@@ -43,7 +43,7 @@ beforeEach(async () => {
     payloads,
     token: "token",
     peers: { live: () => [], fetch: () => false },
-    // The first of them is not there any more.
+    // The first master is down.
     others: () => ["http://127.0.0.1:1", `http://127.0.0.1:${port}`],
     index: () => 1,
     named: () => named,

@@ -28,7 +28,7 @@ function standby(id: string): Standby {
   return { id, incarnation: `${id}1`, ...about, ...has };
 }
 
-/** What became of it: looked at after all that is under way. */
+/** The promise's state after pending callbacks have run. */
 async function outcome(promise: Promise<void>): Promise<string> {
   let said = "waits";
   promise.then(
@@ -68,7 +68,7 @@ test("a standby that says nothing is asked again, and in the end the request is 
   expect(spread.waitingInVain).toBe(0);
   clock.pass(200);
   expect(await outcome(spreading)).toBe("stalled");
-  // People are told for as long as somebody tries again.
+  // The count stays visible for as long as callers retry.
   expect(spread.waitingInVain).toBe(1);
   clock.pass(3 * limits.payloadSpreadMs);
   expect(spread.waitingInVain).toBe(0);
@@ -97,7 +97,7 @@ test("what was freed and stored anew is asked for after the entry that freed it"
   expect(spread.areSpread(["x"])).toBe(false);
   const spreading = spread.spread(["x"]);
   expect(asked).toEqual(["b x after 12"]);
-  // This was said of the bytes that are deleted with entry 12.
+  // This `have` refers to the bytes that entry 12 deletes.
   spread.had(b as Standby, ["x"], 11);
   clock.pass(1);
   expect(await outcome(spreading)).toBe("waits");

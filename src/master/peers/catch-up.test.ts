@@ -37,7 +37,7 @@ beforeAll(async () => {
   const snapshots = async () => (await listSnapshots(join(from, "snapshots"))).length;
   do await submit();
   while ((await snapshots()) < 2);
-  // The master itself has the journal open; what it begins with is asked for once.
+  // The master has the journal open, so its id and start are taken from a snapshot.
   const [, older] = await listSnapshots(join(from, "snapshots"));
   const { journalId, index } = await readSnapshot(older?.file ?? "");
   journal = { journalId, trimmed: async () => index };
@@ -70,7 +70,7 @@ function copy(addresses: readonly string[], tryMs = 2_000) {
   return catchUp({ dir, journal, addresses: () => addresses, token, log, tryMs });
 }
 
-/** What passes through it is cut after so many bytes, the first few times. */
+/** A proxy that cuts the first `times` transfers after `bytesMax` bytes. */
 async function flaky(bytesMax: number, times: number): Promise<string> {
   let left = times;
   const { port } = new URL(source.url);
@@ -95,7 +95,7 @@ async function flaky(bytesMax: number, times: number): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-/** Files as they are left when all is done. */
+/** The files in the new master's folder. */
 function left(): readonly string[] {
   return readdirSync(dir).toSorted();
 }
@@ -109,7 +109,7 @@ test("a new master has state, archive and history of another, and goes on from t
   source = await startMaster({ dataDir: join(root, "source"), port: 0, log: silentLog });
 });
 
-/** From what was copied to the head of the journal. */
+/** Folds from the copied snapshot to the head of the journal. */
 async function followOn(): Promise<void> {
   const { journalId } = journal;
   await using archive = await openArchive({ path: join(dir, "archive.db"), journalId });

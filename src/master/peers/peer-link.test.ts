@@ -22,7 +22,7 @@ afterEach(async () => {
   for (const master of last.splice(0)) await master.stop();
 });
 
-/** A master that is its peers and a port. */
+/** A master reduced to its `Peers` and a listening port. */
 class Master {
   readonly id: string;
   readonly peers: Peers;
@@ -76,7 +76,7 @@ class Master {
     this.peers.followed({ ...about, electedAt: 0, electedWall: 0, process: null });
   }
 
-  /** As kill -9 does: nothing is said, and nobody listens any more. */
+  /** Like kill -9: sends no goodbye and stops listening. */
   die(): void {
     this.server.close();
     this.#cut();

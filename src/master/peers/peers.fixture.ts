@@ -1,5 +1,5 @@
-// Masters in memory for tests of Peers: a clock that is moved by hand, addresses that listen, refuse or say
-// nothing, and connections that can be cut.
+// In-memory masters for tests of `Peers`: a manual clock, addresses that listen, refuse or stay silent, and
+// connections that can be cut.
 
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../lib/log.ts";
@@ -15,7 +15,7 @@ class Link {
   readonly #peers: Peers;
   readonly #events: DialEvents;
   #isOpen = false;
-  /** Frames arrive no more, and nobody is told. */
+  /** Frames are dropped without either end being notified. */
   isSilent = false;
   readonly up: PeerConnection<FromStandby>;
   readonly down: PeerConnection<ToStandby>;
@@ -63,7 +63,7 @@ class Link {
 export class Net {
   readonly clock = new HandClock();
   readonly links: Link[] = [];
-  /** What answers at an address; "mute" takes a dial and says nothing; absent refuses. */
+  /** The listener at each address. "mute" never responds, and a missing entry refuses. */
   readonly listeners = new Map<string, Peers | "mute">();
   dials = 0;
 
@@ -87,7 +87,7 @@ export class Net {
   }
 }
 
-/** A master that is nothing but its peers. */
+/** A master reduced to its `Peers`. */
 export class Fellow {
   readonly address: string;
   readonly incarnation: string;
@@ -139,7 +139,7 @@ export class Fellow {
     net.listeners.set(this.address, this.peers);
   }
 
-  /** It leads in this term, as it and `others` have applied. */
+  /** Makes this master the leader of the term, in its own state and in that of `others`. */
   elect(term: number, ...others: readonly Fellow[]): void {
     this.leads = this.term = term;
     this.peers.followed(this.#leader(term));

@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(data, { recursive: true }));
 
-/** One life of a master; it ends in order, so that its files are whole. */
+/** Runs a master around `work` and stops it cleanly, so that its files are complete. */
 async function life<T>(work: (master: RunningMaster) => Promise<T>, id = "m1"): Promise<T> {
   await using master = await startMaster({ dataDir: data, id, port: 0, log });
   return await work(master);
@@ -50,7 +50,7 @@ interface Listed {
   readonly state: string;
 }
 
-/** Jobs by their names, with what became of each. */
+/** Lists the jobs' names and states. */
 async function jobs(master: RunningMaster): Promise<readonly string[]> {
   const { items } = (await ask(master, "/v1/jobs?limit=100")) as { items: readonly Listed[] };
   return items.map(({ task, state }) => `${task} ${state}`).toSorted();
@@ -58,7 +58,7 @@ async function jobs(master: RunningMaster): Promise<readonly string[]> {
 
 const journalFiles = () => readdirSync(data).filter((name) => name.startsWith("journal.db"));
 
-/** Keeps the journal as it is, or puts back what was kept. */
+/** Saves a copy of the journal, to be restored later. */
 function keepJournal(): void {
   for (const name of journalFiles()) cpSync(join(data, name), join(data, `kept-${name}`));
 }
@@ -105,7 +105,7 @@ test("a journal that has gone another way since is followed, and nothing of the 
   cpSync(own, join(data, "kept-m1"), { recursive: true });
   await life(async (master) => {
     await submit(master, "lost", 2);
-    // It follows, and so has seen what will not have been.
+    // The standby sees the batches that the restore will erase.
     await life((standby) => expect.poll(() => jobs(standby)).toHaveLength(3), "m2");
   });
   putBackJournal();

@@ -27,7 +27,7 @@ test("what was freed while a master was away leaves its disk when it starts; wha
   };
   await ground(options);
   expect(deleted).toEqual([freed]);
-  // Built anew while it runs, it has followed all that.
+  // On a rebuild, the master has already performed these batches.
   await ground(options);
   expect(deleted).toEqual([freed]);
 });

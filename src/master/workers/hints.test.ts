@@ -48,7 +48,7 @@ describe("what a worker tells of an attempt", () => {
     cluster.wait(1);
     expect([cluster.letters(job), job.tasks.run?.attempt[0]]).toEqual(["a", 2]);
     expect([hints.startedBy(worker), hints.progressOf(job.number, 0)]).toEqual([[], undefined]);
-    // It may still be on its way.
+    // A hint may still have been in transit.
     started(job, 0);
     progress(job, 0);
     expect([hints.startedBy(worker), hints.progressOf(job.number, 0)]).toEqual([[], undefined]);

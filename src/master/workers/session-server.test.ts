@@ -16,7 +16,7 @@ import { serveUpgrades } from "../sockets/upgrades.ts";
 
 const received: WorkerMessage[] = [];
 const told: MasterMessage[] = [];
-/** Payloads that enough masters have, and who waits for others. */
+/** The payloads that enough masters have, and the callers that wait for others. */
 const secured = new Set<string>();
 const securing: (() => void)[] = [];
 let server: ReturnType<typeof createServer>;
@@ -28,7 +28,7 @@ beforeEach(async () => {
   received.length = told.length = securing.length = sent = 0;
   secured.clear();
   server = createServer();
-  // What the sessions do with a message is not asked here.
+  // These tests do not cover how sessions handle a message.
   const sessions = {
     opened() {},
     heard() {},
