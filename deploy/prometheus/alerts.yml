@@ -1,5 +1,5 @@
-# Alerts of a Skein cluster. Each has its section in docs/runbooks.md; what the metrics mean is in docs/metrics.md.
-# Limits that depend on what you promise (how long a task may wait) are to be changed here.
+# Alerts for a Skein cluster. Each has a section in docs/runbooks.md, and docs/metrics.md explains the metrics.
+# Adjust thresholds, such as how long a task may wait, to your own service levels.
 groups:
   - name: skein
     rules:
@@ -9,7 +9,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No master leads. Nothing is taken and nothing is started; what runs goes on.
+          summary: No master is leading. No work is accepted or started, but running tasks continue.
           runbook_url: docs/runbooks.md#skeinnoleader
       - alert: SkeinMasterAway
         expr: max(skein_masters{job="skein", state="away"}) > 0
@@ -17,7 +17,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} masters of the cluster are away. One failure less can be survived.'
+          summary: '{{ $value }} masters are down, so the cluster can survive fewer failures.'
           runbook_url: docs/runbooks.md#skeinmasteraway
       - alert: SkeinOldestPending
         expr: max by (queue) (skein_oldest_pending_seconds{job="skein"}) > 600
@@ -33,7 +33,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'The archive of {{ $labels.instance }} cannot be written, or does not keep up.'
+          summary: 'The archive of {{ $labels.instance }} cannot be written or is falling behind.'
           runbook_url: docs/runbooks.md#skeinarchivetrouble
       - alert: SkeinDiskFull
         expr: skein_journal_used_ratio{job="skein"} > 0.7
@@ -41,7 +41,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Journal or disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Submits are refused from 80 %.'
+          summary: 'The journal or disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Submits are rejected at 80%.'
           runbook_url: docs/runbooks.md#skeindiskfull
       - alert: SkeinJournalEngine
         expr: max by (instance, kind) (skein_journal_warnings{job="skein"}) > 0
@@ -59,7 +59,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'One append in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}.'
+          summary: 'The p99 append latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}.'
           runbook_url: docs/runbooks.md#skeinjournalslow
       - alert: SkeinEventLoopLag
         expr: >-
@@ -69,7 +69,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The process of {{ $labels.instance }} answers {{ $value | humanizeDuration }} late.'
+          summary: 'The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks.md#skeineventlooplag
       - alert: SkeinStandbyBehind
         expr: skein_applied_lag_seconds{job="skein"} > 5
@@ -85,7 +85,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Workers were lost or came back {{ $value }} times in a quarter of an hour.'
+          summary: 'Workers were lost or came back {{ $value }} times in 15 minutes.'
           runbook_url: docs/runbooks.md#skeinworkersflapping
       - alert: SkeinRetryStorm
         expr: >-
@@ -95,7 +95,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} attempts a second end in another attempt.'
+          summary: '{{ $value | humanize }} attempts per second are retried.'
           runbook_url: docs/runbooks.md#skeinretrystorm
       - alert: SkeinAuthFailures
         expr: sum by (reason) (rate(skein_auth_failures_total{job="skein"}[5m])) > 1
@@ -103,7 +103,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} requests a second are turned away: {{ $labels.reason }}.'
+          summary: '{{ $value | humanize }} requests per second are rejected: {{ $labels.reason }}.'
           runbook_url: docs/runbooks.md#skeinauthfailures
       - alert: SkeinClockSkew
         expr: max(skein_clock_skew_seconds{job="skein"}) > 1
@@ -111,5 +111,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Clocks of masters are {{ $value | humanizeDuration }} apart.'
+          summary: 'The clocks of the masters are {{ $value | humanizeDuration }} apart.'
           runbook_url: docs/runbooks.md#skeinclockskew

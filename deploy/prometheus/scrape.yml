@@ -1,6 +1,6 @@
-# How Prometheus finds the masters of a cluster: each is scraped, the leader and those that stand by.
-# The token is that of the cluster: `token` in the data directory, or what SKEIN_TOKEN says.
-# Masters listen on loopback only: Prometheus runs beside them, or reaches them through a tunnel.
+# An example Prometheus configuration. List every master as a target, including standbys.
+# The credentials file holds the cluster's token, from `token` in the data directory or SKEIN_TOKEN.
+# Masters listen only on loopback, so run Prometheus on the same machine or use a tunnel.
 rule_files:
   - alerts.yml
 scrape_configs:
