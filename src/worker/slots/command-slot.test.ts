@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { isAlive, Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
@@ -280,7 +280,14 @@ describe("the end of a command", () => {
     await using trial = new Trial({ command: shell("echo $$; sleep 1000") });
     trial.give(1);
     await trial.until(() => trial.started.includes(0));
+    // A busy machine may pause the worker between two signals.
+    const kill = process.kill.bind(process);
+    const slowKill = vi.spyOn(process, "kill").mockImplementation((pid, signal) => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
+      return kill(pid, signal);
+    });
     trial.slot.stop(true);
+    slowKill.mockRestore();
     await trial.until(() => trial.exit !== undefined);
     const pid = Number(await trial.output(0));
     expect(pid).toBeGreaterThan(1);

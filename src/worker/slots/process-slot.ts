@@ -414,8 +414,9 @@ export class ProcessSlot implements Slot {
   }
 
   #kill(): void {
-    killGroup(this.#commandGroup);
+    // The slot dies first. Otherwise it could report the killed command as a failure of the task.
     this.#child.kill();
+    killGroup(this.#commandGroup);
   }
 
   #watch(limitMiB: number): void {
