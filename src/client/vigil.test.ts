@@ -11,7 +11,7 @@ test("who waits for a master that answers nothing is told, all of them, once", a
     });
   });
   const watches = ["a call", "a stream"].map((who) => vigil.watch("m1", () => told.push(who)));
-  await expect.poll(() => told, { timeout: 20_000 }).toEqual(["a call", "a stream"]);
+  await expect.poll(() => told).toEqual(["a call", "a stream"]);
   expect(asked).toEqual(["m1"]);
   for (const watch of watches) watch.end();
 });
@@ -23,7 +23,7 @@ test("a master that answers probes is waited for, however long the call takes", 
   const watch = vigil.watch("m1", () => {
     told = true;
   });
-  await expect.poll(() => answers, { timeout: 20_000 }).toBe(2);
+  await expect.poll(() => answers).toBe(2);
   expect(told).toBe(false);
   watch.end();
 });

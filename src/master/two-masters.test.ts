@@ -60,7 +60,7 @@ test("an upload is answered when a second master has it too, and outlives the fi
     })
     .toBe(true);
   await first.stop();
-  await expect.poll(() => isReady(second), { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => isReady(second)).toBe(true);
   const got = await call(second, "GET", `/v1/payloads/${hash}`);
   expect(Buffer.from(await got.arrayBuffer()).equals(bytes)).toBe(true);
 });

@@ -22,7 +22,7 @@ test("events -f goes on from what it has shown, keeps to its worker, and ends we
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
   const io = fakeIo({ env });
   const ended = runCli(["events", "-f", "--worker", "w3", "--json"], io);
-  await expect.poll(() => asked.length, { timeout: 20_000 }).toBeGreaterThan(1);
+  await expect.poll(() => asked.length).toBeGreaterThan(1);
   io.interrupt();
   expect(await ended).toBe(0);
   const ids = io.text.stdout

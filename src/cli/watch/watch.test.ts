@@ -244,7 +244,7 @@ describe("skein watch", () => {
   test("draws on a terminal, and Ctrl-C leaves it as it was", async () => {
     await using fake = await cluster();
     const { io, ended } = start(fake, "watch", { columns: 80 });
-    await expect.poll(() => io.text.stdout, { timeout: 10_000 }).toContain("batch 2");
+    await expect.poll(() => io.text.stdout).toContain("batch 2");
     io.interrupt();
     expect(await ended).toBe(0);
     expect(io.text.stdout.startsWith("\u001b[?1049h")).toBe(true);
@@ -256,7 +256,7 @@ describe("skein watch", () => {
   test("ends with the key q, as other programs of its kind", async () => {
     await using fake = await cluster();
     const { io, ended } = start(fake, "watch", { columns: 80 });
-    await expect.poll(() => io.text.stdout, { timeout: 10_000 }).toContain("batch 1");
+    await expect.poll(() => io.text.stdout).toContain("batch 1");
     io.press("x");
     io.press("q");
     expect(await ended).toBe(0);
@@ -265,7 +265,7 @@ describe("skein watch", () => {
   test("has no colours with NO_COLOR, and plain characters with --ascii", async () => {
     await using fake = await cluster();
     const { io, ended } = start(fake, "watch --ascii", { columns: 80, env: { NO_COLOR: "1" } });
-    await expect.poll(() => io.text.stdout, { timeout: 10_000 }).toContain("WORKERS");
+    await expect.poll(() => io.text.stdout).toContain("WORKERS");
     io.interrupt();
     await ended;
     expect(io.text.stdout).toBe(plainText(io.text.stdout));
@@ -275,7 +275,7 @@ describe("skein watch", () => {
   test("prints into a pipe a line for every change, and none where nothing changed", async () => {
     await using fake = await cluster();
     const { io, ended } = start(fake, "watch");
-    await expect.poll(() => io.text.stdout, { timeout: 20_000 }).toContain("assigned 2");
+    await expect.poll(() => io.text.stdout).toContain("assigned 2");
     io.interrupt();
     expect(await ended).toBe(0);
     expect(io.text).toMatchInlineSnapshot(`
@@ -291,7 +291,7 @@ describe("skein watch", () => {
   test("prints with --json a document a line", async () => {
     await using fake = await cluster();
     const { io, ended } = start(fake, "watch --json", { columns: 80 });
-    await expect.poll(() => io.text.stdout, { timeout: 20_000 }).toContain('"assigned":2');
+    await expect.poll(() => io.text.stdout).toContain('"assigned":2');
     io.interrupt();
     expect(await ended).toBe(0);
     const lines = io.text.stdout
@@ -320,14 +320,14 @@ describe("skein watch", () => {
         ill ? problem("stalled", "It waits.") : fakeOverview({ index: 5 }),
     });
     const second = start(other, "watch", { columns: 80 });
-    await expect.poll(() => second.io.text.stdout, { timeout: 10_000 }).toContain("batch 5");
+    await expect.poll(() => second.io.text.stdout).toContain("batch 5");
     ill = true;
     await expect
-      .poll(() => second.io.text.stdout, { timeout: 20_000 })
+      .poll(() => second.io.text.stdout)
       .toMatch(/No master answers: what is shown is .* old\./);
     ill = false;
     const lastFrame = () => second.io.text.stdout.split("\u001b[H").at(-1);
-    await expect.poll(lastFrame, { timeout: 20_000 }).not.toContain("No master answers");
+    await expect.poll(lastFrame).not.toContain("No master answers");
     expect(lastFrame()).toContain("Healthy");
     second.io.interrupt();
     expect(await second.ended).toBe(0);

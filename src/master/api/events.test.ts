@@ -192,7 +192,7 @@ describe("the stream of the timeline", () => {
 
   test("tells each second who leads and how old its news are", async () => {
     const seen = follow();
-    await expect.poll(() => only(seen, "tick").length, { timeout: 5_000 }).toBeGreaterThan(1);
+    await expect.poll(() => only(seen, "tick").length).toBeGreaterThan(1);
     expect(only(seen, "tick").at(-1)?.data).toMatchObject({
       master: "m1",
       leader: "m1",
@@ -322,7 +322,7 @@ describe("readers", () => {
       hub.batch([]);
       if (n % 20 === 0) await settled();
     }
-    await expect.poll(() => rowsIn(seen).length, { timeout: 10_000 }).toBe(400);
+    await expect.poll(() => rowsIn(seen).length).toBe(400);
     expect(rowsIn(seen).map(({ text }) => text)).toEqual(texts);
     const late: string[] = [];
     for await (const { event, data } of messagesOf(slow)) {

@@ -206,14 +206,13 @@ describe("a read", () => {
     let arrived = 0;
     const arrives = () => arrived++;
     world.api.server.on("request", arrives);
-    const patient = { timeout: 10_000 };
     const all: Promise<number>[] = [];
     try {
       const ask = () => world.get("/v1/status?strong=true").then(({ status }) => status);
       all.push(ask());
-      await expect.poll(() => asked, patient).toBeGreaterThan(0);
+      await expect.poll(() => asked).toBeGreaterThan(0);
       for (let i = 0; i < 20; i++) all.push(ask());
-      await expect.poll(() => arrived, patient).toBeGreaterThanOrEqual(21);
+      await expect.poll(() => arrived).toBeGreaterThanOrEqual(21);
       await settled(50);
       // All reads should be waiting by now. A slower one costs one more call.
       holds = false;

@@ -50,7 +50,7 @@ async function snapshot(): Promise<void> {
     keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
     return logged.slice(before);
   };
-  await expect.poll(makeOne, { timeout: 10_000 }).toContain("snapshot taken");
+  await expect.poll(makeOne).toContain("snapshot taken");
 }
 
 function fill(share: number): void {
@@ -155,7 +155,7 @@ test("a leader that has no snapshot past the trim, nor anybody who has, makes on
   const { index } = await journal.head();
   const bytes = new Uint8Array(1);
   keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
-  await expect.poll(() => keeper.newest, { timeout: 10_000 }).toBeGreaterThanOrEqual(index);
+  await expect.poll(() => keeper.newest).toBeGreaterThanOrEqual(index);
   const state = await keeper.load(keeper.newest);
   expect(state?.jobs.size).toBe(world.master.loop.peek(({ jobs }) => jobs.size));
   // The journal's digests confirm that the state can be rebuilt from that snapshot.
