@@ -2,17 +2,17 @@
 
 import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
 import { Events } from "./screens/events.tsx";
-import { Job } from "./screens/job.tsx";
-import { jobTabs } from "./screens/job-tabs.ts";
-import type { JobTab } from "./screens/job-tabs.ts";
-import { Jobs } from "./screens/jobs.tsx";
+import { Job } from "./screens/job/job.tsx";
+import { jobTabs } from "./screens/job/job-tabs.ts";
+import type { JobTab } from "./screens/job/job-tabs.ts";
+import { Jobs } from "./screens/jobs/jobs.tsx";
 import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Queues } from "./screens/queues.tsx";
-import { Task } from "./screens/task.tsx";
-import { Worker } from "./screens/worker.tsx";
-import { Workers } from "./screens/workers.tsx";
+import { Task } from "./screens/task/task.tsx";
+import { Worker } from "./screens/workers/worker.tsx";
+import { Workers } from "./screens/workers/workers.tsx";
 import { Shell } from "./shell/shell.tsx";
 
 const filterOf = (search: Record<string, unknown>): { filter?: string } =>

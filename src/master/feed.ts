@@ -8,7 +8,7 @@ import { endReasons } from "../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "./archive/archive.ts";
 import { noteWords } from "./archive/timeline-words.ts";
 import type { Hub } from "./hub.ts";
-import { bareJobView } from "./api/views.ts";
+import { bareJobView } from "./api/jobs/view.ts";
 
 export interface FedBatch {
   readonly index: number;

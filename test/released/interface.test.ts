@@ -5,7 +5,7 @@ import { Cli } from "../../src/cli/cli.ts";
 import { exitCodes } from "../../src/cli/exit-codes.ts";
 import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 import { wholeProgram } from "../../src/cli/program.ts";
-import { openApi } from "../../src/master/api/openapi.ts";
+import { openApi } from "../../src/master/api/http/openapi.ts";
 import { errorKinds } from "../../src/protocol/errors.ts";
 import { commandLines, routeLines } from "./interface.ts";
 

@@ -3,7 +3,7 @@
 
 import { silentLog } from "../../src/lib/log.ts";
 import type { Log } from "../../src/lib/log.ts";
-import { ClientWatch } from "../../src/master/api/client-watch.ts";
+import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import { Absences } from "../../src/master/leading/absences.ts";
 import { Disputes } from "../../src/master/leading/disputes.ts";
 import { handOverIfCutOff } from "../../src/master/leading/cut-off.ts";

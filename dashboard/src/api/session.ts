@@ -1,5 +1,5 @@
 // The browser's session: a cookie that scripts cannot read, and a page key that only this origin can read.
-// See src/master/api/login.ts.
+// See src/master/api/http/login.ts.
 
 const keyName = "skein-page-key";
 

@@ -6,7 +6,7 @@ import { filterOption, toggled, valuesOf } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";
 import { usePages } from "../api/pages.ts";
 import { useEvents } from "../api/queries.ts";
-import { useCli } from "../shell/cli.tsx";
+import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime, shortId } from "../ui/format.ts";
 import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
 import { Table } from "../ui/table.tsx";

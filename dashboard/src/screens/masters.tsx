@@ -5,7 +5,7 @@ import { useState } from "react";
 import type { MasterView } from "../../../src/client/index.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
-import { useCli } from "../shell/cli.tsx";
+import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../ui/format.ts";
 import { Ago, Card, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";

@@ -5,12 +5,12 @@ import { useState } from "react";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
-import { useCli } from "../shell/cli.tsx";
+import { useCli } from "../ui/cli.tsx";
 import { count, duration, percent, rate, shortId } from "../ui/format.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { StateBar } from "../ui/states.tsx";
-import { HeatMap } from "./heat-map.tsx";
+import { HeatMap } from "./workers/heat-map.tsx";
 
 export function Overview() {
   const overview = useOverview();

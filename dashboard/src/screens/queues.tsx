@@ -7,7 +7,7 @@ import type { QueueView } from "../../../src/client/index.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { client } from "../api/client.ts";
 import { useQueues } from "../api/queries.ts";
-import { useCli } from "../shell/cli.tsx";
+import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { count, wholePercents } from "../ui/format.ts";
 import { Command, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";

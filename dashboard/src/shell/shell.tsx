@@ -13,7 +13,7 @@ import { duration } from "../ui/format.ts";
 import { Icon } from "../ui/icons.tsx";
 import type { IconName } from "../ui/icons.tsx";
 import { useNow } from "../ui/parts.tsx";
-import { CliDialog, CliProvider } from "./cli.tsx";
+import { CliDialog, CliProvider } from "../ui/cli.tsx";
 import { HelpDialog } from "./help.tsx";
 import { keysAreOn, turnKeys, useKeys } from "./keys.ts";
 import { SearchDialog } from "./search.tsx";

@@ -9,7 +9,7 @@ import { WebSocket } from "ws";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { peerPath } from "../../protocol/routes.ts";
-import { createDoor } from "../api/door.ts";
+import { createDoor } from "../api/http/door.ts";
 import { peerDial } from "./peer-link.ts";
 import type { DialEnd, PeersPorts } from "./peer-ports.ts";
 import { servePeers } from "./peer-server.ts";

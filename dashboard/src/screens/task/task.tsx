@@ -1,0 +1,267 @@
+// The screen of one task: its state, error, attempts, explanation, input, result and output.
+
+import { Link, useParams } from "@tanstack/react-router";
+import { useState } from "react";
+import type { TaskDetailView, WhyView } from "../../../../src/client/index.ts";
+import { masterNow } from "../../api/clock.ts";
+import { useLiveJob } from "../../api/live.ts";
+import { useJob, useTask, useWhy } from "../../api/queries.ts";
+import { useCli } from "../../ui/cli.tsx";
+import { clockTime, count, duration, exactTime, shortId } from "../../ui/format.ts";
+import { LogView } from "../../ui/log-view.tsx";
+import { Card, Command, Copy, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { lookOf, State } from "../../ui/states.tsx";
+import { saysMore, Why } from "./task-why.tsx";
+
+type Attempt = TaskDetailView["attempts"][number];
+
+/** The key resets the selected attempt when the user moves to another task. */
+export function Task() {
+  const { job, task } = useParams({ from: "/jobs/$job/$task" });
+  return <TaskPage key={`${job}/${task}`} job={job} text={task} />;
+}
+
+function TaskPage({ job, text }: { readonly job: string; readonly text: string }) {
+  const number = Number(text);
+  const task = useTask(job, number);
+  const why = useWhy(job, number);
+  useLiveJob(task.data?.job);
+  const [chosen, setChosen] = useState<number>();
+  const id = `${job}/${text}`;
+  useCli([
+    { does: "This task", command: `skein task get ${id}` },
+    { does: "Why it is where it is", command: `skein why ${id}` },
+    { does: "What it printed", command: `skein logs ${id}` },
+    { does: "Cancel it alone", command: `skein task cancel ${id}` },
+  ]);
+  if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
+  if (!task.data) return <Loading what={`task ${id}`} />;
+  const { data } = task;
+  const attempt = data.attempts.find((one) => one.attempt === chosen) ?? data.attempts.at(-1);
+  const error = data.error ?? attempt?.error;
+  return (
+    <div className="page">
+      <Head job={job} task={data} why={why.data} />
+      {error === undefined || error === null ? null : <ErrorCard error={error} task={data} />}
+      {data.attempts.length === 0 ? null : (
+        <Card
+          title="Attempts"
+          wide
+          note={data.attempts.length > 1 ? "choose one to see its output" : undefined}
+        >
+          <Attempts attempts={data.attempts} chosen={attempt?.attempt} onChoose={setChosen} />
+        </Card>
+      )}
+      <div className="columns">
+        {saysMore(why.data) ? (
+          <Card title="Why">
+            <Why why={why.data} />
+          </Card>
+        ) : null}
+        <Card title="Input and result">
+          <Values task={data} />
+        </Card>
+      </div>
+      {attempt ? (
+        <Card title="Output" wide>
+          <LogView
+            job={job}
+            task={number}
+            attempt={attempt.attempt}
+            isLive={attempt.state === "running" || attempt.state === "assigned"}
+          />
+        </Card>
+      ) : null}
+      <Card title="Do it again here" wide>
+        <p className="dim">
+          Its input as the task got it, and all there is to know, for a terminal:
+        </p>
+        <Command text={`skein task get ${id} --json`} />
+      </Card>
+    </div>
+  );
+}
+
+function Head(props: {
+  readonly job: string;
+  readonly task: TaskDetailView;
+  readonly why: WhyView | undefined;
+}) {
+  const { job, task, why } = props;
+  const view = useJob(job).data;
+  const { progress } = task;
+  return (
+    <header className="job-head">
+      <p className="crumbs">
+        <Link to="/jobs">Jobs</Link> <span aria-hidden="true">/</span>{" "}
+        <Link to="/jobs/$job" params={{ job }}>
+          {view ? <Name text={view.task} /> : null} <code>{shortId(job)}</code>
+        </Link>{" "}
+        <span aria-hidden="true">/</span> <code>{task.task}</code>
+        <Copy text={`${job}/${task.task}`} label="Copy the id of this task" />
+        <span className="grow" />
+        <span className="neighbours">
+          {task.task > 0 ? (
+            <Link to="/jobs/$job/$task" params={{ job, task: String(task.task - 1) }}>
+              ← {count(task.task - 1)}
+            </Link>
+          ) : null}
+          {view && task.task < view.tasks - 1 ? (
+            <Link to="/jobs/$job/$task" params={{ job, task: String(task.task + 1) }}>
+              {count(task.task + 1)} →
+            </Link>
+          ) : null}
+        </span>
+      </p>
+      <div className="head-line">
+        <h1>Task {count(task.task)}</h1>
+        <State state={task.state} />
+        {task.worker === null ? null : (
+          <span className="dim">
+            on{" "}
+            <Link to="/workers/$worker" params={{ worker: task.worker }}>
+              <Name text={task.worker} />
+            </Link>
+          </span>
+        )}
+      </div>
+      {why ? <p className="sentence small">{why.verdict}</p> : null}
+      {task.command === undefined ? null : <Command text={task.command} />}
+      {progress === null ? null : (
+        <p className="progress">
+          <progress max={100} value={progress.percent} aria-label="Progress" />{" "}
+          {Math.round(progress.percent)} % <bdi dir="auto">{progress.message ?? ""}</bdi>
+        </p>
+      )}
+    </header>
+  );
+}
+
+/** Draws the attempts to scale on a shared time axis. */
+function Attempts(props: {
+  readonly attempts: readonly Attempt[];
+  readonly chosen: number | undefined;
+  readonly onChoose: (attempt: number) => void;
+}) {
+  const { attempts, chosen, onChoose } = props;
+  const starts = attempts.flatMap(({ started }) => (started === null ? [] : [Date.parse(started)]));
+  const ends = attempts.map(({ ended }) => (ended === null ? masterNow() : Date.parse(ended)));
+  const from = Math.min(...starts, ...ends);
+  const long = Math.max(1, Math.max(...ends) - from);
+  return (
+    <ol className="attempts">
+      {attempts.map((one) => {
+        const start = one.started === null ? from : Date.parse(one.started);
+        const end = one.ended === null ? masterNow() : Date.parse(one.ended);
+        const left = ((start - from) / long) * 100;
+        const ran = one.runMs ?? Math.max(0, end - start);
+        return (
+          <li key={one.attempt} className={one.attempt === chosen ? "chosen" : ""}>
+            <button
+              type="button"
+              aria-pressed={one.attempt === chosen}
+              onClick={() => onChoose(one.attempt)}
+            >
+              {one.attempt}
+            </button>
+            <State state={one.state} />
+            <span className="where">
+              <Name text={one.worker} />
+            </span>
+            <span className="track" aria-hidden="true">
+              <span
+                className={`bg-${lookOf(one.state).tone}`}
+                style={{
+                  left: `${left}%`,
+                  width: `${Math.max(0.6, ((end - start) / long) * 100)}%`,
+                }}
+              />
+            </span>
+            <span className="num when" title={one.started === null ? "" : exactTime(one.started)}>
+              {one.started === null ? "–" : clockTime(one.started)}
+            </span>
+            <span className="num">{duration(ran)}</span>
+            <span className="reason dim">
+              {one.reason ?? ""}
+              {one.charged || one.reason === null || one.state === "succeeded"
+                ? ""
+                : ", not counted"}
+            </span>
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+interface SaidError {
+  readonly name?: string;
+  readonly message?: string;
+  readonly stack?: string;
+  readonly exitCode?: number;
+  readonly signal?: string;
+  readonly tail?: string;
+  readonly cut?: boolean;
+}
+
+function ErrorCard({ error, task }: { readonly error: unknown; readonly task: TaskDetailView }) {
+  const { name, message, stack, exitCode, signal, tail, cut } = error as SaidError;
+  const title = [name, message].filter((part) => part !== undefined && part !== "").join(": ");
+  // Drop the stack's first line if it repeats the title.
+  const calls = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
+  const how =
+    signal !== undefined
+      ? `ended by ${signal}`
+      : exitCode !== undefined
+        ? `exit code ${exitCode}`
+        : (task.reason ?? "");
+  return (
+    <section className="card wide error-card" aria-label="Error">
+      <header>
+        <h2 dir="auto">{title === "" ? how : title}</h2>
+        <span className="note">{how}</span>
+      </header>
+      {calls === undefined ? null : (
+        <pre tabIndex={0} aria-label="Stack">
+          {calls}
+        </pre>
+      )}
+      {tail === undefined || tail === "" ? null : (
+        <>
+          <h3>Its last lines</h3>
+          <pre tabIndex={0} aria-label="Last lines of output" dir="auto">
+            {tail}
+          </pre>
+        </>
+      )}
+      {cut ? <p className="note partial">The error was longer than the cluster keeps.</p> : null}
+    </section>
+  );
+}
+
+function Values({ task }: { readonly task: TaskDetailView }) {
+  return (
+    <>
+      <Value name="Input" value={task.input} />
+      <Value name="Result" value={task.result} />
+    </>
+  );
+}
+
+function Value({ name, value }: { readonly name: string; readonly value: unknown }) {
+  const text = value === undefined ? "" : JSON.stringify(value, null, 2);
+  return (
+    <>
+      <h3>
+        {name} {text === "" ? null : <Copy text={text} label={`Copy the ${name.toLowerCase()}`} />}
+      </h3>
+      {text === "" ? (
+        <p className="dim">None.</p>
+      ) : (
+        <pre tabIndex={0} aria-label={name} dir="auto">
+          {text}
+        </pre>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,122 @@
+// The overview reports anything that keeps work from running, and does not call such a cluster healthy.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import type { WorkerLoad } from "../../../protocol/messages.ts";
+import { overviewSchema } from "../../../protocol/picture-views.ts";
+import { whySchema, workerSchema } from "../../../protocol/views.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+
+let world: ApiWorld;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+});
+afterEach(async () => {
+  await world[Symbol.asyncDispose]();
+});
+
+const overview = async () => overviewSchema.parse((await world.get("/v1/overview")).json);
+const verdict = async () => (await world.get("/v1/status")).json["verdict"];
+const why = async (job: string, task = 0) =>
+  whySchema.parse((await world.get(`/v1/jobs/${job}/tasks/${task}/why`)).json);
+
+const load: WorkerLoad = {
+  slots: 1,
+  slotsBusy: 0,
+  spoolBytes: 0,
+  memoryFreeMiB: 1_000,
+  diskFreeBytes: 10 ** 9,
+};
+const life = "aaaaaaaaaaaaaaaa";
+function says(worker: number, more: Partial<WorkerLoad> = {}): void {
+  const { loop, sessions } = world.master;
+  if (sessions.conditions.take(worker, life, { ...load, ...more })) loop.poke();
+}
+const needs = (amounts: Record<string, number>) => ({ needs: { amounts } });
+
+test("tasks that no worker can ever run are named, with the words of why and a link", async () => {
+  await world.register("w1");
+  const one = await world.submit([1], {}, needs({ gpus: 1_000 }));
+  const two = await world.submit([1, 2], {}, { ...needs({ gpus: 1_000 }), queue: "other" });
+  const fits = await world.submit([1]);
+  const said = "No worker can ever run it as things are. w1: no gpus (1 needed).";
+  const text = `3 tasks of job ${one.slice(0, 8)} (echo) and 1 more cannot start: ${said}`;
+  expect(await verdict()).toBe(text);
+  const { level, attention } = await overview();
+  expect(level).toBe("bad");
+  const hint = `skein why ${one.slice(0, 8)}`;
+  expect(attention).toEqual([{ level: "bad", text, hint, link: `/jobs/${one}` }]);
+  expect(await why(two)).toMatchObject({ stuck: true, verdict: said });
+  expect(await why(fits)).toMatchObject({ stuck: false });
+});
+
+test("tasks that wait for others to end are no trouble", async () => {
+  await world.register("w1", { cpu: 1_000 });
+  const job = await world.submit([1, 2, 3]);
+  await expect.poll(async () => (await why(job, 2)).state).toBe("ready");
+  expect(await why(job, 2)).toMatchObject({ stuck: false });
+  expect(await verdict()).toMatch(/^Healthy: 1 worker, 1 task running, 2 waiting/);
+});
+
+test("a worker that can start nothing is given nothing, and says why wherever it is shown", async () => {
+  const worker = await world.register("w1");
+  says(worker, { ailing: "its disk is full" });
+  const job = await world.submit([1]);
+  const { verdict: said, stuck } = await why(job);
+  expect(said).toBe("No worker takes it now. w1: it can start nothing now: its disk is full.");
+  expect(stuck).toBe(true);
+  expect(await verdict()).toMatch(
+    /^Worker w1 can start nothing now: its disk is full\. 1 task of /,
+  );
+  const view = workerSchema.parse((await world.get("/v1/workers/w1")).json);
+  expect(view.fault).toBe("can start nothing now: its disk is full");
+  says(worker);
+  await expect.poll(() => world.assigned(worker, job).length).toBe(1);
+  expect(await verdict()).toBe("Healthy: 1 worker, 1 task running.");
+});
+
+test("a sound worker gets what an ailing one cannot start", async () => {
+  says(await world.register("w1"), { ailing: "its disk is full" });
+  const sound = await world.register("w2");
+  const job = await world.submit([1, 2]);
+  await expect.poll(() => world.assigned(sound, job).length).toBe(2);
+});
+
+test("what an earlier life of a worker said is not held against the next one", async () => {
+  const worker = await world.register("w1");
+  const { sessions, loop } = world.master;
+  sessions.conditions.take(worker, "bbbbbbbbbbbbbbbb", { ...load, ailing: "its disk is full" });
+  expect(loop.peek((state) => sessions.conditions.ailing(state).size)).toBe(0);
+});
+
+test("a task that ran and whose result cannot be stored says so", async () => {
+  const worker = await world.register("w1");
+  const job = await world.submit([1]);
+  await expect.poll(() => world.assigned(worker, job).length).toBe(1);
+  const number = world.master.loop.peek((state) => state.jobNumbers.get(job) ?? 0);
+  const reason = "the master's disk has no room for its 400 MB";
+  says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason }] });
+  const name = `${job.slice(0, 8)}/0`;
+  expect(await verdict()).toBe(`Task ${name} (echo) ran, and its result waits: ${reason}.`);
+  expect((await why(job)).verdict).toBe(
+    `It ran on worker w1, and its result waits there: ${reason}.`,
+  );
+  await world.report(worker, job, [{ task: 0 }]);
+  says(worker);
+  expect(await verdict()).toMatch(/^Healthy/);
+});
+
+test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {
+  await world.register("w1");
+  await world.post("/v1/workers/w1/cordon");
+  expect(await verdict()).toBe("No worker takes work: w1 takes nothing new.");
+  const job = await world.submit([1]);
+  expect(await verdict()).toBe("No worker takes work: w1 takes nothing new, and 1 task waits.");
+  expect((await why(job)).stuck).toBe(true);
+  await world.post("/v1/workers/w1/drain", { deadlineMs: 0, exit: false, undo: true });
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
+  const paused = await world.submit([1]);
+  expect((await why(paused)).stuck).toBe(true);
+  expect(await verdict()).toContain('Queue "default" is paused, and 1 task waits in it.');
+  world.usage.share = 0.95;
+  expect(await verdict()).toContain("95 % full: submits are refused, and nothing is started");
+});

@@ -1,0 +1,21 @@
+// GET /metrics, for Prometheus. It has its own format, so it is not in the route table or the OpenAPI
+// document. Like all cluster data, it needs the token (bearer_token_file).
+
+import type { FastifyInstance } from "fastify";
+import { Registry } from "../../metrics/registry.ts";
+import { addStateGauges } from "../../metrics/state-gauges.ts";
+import type { ApiContext } from "../http/handler.ts";
+
+export function bindMetrics(app: FastifyInstance, { master }: ApiContext): void {
+  const { metrics } = master;
+  addStateGauges(metrics, master);
+  app.addHook("onResponse", (request, reply, done) => {
+    const { url = "none" } = request.routeOptions;
+    metrics.answered(url, request.method, reply.statusCode, reply.elapsedTime / 1_000);
+    done();
+  });
+  app.get("/metrics", async (_request, reply) => {
+    reply.header("content-type", Registry.contentType);
+    return metrics.registry.text();
+  });
+}

@@ -1,0 +1,156 @@
+// GET /v1/overview and /v1/series: the data for the dashboard's first screen.
+
+import { shownState } from "../../../core/commands/worker.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { unended } from "../../../core/commands/end-job.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
+import type { Master } from "../../context.ts";
+import { look } from "../../context.ts";
+import { cpus, oldestWait } from "../../series.ts";
+import { commandOf, countsOf, iso } from "../jobs/view.ts";
+import { JsonText } from "../http/handler.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { inQueues, problemsOf } from "./attention.ts";
+import { jobCounts, verdictOf } from "./status.ts";
+
+const sharedMs = 500;
+const workersMax = 1_000;
+const runningMax = 20;
+const failingMax = 5;
+/** The number of newest jobs that are scanned. Older running jobs are found through their workers. */
+const jobsLooked = 10_000;
+
+interface Made {
+  readonly view: OverviewView;
+  readonly text: JsonText;
+}
+
+/** Caches the overview for half a second, so a thousand viewers cost the same as one. */
+export class Overview {
+  readonly #master: Master;
+  readonly #clock: Clock;
+  #made: Promise<Made> | undefined;
+  #at = 0;
+
+  constructor(master: Master, clock: Clock) {
+    this.#master = master;
+    this.#clock = clock;
+  }
+
+  async text(): Promise<JsonText> {
+    return (await this.#make()).text;
+  }
+
+  /** The overview without its lists, for the event stream. */
+  async brief(): Promise<OverviewBrief> {
+    const { workers, running: _r, failing: _f, attention: _a, ...rest } = (await this.#make()).view;
+    return { ...rest, workers: { total: workers.total } };
+  }
+
+  #make(): Promise<Made> {
+    const now = this.#clock.now();
+    if (this.#made && now - this.#at < sharedMs) return this.#made;
+    this.#at = now;
+    const wall = this.#clock.wall();
+    const made = look(this.#master, (state, time) => seen(this.#master, state, time, wall)).then(
+      (view) => ({ view, text: new JsonText(JSON.stringify(view)) }),
+    );
+    this.#made = made;
+    // Do not cache a failure.
+    made.catch(() => (this.#made = undefined));
+    return made;
+  }
+}
+
+export function overview(context: ApiContext): Promise<JsonText> {
+  return context.overview();
+}
+
+export async function series({ master }: ApiContext, call: Call<"series">): Promise<SeriesView> {
+  return master.series.view(call.query.span);
+}
+
+function seen(master: Master, state: State, time: number, wall: number): OverviewView {
+  const attention = problemsOf(master, state, time);
+  const worst = attention.some(({ level }) => level === "bad") ? "bad" : "warn";
+  const { running, failing } = jobsOf(state, wall);
+  return {
+    verdict: verdictOf(master, state, time),
+    level: attention.length === 0 ? "ok" : worst,
+    index: state.index,
+    term: state.term,
+    master: master.identity.id,
+    rates: master.series.rates(),
+    tasks: inQueues(state),
+    jobs: jobCounts(state),
+    cpu: { used: cpus(state, "used"), total: cpus(state, "total") },
+    oldestWaitMs: oldestWait(state, time),
+    workers: workersOf(state),
+    running,
+    failing,
+    attention,
+  };
+}
+
+function workersOf(state: State): OverviewView["workers"] {
+  const all = [...state.workers.values()].filter((worker) => worker.state !== "gone");
+  const items = all.slice(0, workersMax).map((worker) => ({
+    id: worker.info.id,
+    state: shownState(worker),
+    used: (worker.used.get("cpu") ?? 0) / 1_000,
+    total: (worker.total.get("cpu") ?? 0) / 1_000,
+    running: worker.activeCount,
+  }));
+  return { total: all.length, items };
+}
+
+/** Finds the running jobs, and the newest jobs with failed tasks. */
+function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "failing"> {
+  const newest = newestJobs(state);
+  const onWorkers = [...state.workers.values()].flatMap(({ active }) =>
+    [...active.keys()].flatMap((number) => state.jobs.get(number) ?? []),
+  );
+  const running = [...new Set([...newest, ...onWorkers])]
+    .filter(({ ended, startedWall }) => ended === "" && startedWall !== 0)
+    .sort((a, b) => b.number - a.number);
+  const failing = newest.filter(({ tasks }) => failedIn(tasks) > 0);
+  return {
+    running: running.slice(0, runningMax).map((job) => ({
+      id: job.id,
+      task: job.spec.task,
+      ...commandOf(job.spec.code),
+      queue: job.spec.queue,
+      tasks: job.tasks.count,
+      counts: countsOf(job),
+      started: iso(job.startedWall),
+      etaMs: etaOf(job, wall),
+    })),
+    failing: failing.slice(0, failingMax).map(({ id, spec, tasks }) => {
+      return { id, task: spec.task, failed: failedIn(tasks), tasks: tasks.count };
+    }),
+  };
+}
+
+function newestJobs(state: State): Job[] {
+  const found: Job[] = [];
+  const last = Math.max(0, state.nextJob - 1 - jobsLooked);
+  for (let number = state.nextJob - 1; number > last; number--) {
+    const job = state.jobs.get(number);
+    if (job) found.push(job);
+  }
+  return found;
+}
+
+function failedIn({ counts }: Job["tasks"]): number {
+  return counts[taskState.failed] ?? 0;
+}
+
+/** Extrapolates from the job's rate so far. An open job has no estimate, because its size is unknown. */
+function etaOf(job: Job, wall: number): number | null {
+  const rest = unended(job);
+  const done = job.tasks.count - rest;
+  if (job.open || done === 0) return null;
+  return Math.round(((wall - job.startedWall) * rest) / done);
+}

@@ -1,0 +1,131 @@
+// GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
+
+import { lasting } from "../../../core/explain/forecast.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import type { TaskCounts } from "../../../protocol/model.ts";
+import { protocolVersion } from "../../../protocol/messages.ts";
+import type { MasterView, StatusView } from "../../../protocol/views.ts";
+import type { Master } from "../../context.ts";
+import { look } from "../../context.ts";
+import { freshLeader } from "../../leading/not-leading.ts";
+import { cpus, oldestWait } from "../../series.ts";
+import { countsOf } from "../jobs/view.ts";
+import { inQueues, problemsOf } from "./attention.ts";
+import type { Answer, ApiContext } from "../http/handler.ts";
+import { mastersIn } from "./masters.ts";
+import { survives } from "./survives.ts";
+
+export async function version({ master }: ApiContext): Promise<Answer<"version">> {
+  return { version: master.version, protocol: protocolVersion, node: process.version };
+}
+
+export async function status({ master }: ApiContext): Promise<StatusView> {
+  return look(master, (state, time) => statusView(master, state, time));
+}
+
+function statusView(master: Master, state: State, time: number): StatusView {
+  const { identity, journal, loop, archive } = master;
+  const workers = [...state.workers.values()];
+  const tasks = countTasks(state);
+  return {
+    verdict: verdictOf(master, state, time),
+    journal: {
+      id: journal.journalId,
+      engine: journal.engine,
+      index: state.index,
+      trimmed: Math.max(0, state.trimIndex - 1),
+      bytes: master.usage().journalBytes,
+    },
+    master: {
+      id: identity.id,
+      incarnation: identity.incarnation,
+      version: master.version,
+      node: process.version,
+      pid: process.pid,
+      leads: loop.leads,
+      term: state.term,
+      address: identity.addresses[0] ?? "",
+      since: new Date(master.startedWall).toISOString(),
+    },
+    leader: leaderView(master, state),
+    masters: othersOf(master, state),
+    survives: survives(master),
+    workers: {
+      active: countIn(workers, "active"),
+      suspect: countIn(workers, "suspect"),
+      draining: countIn(workers, "draining") + countIn(workers, "drained"),
+      lost: countIn(workers, "lost"),
+    },
+    slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
+    jobs: jobCounts(state),
+    tasks,
+    stateBytes: state.bytes,
+    snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
+    archive: { watermark: archive.watermark },
+  };
+}
+
+function leaderView(master: Master, { leader }: State): StatusView["leader"] {
+  if (!leader || !(master.loop.leads || freshLeader(master))) return null;
+  const { id, term, addresses, electedWall } = leader;
+  return { id, term, address: addresses[0] ?? "", since: new Date(electedWall).toISOString() };
+}
+
+function othersOf(master: Master, state: State): StatusView["masters"] {
+  const others = mastersIn(master, state).filter(({ id }) => id !== master.identity.id);
+  const idsOf = (word: MasterView["state"]) =>
+    others.filter((one) => one.state === word).map(({ id }) => id);
+  return { standingBy: idsOf("standing by"), away: idsOf("away"), unknown: idsOf("unknown") };
+}
+
+function countIn(workers: readonly Worker[], state: Worker["state"]): number {
+  return workers.filter((worker) => worker.state === state).length;
+}
+
+export function jobCounts(state: State): StatusView["jobs"] {
+  const unfinished = state.jobs.size - state.finished.size;
+  return { unfinished, finished: state.totals.submitted - unfinished };
+}
+
+/** Counts the tasks of all jobs ever submitted: ended tasks from the totals, the rest from unfinished jobs. */
+function countTasks(state: State): TaskCounts {
+  const { succeeded, failed, cancelled } = state.totals;
+  const sum = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded, failed, cancelled };
+  for (const job of state.jobs.values()) {
+    if (job.ended !== "") continue;
+    const counts = countsOf(job);
+    sum.waiting += counts.waiting;
+    sum.ready += counts.ready;
+    sum.backoff += counts.backoff;
+    sum.assigned += counts.assigned;
+  }
+  return sum;
+}
+
+// ── the verdict ──────────────────────────────────────────────────────────────────────────
+
+export function verdictOf(master: Master, state: State, time: number): string {
+  const problems = problemsOf(master, state, time).map(({ text }) => text);
+  return problems.length > 0 ? problems.join(" ") : healthy(state, time);
+}
+
+function healthy(state: State, time: number): string {
+  const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
+  const running = workers.reduce((sum, { activeCount }) => sum + activeCount, 0);
+  const { waiting } = inQueues(state);
+  const waited = oldestWait(state, time);
+  if (workers.length === 0) {
+    return `Healthy: no worker ${state.workers.size === 0 ? "has joined yet" : "takes work now"}.`;
+  }
+  const parts = [
+    workersText(workers.length),
+    `${running === 1 ? "1 task" : `${running} tasks`} running`,
+  ];
+  if (waiting > 0) parts.push(`${waiting} waiting`);
+  if (state.classes.size > 0) parts.push(`oldest wait ${lasting(waited)}`);
+  return `Healthy: ${parts.join(", ")}.`;
+}
+
+function workersText(count: number): string {
+  return count === 1 ? "1 worker" : `${count} workers`;
+}

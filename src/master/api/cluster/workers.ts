@@ -1,0 +1,112 @@
+// The routes under /v1/workers: list workers, and show, drain, cordon or remove one.
+
+import { isAway, shownState } from "../../../core/commands/worker.ts";
+import { tasksOn } from "../../../core/on-worker.ts";
+import type { State, Worker } from "../../../core/state.ts";
+import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
+import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
+import type { Master } from "../../context.ts";
+import { ask, look } from "../../context.ts";
+import { iso, workerView } from "../jobs/view.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { pageOf, readListing } from "../http/list-query.ts";
+import { noSuchWorker } from "../tasks/view.ts";
+
+export async function workers(
+  { master, clock }: ApiContext,
+  { query }: Call<"workers">,
+): Promise<Answer<"workers">> {
+  const scope = { resource: "workers", wall: clock.wall(), place: /^\d{1,15}$/ } as const;
+  const listing = readListing(query, scope);
+  return look(master, (state) => {
+    const fitting = [...state.workers.values()]
+      .filter((worker) => holds(listing.terms, (field) => valueOf(worker, field)))
+      .sort((a, b) => a.number - b.number);
+    return pageOf(fitting, listing, {
+      isAfter: ({ number }, place) => number > Number(place),
+      placeOf: ({ number }) => String(number),
+      view: (worker) => viewOf(master, state, worker),
+    });
+  });
+}
+
+function viewOf({ sessions, workerEnds }: Master, state: State, worker: Worker): WorkerView {
+  const { number } = worker;
+  const connected = sessions.isConnected(state, number);
+  const hour = workerEnds.of(number);
+  const ails = sessions.conditions.ailing(state).get(number);
+  const fault = ails === undefined ? hour.fault : `can start nothing now: ${ails}`;
+  return workerView(worker, { connected, ...hour, fault });
+}
+
+function valueOf(worker: Worker, field: string): string | undefined {
+  const { labels, pool } = worker.info;
+  if (field.startsWith(labelPrefix)) return labelOf(labels, field);
+  return { state: shownState(worker), pool }[field];
+}
+
+export async function worker(
+  { master }: ApiContext,
+  { params }: Call<"worker">,
+): Promise<WorkerDetailView> {
+  return look(master, (state) => {
+    const found = state.workers.get(state.workerNumbers.get(params.worker) ?? 0);
+    if (!found) throw noSuchWorker(params.worker);
+    const byJob = new Map<number, number>();
+    for (const { job, count } of tasksOn(state, found)) {
+      byJob.set(job, (byJob.get(job) ?? 0) + count);
+    }
+    return {
+      ...viewOf(master, state, found),
+      changed: iso(found.changedWall),
+      reason: (isAway(found) ? found.lostReason : found.drainReason) || null,
+      exits: found.drainExit,
+      jobs: [...byJob].map(([job, tasks]) => ({ job: state.jobs.get(job)?.id ?? "", tasks })),
+    };
+  });
+}
+
+export async function drainWorker(
+  { master }: ApiContext,
+  { params, body }: Call<"drainWorker">,
+): Promise<WorkerView> {
+  return drain(master, params.worker, body);
+}
+
+/** A cordon is a drain without a deadline, after which the worker keeps running. */
+export async function cordonWorker(
+  { master }: ApiContext,
+  { params, body }: Call<"cordonWorker">,
+): Promise<WorkerView> {
+  return drain(master, params.worker, { ...body, deadlineMs: 0, exit: false });
+}
+
+async function drain(
+  master: Master,
+  id: string,
+  how: Call<"drainWorker">["body"],
+): Promise<WorkerView> {
+  const number = await numberOf(master, id);
+  await ask(master, { kind: "drain", worker: number, ...how });
+  const view = await look(master, (state) => {
+    const found = state.workers.get(number);
+    return found && viewOf(master, state, found);
+  });
+  if (view) return view;
+  throw noSuchWorker(id);
+}
+
+export async function forgetWorker(
+  { master }: ApiContext,
+  { params }: Call<"forgetWorker">,
+): Promise<Answer<"forgetWorker">> {
+  const id = params.worker;
+  await ask(master, { kind: "forgetWorker", worker: await numberOf(master, id) });
+  return { id, done: true };
+}
+
+async function numberOf(master: Master, id: string): Promise<number> {
+  const number = await look(master, (state) => state.workerNumbers.get(id));
+  if (number === undefined) throw noSuchWorker(id);
+  return number;
+}

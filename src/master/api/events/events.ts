@@ -1,0 +1,130 @@
+// GET /v1/events: a page of the timeline, or a stream of the timeline and other topics (docs/events.md).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
+import {
+  formatPosition,
+  parsePosition,
+  positionPattern,
+} from "../../../protocol/outcome-stream.ts";
+import { eventStreamType } from "../../../protocol/routes.ts";
+import { afterIndex } from "../../archive/timeline-order.ts";
+
+import type { BodyStream } from "../http/body-stream.ts";
+import { stream } from "../http/stream-response.ts";
+import { eventView, message, reset, tickOf } from "./messages.ts";
+import { parseTopics } from "./topics.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { readListing } from "../http/list-query.ts";
+import { findJob } from "../jobs/lookup.ts";
+
+export async function events(context: ApiContext, call: Call<"events">): Promise<Answer<"events">> {
+  const { accept = "" } = call.request.headers;
+  return accept.includes(eventStreamType) ? follow(context, call) : list(context, call);
+}
+
+async function list(
+  { master, clock }: ApiContext,
+  { query }: Call<"events">,
+): Promise<Answer<"events">> {
+  const scope = { resource: "events", wall: clock.wall(), place: positionPattern } as const;
+  const { limit, place, terms, next } = readListing(query, scope);
+  const before = place === undefined ? undefined : parsePosition(place);
+  const page = await master.archive.timeline({
+    limit: limit + 1,
+    terms,
+    ...(before && { before }),
+  });
+  const rows = page.rows.slice(0, limit);
+  const last = rows.at(-1);
+  const more = page.rows.length > limit && last;
+  const nextCursor = more ? next(formatPosition(last)) : null;
+  const { floor, total } = page;
+  const partial = !more && floor.index > 0 ? { partial: partialText(floor) } : {};
+  return { items: rows.map(eventView), total, nextCursor, ...partial };
+}
+
+function partialText(floor: Position): string {
+  return `Rows up to batch ${floor.index} are not all here: older ones are pruned in time.`;
+}
+
+async function follow(context: ApiContext, call: Call<"events">): Promise<Answer<"events">> {
+  const { streams } = context;
+  streams.checkRoom();
+  const wanted = await parseTopics(call.query.topics, (ref) => findJob(context, ref));
+  const asked = positionAsked(call);
+  const options = {
+    reply: call.reply,
+    type: eventStreamType,
+    headers: { "cache-control": "no-store", "x-accel-buffering": "no" },
+    whenStopped: "end",
+  } as const;
+  return stream(context, options, async (body) => {
+    body.begin();
+    const at = await startAt(context, call, asked);
+    if (body.over) return;
+    body.push(message("tick", tickOf(context.master), at.from));
+    if (at.why !== undefined) {
+      body.push(reset({ why: at.why, index: context.master.archive.added }, at.from));
+    }
+    // Subscribe before reading the current values, so that no change in between is missed.
+    const leave = streams.add(body, wanted, at.from);
+    try {
+      for (const bytes of await streams.values(wanted)) if (!body.over) body.push(bytes);
+      await ended(body);
+    } finally {
+      leave();
+    }
+  });
+}
+
+function ended(body: BodyStream): Promise<void> {
+  return new Promise((resolve) => body.onStop(resolve));
+}
+
+// ── where to begin ───────────────────────────────────────────────────────────────────────
+
+type Asked = { readonly at: Position | undefined } | { readonly garbage: true };
+
+/** A malformed `after` throws `bad_request`. A malformed Last-Event-ID does not: a browser cannot fix it. */
+function positionAsked({ query, request }: Call<"events">): Asked {
+  const last = request.headers["last-event-id"];
+  if (typeof last === "string" && last !== "") {
+    const at = parsePosition(last);
+    return at ? { at } : { garbage: true };
+  }
+  if (query.after === undefined) return { at: undefined };
+  const at = parsePosition(query.after);
+  if (!at) throw new SkeinError("bad_request", "after: a position is written index.n");
+  return { at };
+}
+
+interface Begin {
+  readonly from: Position;
+  /** Why the stream cannot resume at the requested position. */
+  readonly why?: string;
+}
+
+/** Starts from now if the position cannot be resumed. Pruned rows are detected later, when they are read. */
+async function startAt(
+  { master, reads }: ApiContext,
+  { query }: Call<"events">,
+  asked: Asked,
+): Promise<Begin> {
+  const now = () => afterIndex(master.archive.added);
+  if ("garbage" in asked) return { from: now(), why: "Last-Event-ID is no position." };
+  const { at } = asked;
+  if (at === undefined) return { from: now() };
+  if (query.journal !== undefined && query.journal !== master.journal.journalId) {
+    return { from: now(), why: `The position is of journal ${query.journal}, not of this one.` };
+  }
+  const atLeast = at.n === 0 ? at.index - 1 : at.index;
+  try {
+    if (atLeast > master.archive.added) await reads.ready({ atLeast });
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    const why = `There is no batch ${atLeast} here: this master stands at ${master.archive.added}.`;
+    return { from: now(), why };
+  }
+  return { from: at };
+}

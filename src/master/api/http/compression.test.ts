@@ -1,0 +1,55 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { ApiWorld, settled } from "../api-world.fixture.ts";
+
+let world: ApiWorld;
+beforeAll(async () => {
+  world = await ApiWorld.open();
+});
+afterAll(async () => {
+  await world[Symbol.asyncDispose]();
+});
+
+const large = "/v1/openapi.json";
+const asBrowser = { "accept-encoding": "gzip, deflate, br, zstd" };
+const get = (path: string, headers: Record<string, string>) => world.get(path, { headers });
+
+test("a long answer comes as gzip to who takes it, and says the same", async () => {
+  const plain = await get(large, {});
+  expect(plain.headers["content-encoding"]).toBeUndefined();
+  expect(plain.headers["vary"]).toBe("accept-encoding");
+  const packed = await get(large, asBrowser);
+  expect(packed.headers).toMatchObject({ "content-encoding": "gzip", vary: "accept-encoding" });
+  expect(packed.headers["content-length"]).toBe(String(packed.bytes.length));
+  expect(packed.bytes.length).toBeLessThan(plain.bytes.length / 4);
+  expect(packed.text).toBe(plain.text);
+});
+
+test("nobody gets gzip who refuses it, nor for an answer that fits into a packet", async () => {
+  const refused = await get(large, { "accept-encoding": "gzip;q=0, identity" });
+  expect(refused.headers["content-encoding"]).toBeUndefined();
+  const short = await get("/v1/version", asBrowser);
+  expect([short.headers["content-encoding"], short.headers["vary"]]).toEqual([
+    undefined,
+    "accept-encoding",
+  ]);
+});
+
+test("an ETag is of one coding, and spares the body in that one", async () => {
+  const { etag: plain = "" } = (await get(large, {})).headers;
+  const { etag: packed = "" } = (await get(large, asBrowser)).headers;
+  expect(packed).not.toBe(plain);
+  const again = await get(large, { ...asBrowser, "if-none-match": packed });
+  expect([again.status, again.text, again.headers.etag]).toEqual([304, "", packed]);
+  expect(again.headers["vary"]).toBe("accept-encoding");
+  expect((await get(large, { ...asBrowser, "if-none-match": plain })).status).toBe(200);
+});
+
+test("streams are sent as they come", async () => {
+  const worker = await world.register();
+  const job = await world.submit(Array.from({ length: 4 }, () => "x".repeat(2_000)));
+  await settled();
+  await world.work(worker, job);
+  const outcomes = await get(`/v1/jobs/${job}/outcomes`, asBrowser);
+  expect(outcomes.headers["content-encoding"]).toBeUndefined();
+  expect(outcomes.bytes.length).toBeGreaterThan(8_000);
+});

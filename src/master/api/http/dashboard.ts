@@ -1,0 +1,163 @@
+// Serves the dashboard's files from dist/dashboard. They hold no secrets, so they need no token. The page
+// shows nothing about the cluster without a session (login.ts).
+//
+// - Only built files are served, by exact path. Nothing is decoded, joined or resolved here.
+// - A screen's URL gets index.html. So does a mistyped URL in a browser, and the page reports the mistake.
+//   Every other request goes to the API and needs a token.
+// - Files in /assets/ have a hash in their name and never change. index.html is always revalidated.
+// - The page may connect only to the cluster's masters. It runs no inline script and cannot be framed.
+// - If the build is missing, the response explains how to make it.
+
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { extname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { takesGzip } from "./compression.ts";
+
+const types: Readonly<Record<string, string>> = {
+  ".html": "text/html; charset=utf-8",
+  ".js": "text/javascript; charset=utf-8",
+  ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
+};
+/** The first path segment of each screen's URL. */
+const screens = new Set(["", "login", "jobs", "workers", "queues", "masters", "events"]);
+
+/** The first path segments that belong to the API, the probes and the assets. */
+const notScreens = new Set(["v1", "metrics", "livez", "readyz", "assets"]);
+
+interface File {
+  readonly type: string;
+  readonly bytes: Buffer;
+  readonly packed: Buffer | undefined;
+  readonly etag: string;
+  readonly immutable: boolean;
+}
+
+export interface DashboardOptions {
+  /** The folder of the build. Defaults to dist/dashboard. */
+  readonly dir?: string | undefined;
+  /** Origins of the other masters. */
+  readonly others: () => readonly string[];
+}
+
+export class Dashboard {
+  readonly #dir: string;
+  readonly #others: DashboardOptions["others"];
+  #files: ReadonlyMap<string, File> | undefined;
+
+  constructor({ dir = builtDir(), others }: DashboardOptions) {
+    this.#dir = dir;
+    this.#others = others;
+  }
+
+  /** Returns false, without responding, if the request is not for the dashboard. */
+  serve(request: IncomingMessage, response: ServerResponse): boolean {
+    const { method, url = "" } = request;
+    if (method !== "GET" && method !== "HEAD") return false;
+    const path = url.split(/[?#]/, 1)[0] ?? "";
+    const step = path.split("/", 2)[1] ?? "";
+    const files = this.#read();
+    const isStray =
+      request.headers["sec-fetch-mode"] === "navigate" && !notScreens.has(step) && !files.has(path);
+    const isScreen = screens.has(step) || isStray;
+    const file = files.get(isScreen ? "/index.html" : path);
+    if (!file && !isScreen) return false;
+    response.setHeader("content-security-policy", this.#policy());
+    for (const [name, value] of Object.entries(fixedHeaders)) response.setHeader(name, value);
+    if (file) send(file, request, response);
+    else sayMissing(method, response);
+    return true;
+  }
+
+  /** Caches the build once it exists. */
+  #read(): ReadonlyMap<string, File> {
+    if (!this.#files?.size) this.#files = readBuild(this.#dir);
+    return this.#files;
+  }
+
+  #policy(): string {
+    return [
+      "default-src 'none'",
+      "script-src 'self'",
+      "style-src 'self'",
+      "img-src 'self' data:",
+      ["connect-src 'self'", ...this.#others()].join(" "),
+      "base-uri 'none'",
+      "form-action 'none'",
+      "frame-ancestors 'none'",
+      "require-trusted-types-for 'script'",
+    ].join("; ");
+  }
+}
+
+const fixedHeaders = {
+  "x-content-type-options": "nosniff",
+  "x-frame-options": "DENY",
+  "referrer-policy": "no-referrer",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+};
+
+function send(file: File, { method, headers }: IncomingMessage, response: ServerResponse): void {
+  const { type, etag, immutable, packed } = file;
+  const bytes = (takesGzip(headers) && packed) || file.bytes;
+  response.setHeader(
+    "cache-control",
+    immutable ? "public, max-age=31536000, immutable" : "no-cache",
+  );
+  response.appendHeader("vary", "accept-encoding");
+  response.setHeader("etag", etag);
+  if (headers["if-none-match"] === etag) {
+    response.writeHead(304).end();
+    return;
+  }
+  response.writeHead(200, {
+    "content-type": type,
+    "content-length": bytes.length,
+    ...(bytes === packed && { "content-encoding": "gzip" }),
+  });
+  response.end(method === "HEAD" ? undefined : bytes);
+}
+
+function sayMissing(method: string, response: ServerResponse): void {
+  const text =
+    "The dashboard has not been built. In a clone of the repository run: npm run build\n" +
+    "The API is at /v1, and `skein status` shows the cluster in a terminal.\n";
+  response.writeHead(503, {
+    "content-type": "text/plain; charset=utf-8",
+    "cache-control": "no-store",
+  });
+  response.end(method === "HEAD" ? undefined : text);
+}
+
+/** Reads the whole build into memory. It is smaller than a megabyte. */
+function readBuild(dir: string): ReadonlyMap<string, File> {
+  const files = new Map<string, File>();
+  if (!existsSync(join(dir, "index.html"))) return files;
+  for (const folder of ["", "assets"]) {
+    if (!existsSync(join(dir, folder))) continue;
+    for (const entry of readdirSync(join(dir, folder), { withFileTypes: true })) {
+      const type = types[extname(entry.name)];
+      if (!entry.isFile() || type === undefined) continue;
+      const place = join(dir, folder, entry.name);
+      const bytes = readFileSync(place);
+      files.set(`/${folder === "" ? "" : `${folder}/`}${entry.name}`, {
+        type,
+        bytes,
+        packed: existsSync(`${place}.gz`) ? readFileSync(`${place}.gz`) : undefined,
+        etag: `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`,
+        immutable: folder === "assets",
+      });
+    }
+  }
+  return files;
+}
+
+/** Finds dist/dashboard, whether this file runs from dist or from src. */
+function builtDir(): string {
+  const beside = fileURLToPath(new URL("../../../dashboard/", import.meta.url));
+  const fromSource = fileURLToPath(new URL("../../../../dist/dashboard/", import.meta.url));
+  return existsSync(beside) ? beside : fromSource;
+}

@@ -1,0 +1,75 @@
+// The arguments and return values of route handlers, typed by the route table.
+
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { z } from "zod";
+import type { Clock } from "../../../lib/clock.ts";
+import type { RouteName, routes } from "../../../protocol/routes.ts";
+import type { Master } from "../../context.ts";
+import type { ClientWatch } from "../jobs/client-watch.ts";
+import type { EventStreams } from "../events/streams.ts";
+import type { Login } from "./login.ts";
+import type { OpenRequests } from "./open-requests.ts";
+import type { PoisonedBodies } from "./poisoned-bodies.ts";
+import type { Reads } from "./reads.ts";
+
+export interface ApiContext {
+  readonly master: Master;
+  readonly clock: Clock;
+  readonly login: Login;
+  /** Tracks whether the clients of open jobs are alive. */
+  readonly watch: ClientWatch;
+  /** The streams and long polls that must end when the master stops. */
+  readonly open: OpenRequests;
+  readonly poisoned: PoisonedBodies;
+  readonly reads: Reads;
+  /** Returns the cached overview. */
+  readonly overview: () => Promise<JsonText>;
+  /** The readers of the event stream. */
+  readonly streams: EventStreams;
+}
+
+type Routes = typeof routes;
+type Parsed<Name extends RouteName, Part extends "params" | "query" | "body"> =
+  Routes[Name] extends Readonly<Record<Part, infer Schema extends z.ZodType>>
+    ? z.output<Schema>
+    : undefined;
+
+export interface Call<Name extends RouteName> {
+  readonly params: Parsed<Name, "params">;
+  readonly query: Parsed<Name, "query">;
+  /** Undefined for `rawRoutes`, whose handlers parse `bytes` themselves. */
+  readonly body: Name extends RawRoute ? undefined : Parsed<Name, "body">;
+  /** The raw body. Empty if there is none or if it is streamed. */
+  readonly bytes: Uint8Array;
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+}
+
+/** Routes whose body is more than one JSON object. */
+export const rawRoutes = ["submit", "part", "putPayload", "pushLogs"] as const;
+export type RawRoute = (typeof rawRoutes)[number];
+
+/** A handler returns this after it has sent the response itself. */
+export const answered = Symbol("answered");
+
+/** A response that is already serialized. It holds bytes if another thread produced it. */
+export class JsonText {
+  readonly text: string | Uint8Array;
+  constructor(text: string | Uint8Array) {
+    this.text = text;
+  }
+}
+
+export type Answer<Name extends RouteName> =
+  | typeof answered
+  | JsonText
+  | (Routes[Name] extends { readonly answer: infer Schema extends z.ZodType }
+      ? z.output<Schema>
+      : never);
+
+export type Handler<Name extends RouteName> = (
+  context: ApiContext,
+  call: Call<Name>,
+) => Promise<Answer<Name>>;
+
+export type Handlers = { readonly [Name in RouteName]: Handler<Name> };

@@ -1,0 +1,100 @@
+// Filters and cursors for all lists. A cursor is opaque to clients and bound to its query. It holds a hash of
+// the resource, filter and order, the place to resume, and the time of the first page. That time makes
+// "younger than 2 h" mean the same on every page.
+
+import { hash } from "node:crypto";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { FilterResource } from "../../../protocol/filter-fields.ts";
+import { parseFilter } from "../../../protocol/filter.ts";
+import type { Term } from "../../../protocol/filter.ts";
+
+export interface ListQuery {
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+  readonly filter?: string | undefined;
+  readonly sort?: string | undefined;
+}
+
+export interface ListScope {
+  readonly resource: FilterResource;
+  /** The job or worker that the list belongs to. */
+  readonly of?: string | number;
+  readonly wall: number;
+  /** The pattern of a valid place in this list. */
+  readonly place: RegExp;
+}
+
+export interface Listing {
+  readonly terms: readonly Term[];
+  readonly limit: number;
+  /** Where the previous page ended. */
+  readonly place: string | undefined;
+  /** Returns the cursor that resumes at a place. */
+  readonly next: (place: string) => string;
+}
+
+/** @throws SkeinError `bad_request` for an invalid filter, or a cursor from another query */
+export function readListing(query: ListQuery, scope: ListScope): Listing {
+  const { limit, cursor, filter, sort } = query;
+  const { resource, of = "", wall } = scope;
+  const bond = hash("sha256", JSON.stringify([resource, of, filter ?? "", sort ?? ""])).slice(
+    0,
+    12,
+  );
+  const from = cursor === undefined ? undefined : readCursor(cursor, bond, scope);
+  const at = from?.wall ?? wall;
+  return {
+    terms: parseFilter(resource, filter, at),
+    limit,
+    place: from?.place,
+    next: (place) => Buffer.from(`${bond}.${at.toString(36)}.${place}`).toString("base64url"),
+  };
+}
+
+function readCursor(
+  cursor: string,
+  bond: string,
+  { place }: ListScope,
+): { readonly wall: number; readonly place: string } {
+  const text = Buffer.from(cursor.slice(0, 1_000), "base64url").toString();
+  const [, of = "", wall = "", at = ""] =
+    /^([0-9a-f]{12})\.([0-9a-z]{1,11})\.(.*)$/s.exec(text) ?? [];
+  if (of === "") {
+    throw new SkeinError("bad_request", "cursor: this is none that a list has given.", {
+      hint: "Use the nextCursor of the page before, as it is.",
+    });
+  }
+  if (of !== bond || !place.test(at)) {
+    throw new SkeinError("bad_request", "cursor: it belongs to another query.", {
+      hint: "Keep address, filter and sort as they were on the page before, or begin without a cursor.",
+    });
+  }
+  return { wall: Number.parseInt(wall, 36), place: at };
+}
+
+export interface Page<Item> {
+  readonly items: Item[];
+  readonly total: number;
+  readonly nextCursor: string | null;
+  readonly partial?: string;
+}
+
+/** Cuts a page from a short list. `fitting` holds all matching items, sorted by place. */
+export function pageOf<Item, View>(
+  fitting: readonly Item[],
+  listing: Listing,
+  { isAfter, placeOf, view }: PageParts<Item, View>,
+): Page<View> {
+  const { place, limit, next } = listing;
+  const rest = place === undefined ? fitting : fitting.filter((item) => isAfter(item, place));
+  const items = rest.slice(0, limit);
+  const last = items.at(-1);
+  const nextCursor = rest.length > limit && last !== undefined ? next(placeOf(last)) : null;
+  return { items: items.map(view), total: fitting.length, nextCursor };
+}
+
+export interface PageParts<Item, View> {
+  readonly isAfter: (item: Item, place: string) => boolean;
+  readonly placeOf: (item: Item) => string;
+  readonly view: (item: Item) => View;
+}

@@ -1,0 +1,177 @@
+// Browser login: exchanges a one-time code for a session that every master of the cluster accepts.
+//
+// - A code is 24 random bytes, valid once within `loginCodeMs`. Only the master that made it knows it, as a
+//   hash. It travels in a URL fragment, so it never appears in a request line, a log or a Referer.
+// - A session is a cookie plus a page key. Both are HMACs of the expiry and a nonce, keyed by the cluster's
+//   token, so any master can verify them without keeping a list. They are compared in constant time.
+// - The cookie alone grants nothing, because a browser sends it to every port of this host. The page key is
+//   kept in the page's storage, which belongs to one port. It travels in a header that forms, images and
+//   foreign pages cannot send.
+// - The cookie is HttpOnly and SameSite=Strict. It is named after the cluster, so clusters on one host do not
+//   log each other out. Any valid cookie of that name is accepted, so another program on this host cannot
+//   lock the user out by planting one.
+// - A session cannot create codes or open sockets, so a browser cannot extend it. It ends when it expires, on
+//   `POST /v1/logout` (in that browser), or when the token changes.
+
+import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Clock } from "../../../lib/clock.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { sendRawProblem } from "./problems.ts";
+
+/** The header that carries the page key. */
+export const pageKeyHeader = "skein-page";
+const loginPath = "/v1/login";
+const logoutPath = "/v1/logout";
+const bodyBytesMax = 1_024;
+
+export interface Session {
+  readonly cookie: string;
+  readonly key: string;
+  readonly expires: number;
+}
+
+export interface LoginOptions {
+  readonly token: string;
+  readonly clock: Clock;
+}
+
+export class Login {
+  readonly #token: string;
+  readonly #clock: Clock;
+  readonly #cookieName: string;
+  /** Each code's expiry on the monotonic clock, by the code's hash. */
+  readonly #codes = new Map<string, number>();
+
+  constructor({ token, clock }: LoginOptions) {
+    this.#token = token;
+    this.#clock = clock;
+    this.#cookieName = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
+  }
+
+  newCode(): string {
+    this.#forgetOld();
+    const [oldest] = this.#codes.keys();
+    if (oldest !== undefined && this.#codes.size >= limits.loginCodesMax)
+      this.#codes.delete(oldest);
+    const code = randomBytes(24).toString("base64url");
+    this.#codes.set(hashOf(code), this.#clock.now() + limits.loginCodeMs);
+    return code;
+  }
+
+  /** Redeems a code. Returns undefined if it is unknown, used or expired. */
+  open(code: string): Session | undefined {
+    this.#forgetOld();
+    // The lookup is by hash, so its timing reveals nothing about a code.
+    if (!this.#codes.delete(hashOf(code))) return undefined;
+    const expires = this.#clock.wall() + limits.loginMs;
+    const body = `${expires.toString(36)}.${randomBytes(16).toString("base64url")}`;
+    const value = `${body}.${this.#mac(`cookie ${body}`).toString("base64url")}`;
+    return { cookie: this.#cookie(value, limits.loginMs), key: this.#key(body), expires };
+  }
+
+  /** Whether the cookie and the page key belong to the same unexpired session. */
+  isOpen({ headers }: Pick<IncomingMessage, "headers">): boolean {
+    const { cookie = "", [pageKeyHeader]: key } = headers;
+    if (typeof key !== "string") return false;
+    return cookie.split(";").some((pair) => {
+      const [name, value = ""] = pair.trim().split("=", 2);
+      return name === this.#cookieName && this.#fits(value, key);
+    });
+  }
+
+  #fits(value: string, key: string): boolean {
+    const end = value.lastIndexOf(".");
+    const body = value.slice(0, Math.max(end, 0));
+    const [expires = ""] = body.split(".");
+    const mac = this.#mac(`cookie ${body}`).toString("base64url");
+    const isOurs = isEqual(value.slice(end + 1), mac);
+    const isItsPage = isEqual(key, this.#key(body));
+    return isOurs && isItsPage && Number.parseInt(expires, 36) > this.#clock.wall();
+  }
+
+  /** Serves `POST /v1/login` and `POST /v1/logout`, which need no session. Otherwise returns false. */
+  serve(request: IncomingMessage, response: ServerResponse, instance: () => string): boolean {
+    const { method, url } = request;
+    if (method !== "POST" || (url !== loginPath && url !== logoutPath)) return false;
+    response.setHeader("cache-control", "no-store");
+    const refuse = (error: SkeinError) => {
+      if (!request.complete) response.setHeader("connection", "close");
+      sendRawProblem(response, error, instance());
+    };
+    if (url === logoutPath) {
+      response.writeHead(204, { "set-cookie": this.#cookie("", 0) }).end();
+      return true;
+    }
+    if (request.headers["content-type"]?.split(";", 1)[0] !== "application/json") {
+      refuse(new SkeinError("unsupported_media", "A login is application/json."));
+      return true;
+    }
+    readBody(request).then((text) => this.#answer(text, response, refuse), refuse);
+    return true;
+  }
+
+  #answer(text: string, response: ServerResponse, refuse: (error: SkeinError) => void): void {
+    const code = codeIn(text);
+    const session = code === undefined ? undefined : this.open(code);
+    if (!session) {
+      const message = "This login code is none, is used up, or is older than a minute.";
+      const hint = "`skein ui` makes another, for the master that it names.";
+      return refuse(new SkeinError("unauthorized", message, { hint }));
+    }
+    const { cookie, key, expires } = session;
+    response.writeHead(200, { "content-type": "application/json", "set-cookie": cookie });
+    response.end(JSON.stringify({ key, expires: new Date(expires).toISOString() }));
+  }
+
+  #cookie(value: string, ms: number): string {
+    const age = Math.floor(ms / 1_000);
+    return `${this.#cookieName}=${value}; Path=/v1; Max-Age=${age}; HttpOnly; SameSite=Strict`;
+  }
+
+  #key(body: string): string {
+    return this.#mac(`page ${body}`).toString("base64url");
+  }
+
+  #mac(text: string): Buffer {
+    return createHmac("sha256", this.#token).update(`skein ${text}`).digest();
+  }
+
+  #forgetOld(): void {
+    const now = this.#clock.now();
+    for (const [code, end] of this.#codes) if (end <= now) this.#codes.delete(code);
+  }
+}
+
+function hashOf(code: string): string {
+  return createHash("sha256").update(code).digest("hex");
+}
+
+/** Compares in constant time. Lengths are not secret. */
+function isEqual(given: string, right: string): boolean {
+  const [a, b] = [Buffer.from(given), Buffer.from(right)];
+  return a.length === b.length && timingSafeEqual(a, b);
+}
+
+function codeIn(text: string): string | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    const code = typeof value === "object" && value !== null && "code" in value && value.code;
+    return typeof code === "string" ? code : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+async function readBody(request: IncomingMessage): Promise<string> {
+  const pieces: Buffer[] = [];
+  let size = 0;
+  // A request without an encoding yields buffers.
+  for await (const piece of request as AsyncIterable<Buffer>) {
+    size += piece.length;
+    if (size > bodyBytesMax) throw new SkeinError("too_large", "This is no login code.");
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces).toString();
+}

@@ -1,0 +1,91 @@
+// Sends API errors as problem documents (RFC 9457), with the request's id and never with a stack trace.
+// Unexpected errors are logged under the same id.
+
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { ServerResponse } from "node:http";
+import type { z } from "zod";
+import type { Log } from "../../../lib/log.ts";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import type { ErrorCode } from "../../../protocol/errors.ts";
+import { detailOf, sentenceOf } from "./validation.ts";
+
+export const problemType = "application/problem+json";
+
+export function sendProblem(reply: FastifyReply, error: SkeinError, status?: number): FastifyReply {
+  const problem = toProblem(withInstance(error, reply.request.id));
+  const { retryAfter } = error.details;
+  if (retryAfter !== undefined) reply.header("retry-after", Math.max(1, Math.ceil(retryAfter)));
+  if (problem.status === 503 && retryAfter === undefined) reply.header("retry-after", 1);
+  return (
+    reply
+      .code(status ?? problem.status)
+      .header("content-type", problemType)
+      // Send bytes. For a string, Fastify would add a charset, which this media type does not have.
+      .send(Buffer.from(JSON.stringify(status === undefined ? problem : { ...problem, status })))
+  );
+}
+
+/** Sends a problem on a response that Fastify does not manage. */
+export function sendRawProblem(
+  response: ServerResponse,
+  error: SkeinError,
+  instance: string,
+): void {
+  const problem = toProblem(withInstance(error, instance));
+  const { retryAfter = 1 } = error.details;
+  if (problem.status === 503) {
+    response.setHeader("retry-after", Math.max(1, Math.ceil(retryAfter)));
+  }
+  response.writeHead(problem.status, { "content-type": problemType });
+  response.end(JSON.stringify(problem));
+}
+
+/** Fastify's error handler. */
+export function createErrorHandler(log: Log) {
+  return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
+    const known = toSkeinError(error);
+    if (!known || known.kind.status === 500) {
+      const { id: requestId, method, url } = request;
+      log.error("a request failed", { requestId, method, url, error: known?.cause ?? error });
+    }
+    // The rest of the body may still arrive, and would be misread as the next request.
+    if (!request.raw.complete) reply.header("connection", "close");
+    sendProblem(reply, known ?? new SkeinError("internal", "The master could not do this."));
+  };
+}
+
+function withInstance(error: SkeinError, instance: string): SkeinError {
+  const { code, message, hint, details } = error;
+  return new SkeinError(code, message, { ...details, hint, instance });
+}
+
+/** Translates Fastify's errors. Returns undefined for an unexpected error. */
+function toSkeinError(error: unknown): SkeinError | undefined {
+  if (error instanceof SkeinError) return error;
+  if (!(error instanceof Error)) return undefined;
+  const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
+  if (code === "FST_ERR_CTP_BODY_TOO_LARGE") {
+    return new SkeinError("too_large", "The body is larger than this route takes.");
+  }
+  if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
+    return new SkeinError("unsupported_media", "The body's content type is not known here.");
+  }
+  if (statusCode === undefined || statusCode >= 500) return undefined;
+  return new SkeinError("bad_request", error.message);
+}
+
+/** Turns a failed validation into an error that lists the invalid fields. */
+export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
+  const fields = error.issues.slice(0, 20).map((issue) => ({
+    pointer: issue.path.map((step) => `/${escaped(String(step))}`).join(""),
+    detail: detailOf(issue),
+  }));
+  const [first] = error.issues;
+  const message = first ? sentenceOf(what, first) : `${what} does not fit.`;
+  return new SkeinError(code, message, { fields });
+}
+
+/** Escapes a segment of a JSON pointer (RFC 6901). */
+function escaped(step: string): string {
+  return step.replaceAll("~", "~0").replaceAll("/", "~1");
+}

@@ -1,0 +1,110 @@
+// Read consistency at any master (L5). Headers show how fresh a response is, and a client can ask for more.
+//
+//     Skein-Term, Skein-Index   the last term and batch that this master has applied
+//     Skein-Age-Ms              how stale its state may be; on a leader, the time since its last append
+//     Skein-Position            the full position of that batch
+//     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
+//     ?strong=true              only the leader responds, after the journal confirms that it still leads
+//
+// `ReadGate` decides when a read may proceed. This file maps that to HTTP.
+
+import type { IncomingHttpHeaders } from "node:http";
+import { containsPosition, positionOf } from "../../../core/elections.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import {
+  parsePositionText,
+  positionHeader,
+  positionText,
+  seenHeader,
+} from "../../../protocol/position-text.ts";
+import type { ReadQuery } from "../../../protocol/routes.ts";
+import type { Master } from "../../context.ts";
+import { notLeading } from "../../leading/not-leading.ts";
+import { headTerm } from "../../loop/ports.ts";
+import { ReadGate } from "../../loop/read-gate.ts";
+import type { NotReady } from "../../loop/read-gate.ts";
+
+export class Reads {
+  readonly #master: Master;
+  readonly #gate: ReadGate;
+
+  constructor(master: Master, clock: Clock) {
+    this.#master = master;
+    const { loop, journal } = master;
+    this.#gate = new ReadGate({
+      clock,
+      loop,
+      headTerm: (done) => headTerm(journal, done),
+    });
+  }
+
+  headers(): Record<string, string> {
+    const { loop, leadership } = this.#master;
+    const age = leadership.newsAgeMs();
+    const position = loop.peek(positionOf);
+    const at = position && positionText({ ...position, index: loop.durableIndex });
+    return {
+      ...(at === null ? {} : { [positionHeader]: at }),
+      "skein-term": String(loop.peek((state) => state.term)),
+      "skein-index": String(loop.durableIndex),
+      "skein-age-ms": String(age),
+    };
+  }
+
+  /** Waits until the state is as fresh as requested. @throws SkeinError `stalled`, `not_leading` */
+  ready(wish: ReadQuery): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#gate.ready(wish, (not) => (not ? reject(this.#errorOf(not)) : resolve()));
+    });
+  }
+
+  /**
+   * Refuses a client that has seen a batch that this journal does not contain. An older copy was restored in
+   * that case, so the request could be misinterpreted. @throws SkeinError `older_copy`, `stalled`,
+   * `not_leading`
+   */
+  async checkSeen({ headers }: { readonly headers: IncomingHttpHeaders }): Promise<void> {
+    const seen = parsePositionText(headers[seenHeader]);
+    if (!seen) return;
+    const { loop } = this.#master;
+    const isHere = () => loop.peek((state) => containsPosition(state, seen));
+    await this.#check(seen.index, isHere);
+  }
+
+  /** Refuses to resume a stream after a nonexistent batch, where it would hang. Throws like `checkSeen`. */
+  async checkReached(index: number): Promise<void> {
+    await this.#check(index, () => index <= this.#master.loop.durableIndex);
+  }
+
+  /** Only a confirmed leader can conclude that a batch does not exist. Any other master may just be behind. */
+  async #check(index: number, isHere: () => boolean): Promise<void> {
+    if (isHere()) return;
+    const { loop, leadership } = this.#master;
+    if (!loop.leads && leadership.leaderElsewhere() !== undefined) {
+      await this.ready({ atLeast: index });
+      if (isHere()) return;
+    }
+    await this.ready({ strong: true });
+    if (!isHere()) throw olderCopy(index, loop.durableIndex);
+  }
+
+  #errorOf(not: NotReady): SkeinError {
+    if (not.kind === "not leading") return notLeading(this.#master);
+    if (not.kind === "behind") return tooFar(not.index, not.applied);
+    const { cause } = not;
+    return new SkeinError("stalled", "The journal does not say who leads.", { cause });
+  }
+}
+
+function olderCopy(seen: number, index: number): SkeinError {
+  const what = `An older copy of this cluster's data was put back: its journal stands at batch ${index}`;
+  return new SkeinError("older_copy", `${what}, and you have seen more, up to batch ${seen}.`);
+}
+
+function tooFar(index: number, applied: number): SkeinError {
+  const seconds = limits.atLeastMs / 1_000;
+  const message = `Batch ${index} is not applied here after ${seconds} s: this master stands at ${applied}.`;
+  return new SkeinError("stalled", message, { hint: "Ask another master; it may have it." });
+}

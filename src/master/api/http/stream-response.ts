@@ -1,0 +1,59 @@
+// Runs a streamed response until the handler finishes, the client disconnects, or the master stops. An
+// incomplete response is aborted, not ended, so that the reader notices.
+
+import type { OutgoingHttpHeaders } from "node:http";
+import type { FastifyReply } from "fastify";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { BodyStream, ReaderGone } from "./body-stream.ts";
+import type { ApiContext } from "./handler.ts";
+import { answered } from "./handler.ts";
+import { sendRawProblem } from "./problems.ts";
+
+export interface StreamOptions {
+  readonly reply: FastifyReply;
+  readonly type: string;
+  readonly status?: number;
+  readonly headers?: OutgoingHttpHeaders;
+  /** How the response closes when the master stops. Use "end" only if the reader can detect an early end. */
+  readonly whenStopped?: "end" | "cut";
+}
+
+/** Responds with the bytes that `produce` writes. */
+export async function stream(
+  context: ApiContext,
+  options: StreamOptions,
+  produce: (body: BodyStream) => Promise<void>,
+): Promise<typeof answered> {
+  const { reply, type, status = 200, headers = {}, whenStopped = "cut" } = options;
+  // The request has already timed out.
+  if (reply.sent) return answered;
+  reply.hijack();
+  const response = reply.raw;
+  const body = new BodyStream(response, () => {
+    response.writeHead(status, { "content-type": type, ...context.reads.headers(), ...headers });
+  });
+  let stopped = false;
+  const leave = context.open.add(() => {
+    stopped = true;
+    body.stop();
+  });
+  try {
+    await produce(body);
+    body.end();
+  } catch (error) {
+    // If nothing has been sent yet, the error can still be the response.
+    if (error instanceof SkeinError && !response.headersSent && !body.over) {
+      sendRawProblem(response, error, reply.request.id);
+    } else if (!(error instanceof ReaderGone)) {
+      const { id: requestId, url } = reply.request;
+      context.master.log.error("a stream failed", { requestId, url, error });
+      response.destroy();
+    }
+  } finally {
+    leave();
+    if (stopped && whenStopped === "end") body.finish();
+    else if (body.over || stopped) response.destroy();
+    body.stop();
+  }
+  return answered;
+}

@@ -1,0 +1,121 @@
+// GET /v1/jobs/:job/outcomes: task outcomes in the order recorded. The SDK gets the journal's blocks
+// verbatim. With Accept: application/x-ndjson, each outcome is one line:
+//
+//   {"task":3,"attempt":1,"state":"succeeded","reason":"succeeded","runMs":1.5,"value":…}
+//
+// A failure has "error":{…} instead of "value", and a stored value has "stored":{hash,size,encoding}.
+
+import type { FastifyRequest } from "fastify";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { taskState } from "../../../protocol/model.ts";
+import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
+import { encodeRecord, parsePosition } from "../../../protocol/outcome-stream.ts";
+import { outcomeStreamType } from "../../../protocol/routes.ts";
+import { ByteWriter } from "../../../protocol/varint.ts";
+import type { RecordedBlock } from "../../archive/archive.ts";
+import type { BodyStream } from "../http/body-stream.ts";
+import { stream } from "../http/stream-response.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { checkArchived, findJob } from "./lookup.ts";
+import { outcomeLine } from "./outcome-json.ts";
+import { OutcomeFeed } from "./outcome-feed.ts";
+import type { FeedItem } from "./outcome-feed.ts";
+
+const pulseMs = 15_000;
+const linesType = "application/x-ndjson";
+const start = { index: 0, n: 0 };
+
+/** A wire format of the stream. */
+interface Format {
+  readonly type: string;
+  readonly blocks: (blocks: readonly RecordedBlock[]) => Uint8Array;
+  readonly end: (end: Extract<FeedItem, { kind: "end" }>) => Uint8Array;
+  /** The heartbeat. Undefined if a reader would mistake any bytes for an outcome. */
+  readonly pulse: Uint8Array | undefined;
+}
+
+export async function outcomes(
+  context: ApiContext,
+  call: Call<"outcomes">,
+): Promise<Answer<"outcomes">> {
+  const { params, query, request, reply } = call;
+  const after = query.after === undefined ? start : parsePosition(query.after);
+  if (!after) throw new SkeinError("bad_request", "after: a position is written index.n");
+  const format = wantsLines(request) ? lineFormat : blockFormat;
+  await context.reads.checkReached(after.index);
+  const job = await findJob(context, params.job);
+  await checkArchived(context, job);
+  const follow = query.follow === "1";
+  // A clean end is safe: a follower that gets no end record resumes at any master.
+  const options = { reply, type: format.type, whenStopped: "end" } as const;
+  return stream(context, options, async (body) => {
+    const { master } = context;
+    const release = context.watch.hold(job);
+    const feed = new OutcomeFeed({ master, job, after, follow, onWait: () => body.begin() });
+    const pulse = setInterval(() => beat(body, format), pulseMs);
+    body.onStop(() => feed.stop());
+    try {
+      await copy(feed, format, body);
+    } finally {
+      clearInterval(pulse);
+      feed.stop();
+      release();
+    }
+  });
+}
+
+function wantsLines({ headers }: FastifyRequest): boolean {
+  const { accept = "" } = headers;
+  return accept.includes(linesType) || (accept.includes("json") && !accept.includes("vnd.skein"));
+}
+
+async function copy(feed: OutcomeFeed, format: Format, body: BodyStream): Promise<void> {
+  for (;;) {
+    const item = await feed.next();
+    if (item.kind === "idle") return;
+    if (item.kind === "end") {
+      await body.write(format.end(item));
+      return;
+    }
+    await body.write(format.blocks(item.blocks));
+  }
+}
+
+function beat(body: BodyStream, format: Format): void {
+  // Every write holds whole records, so a heartbeat never splits one.
+  if (!format.pulse || body.over || !body.quiet() || body.waiting > 0) return;
+  // If the reader has just disconnected, the next write notices.
+  body.write(format.pulse)?.catch(() => {});
+}
+
+const blockFormat: Format = {
+  type: outcomeStreamType,
+  blocks: (blocks) => Buffer.concat(blocks.flatMap((one) => [blockHead(one), one.block])),
+  end: ({ at, state }) => encodeRecord({ kind: "end", at, state: taskState[state] }),
+  pulse: encodeRecord({ kind: "pulse" }),
+};
+
+/** Encodes a block record's header. The block itself follows verbatim. */
+function blockHead({ index, n, block }: RecordedBlock): Uint8Array {
+  const writer = new ByteWriter(32);
+  writer.byte(1);
+  writer.varint(index);
+  writer.varint(n);
+  writer.varint(block.length);
+  return writer.done();
+}
+
+const lineFormat: Format = {
+  type: linesType,
+  blocks: (blocks) => Buffer.from(blocks.map(linesOf).join("")),
+  end: () => new Uint8Array(0),
+  // Every line must be JSON. An empty line would break many readers.
+  pulse: undefined,
+};
+
+function linesOf({ block }: RecordedBlock): string {
+  const columns = decodeOutcomes(block);
+  let lines = "";
+  for (let i = 0; i < columns.count; i++) lines += `${outcomeLine(outcomeItem(columns, i))}\n`;
+  return lines;
+}

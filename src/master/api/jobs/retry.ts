@@ -1,0 +1,212 @@
+// POST /v1/jobs/:job/retry: creates a new job from the inputs of the tasks that did not succeed (K3). A large
+// job is submitted in parts and then closed. The parts are deterministic, so a repeated request with the same
+// key resumes the same job.
+
+import { crc32 } from "node:zlib";
+import type { PartInput, SubmitRequest } from "../../../core/commands/submit.ts";
+import type { RequestKey } from "../../../core/entry.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { isReferenceLine, splitLines } from "../../../protocol/lines.ts";
+import type { ReferenceLine } from "../../../protocol/lines.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import type { Archive } from "../../archive/archive.ts";
+import { ask, look } from "../../context.ts";
+import { jobView } from "./view.ts";
+import { resolveAfter } from "./dependencies.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { specOfRow, viewOfRow } from "./job-rows.ts";
+import { checkArchived, findJob, seeJob } from "./lookup.ts";
+import { requestKey } from "./idempotency-key.ts";
+import { piecesOf } from "./submit-body.ts";
+import { traceSubmit } from "./submit-trace.ts";
+import type { TraceHeader } from "./submit-trace.ts";
+import { checkRoom, newJobId, securePayloads } from "./submit.ts";
+
+/** The number of parts sent with the submit. They fit easily into one batch. */
+const partsAtOnce = 4;
+
+interface Source {
+  readonly id: string;
+  readonly spec: JobSpec;
+  readonly ended: boolean;
+}
+
+export async function retryJob(context: ApiContext, call: Call<"retryJob">): Promise<JobView> {
+  const number = await findJob(context, call.params.job);
+  const { request } = call;
+  const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
+  return retry(context, number, { keyOf, trace: request.headers["traceparent"] });
+}
+
+/** Returns the request's idempotency key for a scope and content. */
+export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
+
+export interface RetryRequest {
+  readonly keyOf: KeyOf;
+  /** The new job belongs to this request's trace, not to the failed job's. */
+  readonly trace: TraceHeader;
+}
+
+export async function retry(
+  context: ApiContext,
+  number: number,
+  request: RetryRequest,
+): Promise<JobView> {
+  const { master } = context;
+  checkRoom(master);
+  await checkArchived(context, number);
+  const source = await seeJob<Source>(
+    context,
+    number,
+    ({ id, spec, ended }) => ({ id, spec, ended: ended !== "" }),
+    (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
+  );
+  if (!source.ended) {
+    throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
+      hint: "Wait for its end, or cancel it first.",
+    });
+  }
+  const { code } = source.spec;
+  const pieces = piecesOf(code);
+  await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces);
+  const parts = failedParts(master.archive, number, pieces);
+  const first = await some(parts, partsAtOnce);
+  if (first.items.length === 0) {
+    throw new SkeinError("conflict", `All tasks of job ${source.id} succeeded.`, {
+      hint: "There is nothing to retry; submit it anew to run it again.",
+    });
+  }
+  const decision = await decisionFor(context, request, source, { first, open: !first.done });
+  const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
+  const { job } = await ask(master, decision, bytes);
+  // The key may belong to an earlier retry that is already closed.
+  if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
+  return seeJob(context, job, jobView, viewOfRow);
+}
+
+function isOpen({ master }: ApiContext, job: number): Promise<boolean> {
+  return look(master, ({ jobs }) => jobs.get(job)?.open ?? false);
+}
+
+async function decisionFor(
+  context: ApiContext,
+  { keyOf, trace }: RetryRequest,
+  { id, spec }: Source,
+  { first, open }: { readonly first: Some; readonly open: boolean },
+): Promise<SubmitRequest> {
+  // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
+  const whole = spec.after.filter(({ mode }) => mode === "all");
+  // A dependency that was pruned from the archive has ended too.
+  const { after, archived } = await resolveAfter(context, whole, "leave out");
+  // The decision itself detects missing payloads.
+  await context.master.copies.secure(first.items.flatMap(({ payloads }) => payloads));
+  const scope = `${spec.namespace} retry`;
+  const content = Buffer.from(`retry ${id}`);
+  const own = newJobId();
+  const { spec: traced, span } = traceSubmit(trace, spec, own);
+  span?.end();
+  return {
+    kind: "submit",
+    id: own,
+    spec: { ...traced, after, by: "token", retryOf: id },
+    open,
+    key: keyOf(scope, content),
+    parts: first.items,
+    archived,
+    strictQueues: context.master.settings.strictQueues,
+  };
+}
+
+async function addRest(
+  context: ApiContext,
+  job: number,
+  rest: AsyncGenerator<PartInput>,
+): Promise<void> {
+  const { master } = context;
+  let part = partsAtOnce;
+  context.watch.opened(job);
+  for await (const input of rest) {
+    await master.copies.secure(input.payloads);
+    await ask(master, { kind: "part", job, part: part++, input }, input.bytes.length + 256);
+    context.watch.touch(job);
+  }
+  await ask(master, { kind: "close", job, parts: part });
+}
+
+interface Some {
+  readonly items: PartInput[];
+  readonly done: boolean;
+}
+
+async function some(parts: AsyncGenerator<PartInput>, most: number): Promise<Some> {
+  const items: PartInput[] = [];
+  while (items.length < most) {
+    const { done, value } = await parts.next();
+    if (done) return { items, done: true };
+    items.push(value);
+  }
+  return { items, done: false };
+}
+
+// ── inputs of what did not succeed ───────────────────────────────────────────────────────
+
+/** Yields the inputs to retry. Each part also lists `pieces`, the payloads that commands read on stdin. */
+async function* failedParts(
+  archive: Archive,
+  job: number,
+  pieces: readonly string[],
+): AsyncGenerator<PartInput> {
+  const tasks = await failedTasks(archive, job);
+  let lines: Uint8Array[] = [];
+  let bytes = 0;
+  for (let i = 0; i < tasks.length;) {
+    const first = tasks[i] ?? 0;
+    let count = 1;
+    while (tasks[i + count] === first + count) count++;
+    const found = await archive.inputs(job, first, count);
+    if (found.count === 0) throw new Error(`the archive lacks the input of task ${job}/${first}`);
+    const offsets = splitLines(found.bytes, found.count);
+    for (let n = 0; n < found.count; n++) {
+      const line = found.bytes.subarray(offsets[n], offsets[n + 1]);
+      if (bytes + line.length > limits.partBytesMax) {
+        yield partOf(lines, pieces);
+        lines = [];
+        bytes = 0;
+      }
+      lines.push(line);
+      bytes += line.length;
+    }
+    i += found.count;
+  }
+  if (lines.length > 0) yield partOf(lines, pieces);
+}
+
+/** Numbers of the tasks that failed or were cancelled, ascending. */
+async function failedTasks(archive: Archive, job: number): Promise<Uint32Array> {
+  const found: number[] = [];
+  let after: Position | undefined;
+  do {
+    const page = await archive.endedTasks(job, {
+      states: ["failed", "cancelled"],
+      limit: 4_096,
+      ...(after && { after }),
+    });
+    for (const { task } of page.tasks) found.push(task);
+    after = page.next;
+  } while (after);
+  return Uint32Array.from(found).sort();
+}
+
+function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
+  const bytes = new Uint8Array(Buffer.concat(lines));
+  const payloads = [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces];
+  return { bytes, count: lines.length, sum: crc32(bytes), payloads };
+}
+
+function storedIn(line: Uint8Array): string[] {
+  const reference = JSON.parse(Buffer.from(line.subarray(1)).toString()) as ReferenceLine;
+  return "stored" in reference ? [reference.stored.hash] : [];
+}

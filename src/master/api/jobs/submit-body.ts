@@ -1,0 +1,102 @@
+// Parses the body of a submit into a head (the job's spec and options) and input lines, which stay bytes
+// (K2).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { commandsLabel } from "../../../protocol/model.ts";
+import type { Code, JobSpec } from "../../../protocol/model.ts";
+import { submitSchema } from "../../../protocol/job-spec.ts";
+import { json } from "../http/bind.ts";
+import { schemaError } from "../http/problems.ts";
+
+export interface SubmitHead {
+  /** `spec.after` may still contain id prefixes. */
+  readonly spec: JobSpec;
+  readonly key: string | undefined;
+  readonly open: boolean;
+  readonly payloads: readonly string[];
+}
+
+export interface SubmitBody {
+  readonly head: SubmitHead;
+  /** The input lines. The last one may lack its newline. */
+  readonly lines: Uint8Array;
+}
+
+const newline = 10;
+const headSchema = submitSchema.omit({ inputs: true });
+const headsMax = 256;
+const headCharsMax = 16 * 1024;
+
+/**
+ * A cache of parsed heads, by their text. All submits of one task definition have the same head, so they
+ * share one JobSpec, which must not be modified.
+ */
+const heads = new Map<string, SubmitHead>();
+
+export function readSubmit(bytes: Uint8Array, isLines: boolean): SubmitBody {
+  if (!isLines) return fromJson(bytes);
+  const end = bytes.indexOf(newline);
+  const line = end < 0 ? bytes : bytes.subarray(0, end);
+  const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
+  // Latin-1 decodes quickly and keeps every byte, which is all that a cache key needs.
+  const name = Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("latin1");
+  return { head: heads.get(name) ?? remember(name, parseHead(json(line))), lines };
+}
+
+/** Converts an array of inputs to lines, so that later code handles only one format. */
+function fromJson(bytes: Uint8Array): SubmitBody {
+  const body = json(bytes);
+  if (typeof body !== "object" || body === null || Array.isArray(body)) {
+    throw new SkeinError("invalid", "The body is a JSON object with a spec.");
+  }
+  const { inputs = [], ...rest } = body as { inputs?: unknown };
+  if (!Array.isArray(inputs)) {
+    const fields = [{ pointer: "/inputs", detail: "an array of inputs" }];
+    throw new SkeinError("invalid", "The body/inputs: it is no array", { fields });
+  }
+  const name = JSON.stringify(rest);
+  const head = heads.get(name) ?? remember(name, parseHead(rest));
+  const text = inputs.map((input) => `${JSON.stringify(input)}\n`).join("");
+  return { head, lines: Buffer.from(text) };
+}
+
+function parseHead(value: unknown): SubmitHead {
+  const parsed = headSchema.safeParse(value);
+  if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
+  const { spec, key, open } = parsed.data;
+  const pieces = piecesOf(spec.code);
+  if (open && pieces.length > 0) {
+    throw new SkeinError("invalid", "A job with a stdin of its own is submitted whole, not open.");
+  }
+  const payloads = [...parsed.data.payloads, ...pieces];
+  return {
+    spec: { ...spec, by: "token", retryOf: null, needs: needsOf(spec) },
+    key,
+    open,
+    payloads,
+  };
+}
+
+/** Returns the payloads that the job's commands read on stdin. They are kept as long as its inputs. */
+export function piecesOf(code: Code): readonly string[] {
+  const pieces = code.kind === "command" ? (code.pieces ?? []) : [];
+  return [...new Set(pieces.map(({ hash }) => hash))];
+}
+
+/** Requires a newer worker for `fill`, `cwd` and `pieces`. An older one would silently ignore them. */
+function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["needs"] {
+  const asksMore = code.kind === "command" && (code.fill ?? code.cwd ?? code.pieces) !== undefined;
+  if (!asksMore) return needs;
+  return { ...needs, required: { ...needs.required, [commandsLabel.name]: commandsLabel.value } };
+}
+
+function remember(name: string, head: SubmitHead): SubmitHead {
+  // A head that is long, or has its own key or payloads, is unlikely to repeat.
+  if (head.key !== undefined || head.payloads.length > 0 || name.length > headCharsMax) return head;
+  if (heads.size >= headsMax) {
+    const [oldest = ""] = heads.keys();
+    heads.delete(oldest);
+  }
+  heads.set(name, head);
+  return head;
+}

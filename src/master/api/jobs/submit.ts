@@ -1,0 +1,191 @@
+// POST /v1/jobs: submits a job. This is the hot path of every call that waits for its result. The part of the
+// body that repeats is parsed only once (submit-body.ts). A waiting request subscribes inside the callback of
+// its own batch, so it cannot miss the outcome.
+
+import { randomBytes } from "node:crypto";
+import type { ServerResponse } from "node:http";
+import type { SubmitRequest } from "../../../core/commands/submit.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
+import { encodeRecord } from "../../../protocol/outcome-stream.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import type { Master } from "../../context.ts";
+import { jobView } from "./view.ts";
+import { resolveAfter } from "./dependencies.ts";
+import { JsonText } from "../http/handler.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { awaitEnd } from "./long-poll.ts";
+import { viewOfRow } from "./job-rows.ts";
+import { refusalOf } from "./key-reused.ts";
+import { seeJob } from "./lookup.ts";
+import { toParts } from "./input-lines.ts";
+import { requestKey } from "./idempotency-key.ts";
+import { readSubmit } from "./submit-body.ts";
+import { traceSubmit } from "./submit-trace.ts";
+
+export async function submit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
+  const { master } = context;
+  const { bytes, request, query } = call;
+  checkRoom(master);
+  context.poisoned.check(bytes);
+  const isLines = request.headers["content-type"]?.includes("ndjson") ?? false;
+  const { head, lines } = readSubmit(bytes, isLines);
+  const { spec } = head;
+  const { code } = spec;
+  const named = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
+  // Skip the await if the payloads are already known to be replicated.
+  if (!master.copies.areSecure(named)) await securePayloads(master, named);
+  const { after, archived } =
+    spec.after.length === 0 ? nothingAfter : await resolveAfter(context, spec.after);
+  const scope = spec.namespace;
+  const id = newJobId();
+  const { spec: traced, span } = traceSubmit(request.headers["traceparent"], spec, id);
+  const decision: SubmitRequest = {
+    kind: "submit",
+    id,
+    spec: after.length === 0 ? traced : { ...traced, after },
+    open: head.open,
+    key: requestKey({ request, own: head.key, scope, content: bytes }),
+    parts: toParts(lines, head.payloads),
+    archived,
+    strictQueues: master.settings.strictQueues,
+  };
+  const submitted = { decision, bytes: bytes.length + 512, waitMs: query.wait ?? 0 };
+  try {
+    return await decided(context, submitted, call.reply.raw);
+  } catch (error) {
+    context.poisoned.note(bytes, error);
+    throw error;
+  } finally {
+    span?.end();
+  }
+}
+
+const nothingAfter = { after: [], archived: new Map<string, string>() };
+
+/** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
+export function checkRoom({ loop, usage }: Master): void {
+  const { share } = usage();
+  if (share >= limits.refuseSubmitsAt) {
+    const percent = Math.floor(share * 100);
+    throw new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
+      retryAfter: 10,
+    });
+  }
+  if (loop.inboxBytes < limits.inboxBytesMax) return;
+  throw new SkeinError("overloaded", "Too many requests wait for the journal.", { retryAfter: 1 });
+}
+
+/** Makes sure that enough masters have the payloads (A1). @throws SkeinError `payload_missing` */
+export async function securePayloads(
+  { payloads, copies }: Master,
+  hashes: readonly string[],
+): Promise<void> {
+  await copies.secure(hashes);
+  const missing = hashes.filter((hash) => !payloads.has(hash));
+  if (missing.length === 0) return;
+  const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
+  const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";
+  throw new SkeinError("payload_missing", `Payload ${missing[0]}${others} is not stored.`, {
+    fields,
+  });
+}
+
+export function newJobId(): string {
+  if (idsLeft === 0) {
+    ids = randomBytes(idsAtOnce * 8);
+    idsLeft = idsAtOnce;
+  }
+  idsLeft--;
+  return ids.toString("hex", idsLeft * 8, idsLeft * 8 + 8);
+}
+
+const idsAtOnce = 256;
+let ids = Buffer.alloc(0);
+let idsLeft = 0;
+
+interface Submitted {
+  readonly decision: SubmitRequest;
+  readonly bytes: number;
+  readonly waitMs: number;
+}
+
+function decided(
+  context: ApiContext,
+  { decision, bytes, waitMs }: Submitted,
+  response: ServerResponse,
+): Promise<JsonText> {
+  const { loop } = context.master;
+  return new Promise((settle, reject) => {
+    // Only inside this callback is the state durable, with no later change applied.
+    loop.request(decision, bytes, (answer) => {
+      if (!answer.ok) return void refusalOf(context, decision, answer).then(reject);
+      const { job, isNew } = answer;
+      const resolve = (text: JsonText | Promise<JsonText>) =>
+        settle(isNew ? text : Promise.resolve(text).then(asKnown));
+      const view = peekJob(context.master, job);
+      if (decision.open) context.watch.opened(job);
+      if (!view || waitMs === 0) return resolve(answerLater(context, job, view));
+      if (view.ended !== null) return resolve(withOutcome(context, job, view));
+      waitForOutcome(context, { job, ms: waitMs, response }, resolve, reject);
+    });
+  });
+}
+
+/** Marks a job that already existed under its key. A client that gives up may cancel only a job it created. */
+function asKnown({ text }: JsonText): JsonText {
+  // Every response in this file is a string that holds a job view.
+  return new JsonText(`${(text as string).slice(0, -1)},"isNew":false}`);
+}
+
+function peekJob({ loop }: Master, number: number): JobView | undefined {
+  return loop.peek((state) => {
+    const job = state.jobs.get(number);
+    return job && jobView(job);
+  });
+}
+
+/** Responds with the job's view, which comes from the archive if the key belongs to a retired job. */
+async function answerLater(context: ApiContext, job: number, known?: JobView): Promise<JsonText> {
+  const view = known ?? (await seeJob(context, job, jobView, viewOfRow));
+  return new JsonText(JSON.stringify(view));
+}
+
+function waitForOutcome(
+  context: ApiContext,
+  wait: { readonly job: number; readonly ms: number; readonly response: ServerResponse },
+  resolve: (answer: JsonText | Promise<JsonText>) => void,
+  reject: (error: Error) => void,
+): void {
+  let last: { readonly at: Position; readonly block: Uint8Array } | undefined;
+  const onBlock = (at: Position, block: Uint8Array) => {
+    last = { at, block };
+  };
+  awaitEnd(context, { ...wait, onBlock }, (how) => {
+    if (how === "gone") return reject(new SkeinError("unreachable", "The client has gone."));
+    // The state is known to be durable here only if the job's end triggered this callback.
+    const view = how === "ended" ? peekJob(context.master, wait.job) : undefined;
+    const isWhole = view !== undefined && view.ended !== null && view.tasks === 1;
+    if (isWhole && last) resolve(joined(view, last.at, last.block));
+    else resolve(answerLater(context, wait.job, view));
+  });
+}
+
+/** Responds for a job that has already ended, because its key was used before or it had no tasks. */
+async function withOutcome(context: ApiContext, job: number, view: JobView): Promise<JsonText> {
+  const { outcome } =
+    view.tasks === 1 ? await context.master.archive.task(job, 0) : { outcome: undefined };
+  if (!outcome) return new JsonText(JSON.stringify(view));
+  return joined(view, outcome, encodeOutcomes([outcome]));
+}
+
+/** Adds the outcome of a single-task job to its view, encoded as one stream record. */
+function joined(view: JobView, at: Position, block: Uint8Array): JsonText {
+  const record = encodeRecord({ kind: "block", at, block });
+  const outcome = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
+  return new JsonText(
+    `${JSON.stringify(view).slice(0, -1)},"outcome":"${outcome.toString("base64")}"}`,
+  );
+}

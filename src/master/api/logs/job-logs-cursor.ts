@@ -1,0 +1,43 @@
+// The cursor of a job's merged log. It counts arrivals at each master and does not depend on a clock. So a
+// line that arrives late is never skipped, however old it is and whichever master is asked next.
+
+import { z } from "zod";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { GatherQuery } from "../../logs/merged-lines.ts";
+
+export type Standing = Pick<GatherQuery, "from" | "to" | "after">;
+
+const whole = z.int().min(0);
+const arrivals = z.record(z.string(), whole);
+export const standingShape = {
+  from: arrivals,
+  to: arrivals.nullable(),
+  after: z.tuple([z.number(), whole, whole, whole, whole]).nullable(),
+};
+const cursorSchema = z.object({ of: z.string(), ...standingShape });
+
+export const start: Standing = { from: {}, to: null, after: null };
+
+/** `of` binds the cursor to its query. */
+export function cursorOf({ from, to, after }: Standing, of: string): string {
+  return Buffer.from(JSON.stringify({ of, from, to, after })).toString("base64url");
+}
+
+/** @throws SkeinError `bad_request` */
+export function standingOf(cursor: string, query: string): Standing {
+  const { of, ...standing } = parsed(cursor);
+  if (of === query) return standing;
+  const words = "This cursor is of another query: job, grep, since or stream differ.";
+  throw new SkeinError("bad_request", words, { hint: "Ask without a cursor first." });
+}
+
+function parsed(cursor: string): z.output<typeof cursorSchema> {
+  try {
+    return cursorSchema.parse(JSON.parse(Buffer.from(cursor, "base64url").toString()));
+  } catch (error) {
+    throw new SkeinError("bad_request", "This is no cursor of this route.", {
+      hint: "Use `nextCursor` or `cursor` of an answer as it came.",
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,77 @@
+// GET /v1/jobs/:job/logs: lines of all attempts of a job, merged by the time they were printed (docs/logs.md).
+
+import { lineId } from "../../logs/log-calls.ts";
+import type { LogLine } from "../../logs/log-calls.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { cursorOf, standingOf, start } from "./job-logs-cursor.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
+import { pushPauseMs } from "./push-logs.ts";
+
+/** A request searches for at most this long, then returns a cursor. */
+const lookMs = 2_000;
+/** Output reaches a master within this time, plus the workers' pause between pushes. */
+const lateMs = 2_000;
+/** The most missing parts that are named. The rest are counted. */
+const namedMax = 3;
+
+export async function jobLogs(
+  context: ApiContext,
+  { params, query }: Call<"jobLogs">,
+): Promise<Answer<"jobLogs">> {
+  const { clock, master } = context;
+  const number = await findJob(context, params.job);
+  const job = await seeJob(
+    context,
+    number,
+    ({ id }) => id,
+    ({ id }) => id,
+  );
+  const { grep = "", since = 0, stream, limit, cursor } = query;
+  const of = nameOf(job, grep, since, stream);
+  const items = new Map<string, LogLine>();
+  const silent = new Set<string>();
+  const missing = new Set<string>();
+  let at = cursor === undefined ? start : standingOf(cursor, of);
+  let more = true;
+  const until = clock.now() + lookMs;
+  while (more && items.size < limit) {
+    const ask = { job, ...at, since, grep, stream, limit: limit - items.size };
+    const page = await master.keptLogs.lines(ask);
+    // Masters may have split a log differently, so the same line can appear twice.
+    for (const line of page.lines) items.set(lineId(line.place), line);
+    for (const address of page.silent) silent.add(address);
+    for (const words of page.missing) missing.add(words);
+    more = page.upTo !== null;
+    at = more
+      ? { from: at.from, to: page.to, after: page.upTo }
+      : { from: { ...at.from, ...page.to }, to: null, after: null };
+    if (clock.now() > until) break;
+  }
+  const here = cursorOf(at, of);
+  return {
+    items: [...items].map(([id, { place, at: time, stream: which, text }]) => {
+      const [, task, attempt] = place;
+      return { id, task, attempt, at: new Date(time).toISOString(), stream: which, text };
+    }),
+    nextCursor: more ? here : null,
+    cursor: here,
+    lateMs: lateMs + pushPauseMs(master),
+    ...(silent.size + missing.size > 0 && { partial: partialOf([...silent], [...missing]) }),
+  };
+}
+
+function partialOf(silent: readonly string[], missing: readonly string[]): string {
+  const words = missing.slice(0, namedMax);
+  if (missing.length > namedMax) words.push(`${missing.length - namedMax} more parts are damaged`);
+  if (silent.length > 0) words.unshift(`no answer from ${silent.join(", ")}`);
+  return words.join("; ");
+}
+
+/** A short hash that identifies a query. */
+function nameOf(job: string, grep: string, since: number, stream: string): string {
+  let hash = 7;
+  for (const char of `${job} ${since} ${stream} ${grep}`) {
+    hash = (Math.imul(hash, 31) + (char.codePointAt(0) ?? 0)) >>> 0;
+  }
+  return hash.toString(36);
+}

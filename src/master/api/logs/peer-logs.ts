@@ -1,0 +1,54 @@
+// The routes by which masters read each other's logs (docs/logs.md). They use only this master's disk.
+//
+//   GET /v1/peer/logs?ask=             a log's bytes from a position, or the next bytes after a gap
+//   GET /v1/peer/log-lines?ask=        a page of a job's lines
+//   GET /v1/peer/given-log-lines?ask=  which of these lines a follower already got from this master
+
+import type { FastifyInstance } from "fastify";
+import { z } from "zod";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { jobIdPattern } from "../../../protocol/ids.ts";
+import { peerLogPaths } from "../../peers/peer-http.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { standingShape } from "./job-logs-cursor.ts";
+
+const whole = z.int().min(0);
+const job = z.string().regex(jobIdPattern);
+const bytesAsk = z.object({ job, task: whole, attempt: whole, from: whole });
+const linesAsk = z.object({
+  job,
+  ...standingShape,
+  since: z.number(),
+  grep: z.string().max(1_000),
+  stream: z.enum(["stdout", "stderr", "both"]),
+  limit: z.int().min(1).max(1_000),
+});
+const givenAsk = z.object({ job, lines: z.array(z.string()), from: standingShape.from });
+
+export function bindPeerLogRoutes(app: FastifyInstance, { master }: ApiContext): void {
+  app.get(peerLogPaths.bytes, async (request, reply) => {
+    const found = await master.keptLogs.store.read(parse(bytesAsk, request.query));
+    if (!found) throw new SkeinError("not_found", "Nothing of this log is here.");
+    reply.header("content-type", "application/octet-stream");
+    reply.header("skein-log-offset", found.offset);
+    if (found.end !== null) reply.header("skein-log-end", found.end);
+    return reply.send(Buffer.from(found.bytes));
+  });
+  app.get(peerLogPaths.lines, async (request, reply) => {
+    const page = await master.keptLogs.ownLines(parse(linesAsk, request.query));
+    return reply.header("content-type", "application/json").send(JSON.stringify(page));
+  });
+  app.get(peerLogPaths.given, async (request, reply) => {
+    const given = await master.keptLogs.ownGiven(parse(givenAsk, request.query));
+    return reply.header("content-type", "application/json").send(JSON.stringify(given));
+  });
+}
+
+function parse<T>(schema: z.ZodType<T>, query: unknown): T {
+  const { ask } = query as { ask?: string };
+  try {
+    return schema.parse(JSON.parse(ask ?? ""));
+  } catch (error) {
+    throw new SkeinError("bad_request", "This is no query of another master.", { cause: error });
+  }
+}

@@ -1,0 +1,49 @@
+// POST /v1/worker-logs: receives the output of attempts from their worker (docs/logs.md).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+
+/** Limits all workers together to 500 pushes per second. */
+const msPerWorker = 2;
+
+export async function pushLogs(
+  { master }: ApiContext,
+  { request }: Call<"pushLogs">,
+): Promise<Answer<"pushLogs">> {
+  const { store } = master.keptLogs;
+  // Logs are refused long before submits, because they are the least valuable data on the disk.
+  const { share } = master.usage();
+  if (share >= limits.refuseLogsAt) {
+    const percent = Math.floor(share * 100);
+    const words = `Journal or disk is ${percent} % full: no more logs are taken.`;
+    throw new SkeinError("overloaded", words, { retryAfter: 30 });
+  }
+  if (store.waitingBytes > limits.logIntakeBytesMax) {
+    throw new SkeinError("overloaded", "More logs come than the disk takes.", { retryAfter: 1 });
+  }
+  const body = await bodyOf(request.raw);
+  const { pieces } = await store.add(body);
+  return { pieces, afterMs: pushPauseMs(master) };
+}
+
+/** How long a worker must wait between two pushes. */
+export function pushPauseMs({ loop }: ApiContext["master"]): number {
+  return loop.peek((state) => state.workers.size) * msPerWorker;
+}
+
+async function bodyOf(request: AsyncIterable<unknown>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  // A stream without an encoding yields buffers.
+  for await (const chunk of request as AsyncIterable<Uint8Array>) {
+    bytes += chunk.length;
+    if (bytes > limits.logPushBytesMax) {
+      const words = `A body of logs has at most ${limits.logPushBytesMax} bytes.`;
+      throw new SkeinError("too_large", words);
+    }
+    chunks.push(chunk);
+  }
+  // Copy into an unshared buffer, because the bytes go to another thread.
+  return new Uint8Array(Buffer.concat(chunks));
+}

@@ -1,0 +1,124 @@
+// GET /v1/jobs/:job/tasks/:task/logs: the output of one attempt. log-trail.ts finds the bytes, and
+// log-search.ts filters them.
+
+import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
+import type { State } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { taskState } from "../../../protocol/model.ts";
+import { look } from "../../context.ts";
+import { notLeading } from "../../leading/not-leading.ts";
+import type { BodyStream } from "../http/body-stream.ts";
+import { stream } from "../http/stream-response.ts";
+import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { isSearch, LogSearch } from "./log-search.ts";
+import type { LogWish } from "./log-search.ts";
+import { LogTrail } from "./log-delivery.ts";
+import type { Ran } from "./log-delivery.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
+import { noSuchTask } from "../tasks/view.ts";
+
+export async function logs(context: ApiContext, call: Call<"logs">): Promise<Answer<"logs">> {
+  const { params, query, reply } = call;
+  const job = await findJob(context, params.job);
+  const ran = await whereItRan(context, job, params.task, query.attempt);
+  const worker = await look(context.master, (state) => state.workerNumbers.get(ran.worker));
+  const { stream: which, grep = "", since = 0, tail } = query;
+  const wish: LogWish = { stream: which, grep, since, tail };
+  const mayCome = () => look(context.master, (state) => isComing(state, worker));
+  const trail = (from: number, follow: boolean) => {
+    const nothing = async (why: string, away: boolean) => {
+      // Workers reconnect one by one after an election, and a silent worker may still return.
+      const waits = away && context.master.loop.leads && (await mayCome());
+      if (waits) return new SkeinError("worker_away", sentence(why));
+      return notThere(context, ran, params.task, why);
+    };
+    return new LogTrail(context, {
+      ran,
+      task: params.task,
+      from,
+      follow,
+      worker,
+      mayCome,
+      nothing,
+    });
+  };
+  const follow = query.follow === "1";
+  // The tail is known only after the existing log has been read, so following starts after that.
+  const first = trail(query.from, follow && tail === undefined);
+  const lacks = await first.begin(reply.raw);
+  const type = "application/octet-stream";
+  const headers = {
+    "skein-attempt": ran.attempt,
+    "x-accel-buffering": "no",
+    ...(lacks !== undefined && { "skein-log-missing": lacks }),
+  };
+  return stream(context, { reply, type, headers }, async (body) => {
+    if (!isSearch(wish)) return cutUnless(body, await first.copy(body));
+    const search = new LogSearch(wish, query.from, body);
+    let whole = await first.copy(search);
+    if (whole && follow && tail !== undefined) {
+      await search.caughtUp();
+      const rest = trail(first.position, true);
+      await rest.begin(reply.raw);
+      whole = await rest.copy(search);
+    }
+    if (whole) await search.end();
+    cutUnless(body, whole);
+  });
+}
+
+/** Aborts an incomplete response, so that the reader notices and resumes. */
+function cutUnless(body: BodyStream, whole: boolean): void {
+  if (!whole) body.stop();
+}
+
+function isComing(state: State, worker: number | undefined): boolean {
+  const known = worker === undefined ? undefined : state.workers.get(worker);
+  return known !== undefined && known.state !== "lost" && known.state !== "gone";
+}
+
+function sentence(problem: string): string {
+  return `${problem.charAt(0).toUpperCase()}${problem.slice(1)}.`;
+}
+
+function notThere(
+  { master }: ApiContext,
+  { job, attempt }: Ran,
+  task: number,
+  why: string,
+): SkeinError {
+  if (!master.loop.leads) return notLeading(master);
+  const message = `There is no log of attempt ${attempt} of ${job}/${task}: ${why}.`;
+  return new SkeinError("not_found", message, { hint: "`skein task get` lists its attempts." });
+}
+
+async function whereItRan(
+  context: ApiContext,
+  job: number,
+  task: number,
+  wanted: number | undefined,
+): Promise<Ran> {
+  const latest = await seeJob<Ran>(
+    context,
+    job,
+    (found, state) => {
+      if (task >= found.tasks.count) throw noSuchTask(found.id, task);
+      const worker = state.workers.get(workerOf(found.tasks, task))?.info.id ?? "";
+      const live = stateOf(found.tasks, task) === taskState.assigned;
+      return { job: found.id, attempt: attemptOf(found.tasks, task), worker, live, printed: 0 };
+    },
+    ({ id }) => ({ job: id, attempt: 0, worker: "", live: false, printed: 0 }),
+  );
+  const isLatest = latest.worker !== "" && (wanted ?? latest.attempt) === latest.attempt;
+  if (isLatest && latest.live) return latest;
+  const { outcome, attempts } = await context.master.archive.task(job, task);
+  const known = outcome ? [...attempts, outcome] : attempts;
+  const ran = known.filter(({ worker }) => worker !== "").toSorted((a, b) => a.attempt - b.attempt);
+  const attempt = isLatest ? latest.attempt : wanted;
+  const found = attempt === undefined ? ran.at(-1) : ran.find((one) => one.attempt === attempt);
+  const printed = found?.logBytes ?? 0;
+  if (isLatest) return { ...latest, printed };
+  if (found) return { ...latest, attempt: found.attempt, worker: found.worker, printed };
+  const what = wanted === undefined ? "It was not started" : `There is no attempt ${wanted}`;
+  throw new SkeinError("not_found", `${what}: task ${latest.job}/${task} has no log to show.`);
+}

@@ -1,0 +1,117 @@
+// Streams a log from its worker. If the reader falls behind, the transfer stops and resumes once the reader
+// has caught up.
+
+import type { ServerResponse } from "node:http";
+import { limits } from "../../../protocol/limits.ts";
+import type { LogAsk } from "../../workers/log-relay.ts";
+import type { BodyStream } from "../http/body-stream.ts";
+import type { ApiContext } from "../http/handler.ts";
+
+export type ResponseEvents = Pick<ServerResponse, "on" | "off">;
+
+/** The destination of a log's bytes: a response body, or a search in front of one. */
+export type LogBody = Pick<BodyStream, "begin" | "onStop" | "write">;
+
+/** Delivers one log in order, and pauses the worker once more than `readerBytesMax` is buffered. */
+export class LogPieces {
+  readonly #context: ApiContext;
+  readonly #ask: LogAsk;
+  #next: number;
+  #pieces: Uint8Array[] = [];
+  #bytes = 0;
+  #stop = () => {};
+  #paused = false;
+  #ended = false;
+  #problem: string | undefined;
+  #away = false;
+  #wake = () => {};
+
+  constructor(context: ApiContext, ask: LogAsk) {
+    this.#context = context;
+    this.#ask = ask;
+    this.#next = ask.from;
+    this.#follow();
+  }
+
+  /** Whether the transfer failed because the worker is not connected to this master. */
+  get away(): boolean {
+    return this.#away;
+  }
+
+  /** The offset after the last byte received. */
+  get next(): number {
+    return this.#next;
+  }
+
+  /** Waits for the worker's first reply. Returns the problem, or undefined if the log can be read. */
+  async begun(response: ResponseEvents): Promise<string | undefined> {
+    if (this.#pieces.length > 0 || this.#ended) return this.#problem;
+    const gone = () => this.#end("its reader has gone");
+    response.on("close", gone);
+    // A followed attempt that prints nothing sends no first reply, so the wait needs a timeout.
+    const timer = this.#ask.follow ? setTimeout(() => this.#wake(), firstWordMs) : undefined;
+    await this.#news();
+    clearTimeout(timer);
+    response.off("close", gone);
+    return this.#pieces.length > 0 ? undefined : this.#problem;
+  }
+
+  /** Copies the log to `body`. Returns the reason if the copy is incomplete. */
+  async copy(body: LogBody): Promise<string | undefined> {
+    body.onStop(() => this.#end("its reader has gone"));
+    for (;;) {
+      const pieces = this.#pieces;
+      this.#pieces = [];
+      this.#bytes = 0;
+      if (pieces.length > 0) await body.write(Buffer.concat(pieces));
+      else if (this.#ended) return this.#problem;
+      else if (this.#paused) this.#follow();
+      else {
+        body.begin();
+        await this.#news();
+      }
+    }
+  }
+
+  #follow(): void {
+    this.#paused = false;
+    const ask = { ...this.#ask, from: this.#next };
+    const stop = this.#context.master.logs.follow(ask, {
+      onChunk: (offset, bytes) => this.#take(offset, bytes),
+      onEnd: (problem, away) => this.#end(problem, away),
+    });
+    if (this.#ended) stop();
+    else this.#stop = stop;
+  }
+
+  #take(offset: number, bytes: Uint8Array): void {
+    this.#pieces.push(bytes);
+    this.#bytes += bytes.length;
+    this.#next = offset + bytes.length;
+    if (this.#bytes > limits.readerBytesMax) this.#pause();
+    this.#wake();
+  }
+
+  #pause(): void {
+    this.#paused = true;
+    this.#stop();
+  }
+
+  #end(problem?: string, away = false): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#away = away;
+    this.#problem = problem;
+    this.#stop();
+    this.#wake();
+  }
+
+  #news(): Promise<void> {
+    if (this.#ended) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+}
+
+const firstWordMs = 200;

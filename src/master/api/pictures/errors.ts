@@ -1,0 +1,23 @@
+// GET /v1/jobs/:job/errors: a job's errors, grouped by similarity. Failed attempts count even if retried.
+
+import type { ErrorGroupsView } from "../../../protocol/picture-views.ts";
+import { iso } from "../jobs/view.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { checkArchived, findJob } from "../jobs/lookup.ts";
+
+/** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
+const lookMax = 50_000;
+
+export async function errors(context: ApiContext, call: Call<"errors">): Promise<ErrorGroupsView> {
+  const job = await findJob(context, call.params.job);
+  await checkArchived(context, job);
+  const { groups, looked, complete } = await context.master.archive.errors(job, lookMax);
+  return {
+    groups: groups.map(({ first, ...group }) => {
+      const { task, attempt, worker, at } = first;
+      return { ...group, first: { task, attempt, worker, at: iso(at) ?? "" } };
+    }),
+    looked,
+    partial: complete ? null : `Only the first ${looked} failed attempts were looked at.`,
+  };
+}

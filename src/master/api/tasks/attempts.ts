@@ -1,0 +1,228 @@
+// GET /v1/jobs/:job/attempts and /v1/workers/:worker/attempts. Live attempts come first, in task order. Ended
+// attempts follow from the archive, newest first. An attempt that ends between two pages may appear twice,
+// but it is never skipped.
+
+import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
+import { tasksOn } from "../../../core/on-worker.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { holds } from "../../../protocol/filter.ts";
+import { taskName } from "../../../protocol/ids.ts";
+import { endReasons, taskState } from "../../../protocol/model.ts";
+import type { ListedAttemptView } from "../../../protocol/views.ts";
+import { attemptStateOf } from "../../archive/ended-attempts.ts";
+import type { AttemptsPlace, AttemptsQuery, EndedAttempt } from "../../archive/ended-attempts.ts";
+import { errorMessage } from "../../archive/error-message.ts";
+import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
+import { iso } from "../jobs/view.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { readListing } from "../http/list-query.ts";
+import type { Listing, ListQuery } from "../http/list-query.ts";
+import { viewOfRow } from "../jobs/job-rows.ts";
+import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { reasonOf, runMsOf } from "../jobs/outcome-json.ts";
+import { assignedFrom } from "./state-search.ts";
+import { isRunning, logFile, noSuchWorker } from "./view.ts";
+
+const messageCharsMax = 300;
+
+type Of = AttemptsQuery["of"];
+interface Page {
+  readonly items: ListedAttemptView[];
+  readonly total: null;
+  readonly nextCursor: string | null;
+  readonly partial: string;
+}
+
+export async function jobAttempts(
+  context: ApiContext,
+  { params, query }: Call<"jobAttempts">,
+): Promise<Page> {
+  const job = await findJob(context, params.job);
+  await checkArchived(context, job);
+  return listAttempts(context, { job }, query);
+}
+
+/** Also works for a removed worker, as long as the archive has its attempts. */
+export async function workerAttempts(
+  context: ApiContext,
+  { params, query }: Call<"workerAttempts">,
+): Promise<Page> {
+  const { worker } = params;
+  const known = await look(context.master, (state) => state.workerNumbers.has(worker));
+  const page = await listAttempts(context, { worker }, query);
+  const nothing = page.items.length === 0 && query.cursor === undefined && !query.filter;
+  if (!known && nothing) throw noSuchWorker(worker);
+  return page;
+}
+
+async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Promise<Page> {
+  const { master, clock } = context;
+  const listing = readListing(query, {
+    resource: "attempts",
+    of: "job" in of ? of.job : of.worker,
+    wall: clock.wall(),
+    place: /^(?:live\.\d{1,15}\.\d{1,9}|ended(?:\.\d{1,17}){4}|ended)$/,
+  });
+  const live = await livePage(master, of, listing);
+  const left = listing.limit - live.items.length;
+  const partial = partialText(master);
+  const head = { total: null, partial };
+  if (live.more !== undefined) return { ...head, items: live.items, nextCursor: live.more };
+  if (left === 0) return { ...head, items: live.items, nextCursor: listing.next("ended") };
+  const ended = await master.archive.endedAttempts({
+    of,
+    terms: listing.terms,
+    limit: left,
+    before: placeOf(listing.place),
+  });
+  const items = [...live.items, ...(await endedViews(context, ended.items))];
+  const { next } = ended;
+  const place = next && `ended.${next.index}.${next.n}.${next.item}.${next.seq}`;
+  return { ...head, items, nextCursor: place === undefined ? null : listing.next(place) };
+}
+
+function partialText({ archive }: Master): string {
+  const lacking = lackingPart(archive);
+  return `The total is not counted.${lacking === undefined ? "" : ` ${lacking}`}`;
+}
+
+function placeOf(place: string | undefined): AttemptsPlace | undefined {
+  const [kind, index, n, item, seq] = place?.split(".") ?? [];
+  if (kind !== "ended" || seq === undefined) return undefined;
+  return { index: Number(index), n: Number(n), item: Number(item), seq: Number(seq) };
+}
+
+// ── under way ────────────────────────────────────────────────────────────────────────────
+
+interface LivePage {
+  readonly items: ListedAttemptView[];
+  /** The next cursor, if there are more live attempts. */
+  readonly more: string | undefined;
+}
+
+async function livePage(master: Master, of: Of, listing: Listing): Promise<LivePage> {
+  const { place, limit, terms, next } = listing;
+  if (place?.startsWith("ended")) return { items: [], more: undefined };
+  const [, afterJob = -1, afterTask = -1] = (place?.split(".") ?? []).map(Number);
+  return look(master, (state) => {
+    const items: ListedAttemptView[] = [];
+    let last = "";
+    for (const [job, task] of assignedOf(state, of, afterTask + 1)) {
+      if (job.number < afterJob || (job.number === afterJob && task <= afterTask)) continue;
+      const view = liveView(master, state, job, task);
+      if (!holds(terms, (field) => ({ state: view.state, worker: view.worker })[field])) continue;
+      if (items.length === limit) return { items, more: next(last) };
+      items.push(view);
+      last = `live.${job.number}.${task}`;
+    }
+    return { items, more: undefined };
+  });
+}
+
+/** Yields assigned tasks, ordered by job and task. `fromTask` applies only to the list of a single job. */
+function* assignedOf(state: State, of: Of, fromTask: number): Iterable<[job: Job, task: number]> {
+  if ("job" in of) {
+    const job = state.jobs.get(of.job);
+    if (job) for (const task of assignedFrom(job.tasks, fromTask)) yield [job, task];
+    return;
+  }
+  const worker = state.workers.get(state.workerNumbers.get(of.worker) ?? 0);
+  if (!worker) return;
+  for (const { job: number, first, count } of tasksOn(state, worker)) {
+    const job = state.jobs.get(number);
+    for (let task = first; job && task < first + count; task++) {
+      if (isAssigned(job, task)) yield [job, task];
+    }
+  }
+}
+
+function isAssigned({ tasks }: Job, task: number): boolean {
+  return stateOf(tasks, task) === taskState.assigned;
+}
+
+function liveView(master: Master, state: State, job: Job, task: number): ListedAttemptView {
+  return {
+    job: job.id,
+    task,
+    name: taskName(job.id, task),
+    definition: job.spec.task,
+    attempt: attemptOf(job.tasks, task),
+    worker: state.workers.get(workerOf(job.tasks, task))?.info.id ?? "",
+    state: isRunning(master, job, task) ? "running" : "assigned",
+    reason: null,
+    charged: false,
+    started: iso(assignedWall(job, task)),
+    ended: null,
+    runMs: null,
+    log: null,
+    message: null,
+  };
+}
+
+// ── ended ────────────────────────────────────────────────────────────────────────────────
+
+async function endedViews(
+  context: ApiContext,
+  attempts: readonly EndedAttempt[],
+): Promise<ListedAttemptView[]> {
+  const owners = new Map<number, Owner>();
+  const views: ListedAttemptView[] = [];
+  for (const attempt of attempts) {
+    const owner = owners.get(attempt.job) ?? (await ownerOf(context, attempt.job));
+    owners.set(attempt.job, owner);
+    views.push(endedView(owner, attempt));
+  }
+  return views;
+}
+
+/** The job that an attempt belongs to. */
+interface Owner {
+  readonly id: string;
+  readonly definition: string | null;
+}
+
+/** Falls back to the job's number if the job was pruned from the archive between two reads. */
+async function ownerOf(context: ApiContext, job: number): Promise<Owner> {
+  try {
+    return await seeJob(
+      context,
+      job,
+      ({ id, spec }) => ({ id, definition: spec.task }),
+      (row) => ({ id: row.id, definition: viewOfRow(row).task }),
+    );
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === "not_found") {
+      return { id: `#${job}`, definition: null };
+    }
+    throw error;
+  }
+}
+
+function endedView({ id, definition }: Owner, attempt: EndedAttempt): ListedAttemptView {
+  const { task, attempt: number, worker, code, charged, started, ended, logBytes } = attempt;
+  const state = attemptStateOf(code);
+  const ran = state !== "lost" && state !== "given_back";
+  return {
+    job: id,
+    task,
+    name: taskName(id, task),
+    definition,
+    attempt: number,
+    worker,
+    state,
+    reason: code === endReasons.succeeded.code ? null : reasonOf(code).name,
+    charged,
+    started: iso(started),
+    ended: iso(ended),
+    runMs: ran ? runMsOf(attempt) : null,
+    log: logBytes === 0 ? null : { worker, file: logFile(id, task, number), length: logBytes },
+    message: messageOf(attempt),
+  };
+}
+
+function messageOf({ error, code }: EndedAttempt): string | null {
+  if (code === endReasons.succeeded.code) return null;
+  return (errorMessage(error) || reasonOf(code).text).slice(0, messageCharsMax);
+}

@@ -1,0 +1,36 @@
+// Builds the command line of a task from its job's command and its own input.
+
+import { commandArguments, commandLine } from "../../../protocol/command-line.ts";
+import { isReferenceLine } from "../../../protocol/lines.ts";
+import type { Code } from "../../../protocol/model.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { specOfRow } from "../jobs/job-rows.ts";
+import { seeJob } from "../jobs/lookup.ts";
+
+interface Shown {
+  readonly command?: string;
+}
+
+/** `line` is the input as journaled, or empty if it is unknown. */
+export function taskCommandOf(code: Code, line: Uint8Array): Shown {
+  if (code.kind !== "command") return {};
+  // Only the worker can fill in an input that is stored or refers to results.
+  const isKnown = line.length > 0 && !isReferenceLine(line);
+  const argv = isKnown ? commandArguments(code, Buffer.from(line).toString().trimEnd()) : code.argv;
+  return { command: commandLine(argv) };
+}
+
+export async function taskCommand(context: ApiContext, job: number, task: number): Promise<Shown> {
+  const code = await seeJob<Code>(
+    context,
+    job,
+    ({ spec }) => spec.code,
+    (row) => specOfRow(row).code,
+  );
+  if (code.kind !== "command") return {};
+  // If the archive cannot be read, show the command without its input.
+  const { bytes } = await context.master.archive
+    .inputs(job, task, 1)
+    .catch(() => ({ bytes: new Uint8Array(0) }));
+  return taskCommandOf(code, bytes);
+}

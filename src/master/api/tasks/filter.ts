@@ -1,0 +1,140 @@
+// Applies a filter to the tasks of a job in the state. It reads the columns directly, without building a view
+// of each task, and takes totals from counters where it can (E2).
+//
+// Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
+
+import { stateOf, workerOf } from "../../../core/columns.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { holds } from "../../../protocol/filter.ts";
+import type { Term } from "../../../protocol/filter.ts";
+import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import type { Master } from "../../context.ts";
+import { StateSearch } from "./state-search.ts";
+import { isRunning } from "./view.ts";
+
+/** The most tasks that one request checks individually, so that it does not stall the loop. */
+export const liveScanMax = 1_000_000;
+
+export interface Counted {
+  readonly total: number;
+  /** False if the scan hit its limit, in which case `total` is a lower bound. */
+  readonly isAll: boolean;
+  /** The number of tasks scanned. */
+  readonly looked: number;
+}
+
+/** Whether all tasks in a state match, none do, or each one must be checked. */
+type Fit = "all" | "none" | "some";
+
+export class TaskSieve {
+  readonly #master: Master;
+  readonly #state: State;
+  readonly #others: readonly Term[];
+  readonly #fits: readonly Fit[];
+  /** Whether an assigned task's state matches, before and after its worker reports the start. */
+  readonly #fitsAssigned: boolean;
+  readonly #fitsBegun: boolean;
+  /** Whether ended tasks are omitted only because the filter names a worker. */
+  readonly leavesOutEnded: boolean;
+
+  constructor(master: Master, state: State, terms: readonly Term[]) {
+    this.#master = master;
+    this.#state = state;
+    const onState = terms.filter(({ field }) => field === "state");
+    this.#others = terms.filter(({ field }) => field !== "state");
+    const states = taskStates.map((name) => holds(onState, () => name));
+    this.#fitsAssigned = states[taskState.assigned] ?? false;
+    // A running task also matches `assigned`, which is its state in the journal.
+    this.#fitsBegun = onState.every(
+      (term) =>
+        term.kind === "is" &&
+        (term.values.includes("running") || term.values.includes("assigned")) !== term.not,
+    );
+    const byWorker = isByWorker(terms);
+    this.leavesOutEnded = byWorker && states.some((fits, byte) => fits && hasEnded(byte));
+    this.#fits = states.map((fits, byte) => {
+      if (byte === taskState.assigned) return this.#fitOfAssigned();
+      if (!fits || (byWorker && hasEnded(byte))) return "none";
+      const hasReason = byte === taskState.failed || byte === taskState.cancelled;
+      if (hasReason && this.#others.length > 0) return "some";
+      return holds(this.#others, () => null) ? "all" : "none";
+    });
+  }
+
+  #fitOfAssigned(): Fit {
+    const [before, begun] = [this.#fitsAssigned, this.#fitsBegun];
+    if (!before && !begun) return "none";
+    return before && begun && this.#others.length === 0 ? "all" : "some";
+  }
+
+  /** Whether any task of the job can match, judging by its counters. */
+  mayFit({ tasks }: Job): boolean {
+    return this.#fits.some((fit, byte) => fit !== "none" && (tasks.counts[byte] ?? 0) > 0);
+  }
+
+  /** Returns a search for the candidate tasks. */
+  search({ tasks }: Job): StateSearch {
+    return new StateSearch(tasks, this.#statesThat("all", "some"));
+  }
+
+  #statesThat(...fits: readonly Fit[]): number[] {
+    return [...this.#fits.keys()].filter((byte) => fits.includes(this.#fits[byte] ?? "none"));
+  }
+
+  fits(job: Job, task: number): boolean {
+    const byte = stateOf(job.tasks, task);
+    const fit = this.#fits[byte];
+    if (fit !== "some") return fit === "all";
+    return this.#fitsState(job, task, byte) && this.#fitsOthers(job, task, byte);
+  }
+
+  #fitsState(job: Job, task: number, byte: number): boolean {
+    if (byte !== taskState.assigned) return true;
+    if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
+    return isRunning(this.#master, job, task) ? this.#fitsBegun : this.#fitsAssigned;
+  }
+
+  #fitsOthers({ tasks }: Job, task: number, byte: number): boolean {
+    return holds(this.#others, (field) => {
+      if (field === "reason") return hasEnded(byte) ? reasonName(tasks, task) : null;
+      return this.#state.workers.get(workerOf(tasks, task))?.info.id;
+    });
+  }
+
+  /** Whether an ended task can match. */
+  get mayFitEnded(): boolean {
+    return this.#fits.some((fit, byte) => fit !== "none" && hasEnded(byte));
+  }
+
+  count(job: Job, most = liveScanMax): Counted {
+    const { count, counts } = job.tasks;
+    let total = 0;
+    for (const byte of this.#statesThat("all")) total += counts[byte] ?? 0;
+    const search = new StateSearch(job.tasks, this.#statesThat("some"));
+    let looked = 0;
+    for (let task = search.next(0); task < count; task = search.next(task + 1)) {
+      if (looked === most) return { total, isAll: false, looked };
+      looked++;
+      if (this.fits(job, task)) total++;
+    }
+    return { total, isAll: true, looked };
+  }
+}
+
+/** Returns the `partial` note for a total that is a lower bound. */
+export function countedPart(looked: number): string {
+  return `The total may be higher: ${looked.toLocaleString("en-US")} tasks were looked at for it.`;
+}
+
+export function isByWorker(terms: readonly Term[]): boolean {
+  return terms.some(({ field }) => field === "worker");
+}
+
+function hasEnded(byte: number): boolean {
+  return byte >= taskState.succeeded;
+}
+
+function reasonName({ run }: Job["tasks"], task: number): string | null {
+  const code = run?.reason[task] ?? 0;
+  return code === 0 ? null : endReason(code).name;
+}

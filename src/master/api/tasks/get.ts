@@ -1,0 +1,139 @@
+// GET /v1/jobs/:job/tasks/:task: one task with its attempts, input and outcome.
+
+import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { isReferenceLine } from "../../../protocol/lines.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Code } from "../../../protocol/model.ts";
+import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
+import type { AttemptRecord, RecordedOutcome } from "../../archive/archive.ts";
+import { attemptStateOf } from "../../archive/ended-attempts.ts";
+import { taskCommandOf } from "./command-line.ts";
+import { iso } from "../jobs/view.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { specOfRow } from "../jobs/job-rows.ts";
+import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { errorOf, parsed, reasonOf, runMsOf, storedOf } from "../jobs/outcome-json.ts";
+import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
+
+type AttemptView = TaskDetailView["attempts"][number];
+
+interface Live {
+  readonly view: TaskView;
+  /** The attempt that is assigned now. */
+  readonly current: AttemptView | undefined;
+  /** The worker of the latest attempt. */
+  readonly worker: string;
+}
+
+export async function task(context: ApiContext, call: Call<"task">): Promise<TaskDetailView> {
+  const { archive } = context.master;
+  const number = call.params.task;
+  const job = await findJob(context, call.params.job);
+  await checkArchived(context, job);
+  const { id, code, live } = await seeJob<{ id: string; code: Code; live: Live | undefined }>(
+    context,
+    job,
+    (found, state) => {
+      return { id: found.id, code: found.spec.code, live: seeLive(context, state, found, number) };
+    },
+    (row) => ({ id: row.id, code: specOfRow(row).code, live: undefined }),
+  );
+  const [{ outcome, attempts }, lines] = await Promise.all([
+    archive.task(job, number),
+    archive.inputs(job, number, 1),
+  ]);
+  const ended = outcome && endedTaskView(id, outcome);
+  // The task may have ended since the state was read.
+  const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
+  if (!view) throw noSuchTask(id, number);
+  const all = attempts.map((attempt) => attemptView(id, number, attempt));
+  if (outcome && outcome.attempt > 0) all.push(lastView(id, number, outcome, live?.worker ?? ""));
+  if (live?.current && !outcome) all.push(live.current);
+  return {
+    ...view,
+    ...(outcome && outcome.worker !== "" && ranOf(outcome)),
+    attempts: all.toSorted((a, b) => a.attempt - b.attempt),
+    ...taskCommandOf(code, lines.bytes),
+    ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
+    ...(outcome && endOf(outcome)),
+  };
+}
+
+function seeLive({ master }: ApiContext, state: State, job: Job, task: number): Live {
+  if (task >= job.tasks.count) throw noSuchTask(job.id, task);
+  const worker = state.workers.get(workerOf(job.tasks, task))?.info.id ?? "";
+  const view = liveTaskView(master, state, job, task);
+  if (stateOf(job.tasks, task) !== taskState.assigned) return { view, current: undefined, worker };
+  const attempt = attemptOf(job.tasks, task);
+  const current: AttemptView = {
+    attempt,
+    worker,
+    state: isRunning(master, job, task) ? "running" : "assigned",
+    reason: null,
+    charged: false,
+    started: iso(assignedWall(job, task)),
+    ended: null,
+    runMs: null,
+    log: { worker, file: logFile(job.id, task, attempt), length: 0 },
+    error: null,
+  };
+  return { view, current, worker };
+}
+
+/** The view of an attempt that did not end the task. */
+function attemptView(job: string, task: number, record: AttemptRecord): AttemptView {
+  const { attempt, worker, code, charged, logBytes } = record;
+  const state = attemptStateOf(code);
+  const ran = state !== "lost" && state !== "given_back";
+  return {
+    attempt,
+    worker,
+    state,
+    reason: reasonOf(code).name,
+    charged,
+    started: iso(record.started),
+    ended: iso(record.ended),
+    runMs: ran ? runMsOf(record) : null,
+    log: logBytes === 0 ? null : { worker, file: logFile(job, task, attempt), length: logBytes },
+    error: record.error === null || record.error.length === 0 ? null : parsed(record.error),
+  };
+}
+
+/** The view of the attempt that ended the task. */
+function lastView(
+  job: string,
+  task: number,
+  outcome: RecordedOutcome,
+  lastWorker: string,
+): AttemptView {
+  const { attempt, code, logBytes, wall } = outcome;
+  const { name, state, charged } = reasonOf(code);
+  // If the master itself ended the task, the outcome names no worker.
+  const worker = outcome.worker === "" ? lastWorker : outcome.worker;
+  return {
+    attempt,
+    worker,
+    state,
+    reason: state === "succeeded" ? null : name,
+    charged,
+    started: iso(Math.round(wall - runMsOf(outcome))),
+    ended: iso(wall),
+    runMs: runMsOf(outcome),
+    log: logBytes === 0 ? null : { worker, file: logFile(job, task, attempt), length: logBytes },
+    error: state === "succeeded" ? null : errorOf(outcome),
+  };
+}
+
+/** Parses an input line. A reference is shown unresolved: {"stored": …} or {"value": …, "refs": …}. */
+function inputOf(line: Uint8Array): unknown {
+  const end = line.at(-1) === 10 ? line.length - 1 : line.length;
+  return parsed(line.subarray(isReferenceLine(line) ? 1 : 0, end));
+}
+
+function endOf(outcome: RecordedOutcome): { result?: unknown; error?: unknown } {
+  if (reasonOf(outcome.code).state !== "succeeded") return { error: errorOf(outcome) };
+  const stored = storedOf(outcome);
+  if (stored) return { result: { stored } };
+  return outcome.value.length === 0 ? {} : { result: parsed(outcome.value) };
+}

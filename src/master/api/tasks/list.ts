@@ -1,0 +1,141 @@
+// GET /v1/jobs/:job/tasks: a page of a job's tasks, in order. Totals come from counters where possible. A
+// page that reaches its scan limit ends early with a cursor, and a total that is only a lower bound is marked
+// (P8).
+
+import type { Job, State } from "../../../core/state.ts";
+import { holds } from "../../../protocol/filter.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { TaskView } from "../../../protocol/views.ts";
+import { archiveLimits } from "../../archive/archive.ts";
+import type { Archive, JobRow } from "../../archive/archive.ts";
+import { finalStates } from "../../archive/archive-wire.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { readListing } from "../http/list-query.ts";
+import type { Listing, Page } from "../http/list-query.ts";
+import { viewOfRow } from "../jobs/job-rows.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
+import { liveTasks } from "./live-tasks.ts";
+import { isByWorker } from "./filter.ts";
+import { withInputs } from "./input-preview.ts";
+import { endedTaskView, ranOf } from "./view.ts";
+import { tasksByWorker } from "./list-by-worker.ts";
+
+/** The most archived tasks that one page scans. */
+const archiveScanMax = 64 * archiveLimits.resultsMax;
+
+export async function tasks(context: ApiContext, call: Call<"tasks">): Promise<Page<TaskView>> {
+  const number = await findJob(context, call.params.job);
+  const wall = context.clock.wall();
+  const scope = { resource: "tasks", of: number, wall, place: /^\d{1,9}$/ } as const;
+  const listing = readListing(call.query, scope);
+  const page = isByWorker(listing.terms)
+    ? await tasksByWorker(context, number, listing)
+    : await pageOfJob(context, number, listing);
+  const { archive } = context.master;
+  const { items } = await withRuns(archive, number, page);
+  return { ...page, items: await withInputs(archive, number, items) };
+}
+
+function pageOfJob(context: ApiContext, number: number, listing: Listing): Promise<Page<TaskView>> {
+  return seeJob(
+    context,
+    number,
+    (job, now) => livePage(context, now, job, listing),
+    (row) => archivedPage(context, row, listing),
+  );
+}
+
+/** Adds the worker, run time and error of ended tasks, which only the archive has. */
+async function withRuns(
+  archive: Archive,
+  job: number,
+  page: Page<TaskView>,
+): Promise<Page<TaskView>> {
+  const ended = page.items.filter(({ state }) => finalStates.some((one) => one === state));
+  if (ended.length === 0) return page;
+  const numbers = ended.map(({ task }) => task);
+  // People need this list most when the disk is full, so an archive error only omits the details.
+  const ran = await archive.ranTasks(job, numbers).catch(() => []);
+  const byTask = new Map(ran.map((one) => [one.task, one]));
+  const items = page.items.map((view) => {
+    const found = byTask.get(view.task);
+    if (!found) return view;
+    const { worker, message } = found;
+    return {
+      ...view,
+      ...(worker === "" ? {} : ranOf(found)),
+      ...(message === undefined ? {} : { message }),
+    };
+  });
+  return { ...page, items };
+}
+
+function livePage(
+  { master }: ApiContext,
+  state: State,
+  job: Job,
+  listing: Listing,
+): Page<TaskView> {
+  const { items, next, total, partial } = liveTasks(master, state, job, listing);
+  const nextCursor = next === undefined ? null : listing.next(String(next));
+  return { items, total, nextCursor, ...(partial !== undefined && { partial }) };
+}
+
+type Fits = (task: Pick<TaskView, "state" | "reason">) => boolean;
+
+async function archivedPage(
+  { master: { archive } }: ApiContext,
+  row: JobRow,
+  listing: Listing,
+): Promise<Page<TaskView>> {
+  const { terms, limit, place, next } = listing;
+  const { counts, tasks: count } = viewOfRow(row);
+  const fits: Fits = ({ state, reason }) => holds(terms, (field) => ({ state, reason })[field]);
+  const fitting = finalStates.filter((state) => fits({ state, reason: null }));
+  const succeeded = fitting.includes("succeeded") ? counts.succeeded : 0;
+  if (!terms.some(({ field }) => field === "reason")) {
+    const total = fitting.reduce((sum, state) => sum + counts[state], 0);
+    // Look up a few matches by index. With many matches, a scan in order fills the page sooner.
+    const areFew = succeeded === 0 && total * total <= limit * count;
+    if (!areFew) return pageInOrder(archive, row, listing, { fits, count, total });
+  }
+  const codes = Object.values(endReasons)
+    .filter(({ state, name }) => state !== "succeeded" && fits({ state, reason: name }))
+    .map(({ code }) => code);
+  const from = Number(place ?? 0);
+  const found = await archive.endedInOrder(row.number, { codes, workers: [], from, limit });
+  const total = succeeded + found.total;
+  if (succeeded > 0) return pageInOrder(archive, row, listing, { fits, count, total });
+  const items = found.tasks.map((task) => endedTaskView(row.id, task));
+  return { items, total, nextCursor: found.next === undefined ? null : next(String(found.next)) };
+}
+
+/** Scans the archived tasks in order until the page is full. */
+async function pageInOrder(
+  archive: Archive,
+  row: JobRow,
+  { terms, limit, place, next: cursorOf }: Listing,
+  { fits, count, total }: { readonly fits: Fits; readonly count: number; readonly total: number },
+): Promise<Page<TaskView>> {
+  const from = Number(place ?? 0);
+  const items: TaskView[] = [];
+  const end = Math.min(count, from + archiveScanMax);
+  let next = total === 0 ? count : from;
+  while (next < end && items.length < limit) {
+    const wanted = terms.length === 0 ? limit - items.length : archiveLimits.resultsMax;
+    const size = Math.min(wanted, archiveLimits.resultsMax, end - next);
+    const page = await archive.results(row.number, { from: next, count: size, values: false });
+    next = page.next;
+    for (const item of page.items) {
+      const view = endedTaskView(row.id, item);
+      if (!fits(view)) continue;
+      if (items.length === limit) {
+        next = item.task;
+        break;
+      }
+      items.push(view);
+    }
+  }
+  const complete = next >= count || (from === 0 && items.length === total);
+  return { items, total, nextCursor: complete ? null : cursorOf(String(next)) };
+}

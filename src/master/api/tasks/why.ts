@@ -1,0 +1,237 @@
+// GET /v1/jobs/:job/tasks/:task/why: explains a task's state, its past attempts, and what would let it run.
+// The sentences are written here and in the core. The CLI and the dashboard show them unchanged.
+
+import { explain } from "../../../core/explain/explain.ts";
+import type { Explanation, Reason } from "../../../core/explain/explain.ts";
+import type { Change } from "../../../core/explain/change.ts";
+import { counted } from "../../../core/explain/forecast.ts";
+import type { InLine } from "../../../core/explain/in-line.ts";
+import { outlook } from "../../../core/explain/outlook.ts";
+import { isStuck } from "../../../core/explain/stuck.ts";
+import type { Outlook } from "../../../core/explain/outlook.ts";
+import { quantity, words } from "../../../core/placement/filters.ts";
+import { asError } from "../../../lib/as-error.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
+import { taskName } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { Amounts, Labels } from "../../../protocol/model.ts";
+import type { WhyView } from "../../../protocol/views.ts";
+import type { AttemptRecord, TaskRecord } from "../../archive/archive.ts";
+import { errorMessage, firstLine } from "../../archive/error-message.ts";
+import type { Master } from "../../context.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { reasonOf, runMsOf } from "../jobs/outcome-json.ts";
+import { taskCommand } from "./command-line.ts";
+import { isRunning, noSuchTask } from "./view.ts";
+import { ownLabels } from "../jobs/view.ts";
+
+type Outcome = NonNullable<TaskRecord["outcome"]>;
+
+interface Live extends Explanation, Outlook {
+  readonly stuck: boolean;
+  readonly id: string;
+  readonly running: boolean;
+  /** The job's `retry.attempts`. Only the task's own failures count against it. */
+  readonly tries: number;
+}
+
+export async function why(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
+  const { task } = params;
+  const job = await findJob(context, params.job);
+  const said = await explained(context, job, task);
+  return { ...said, ...(await taskCommand(context, job, task)) };
+}
+
+async function explained(context: ApiContext, job: number, task: number): Promise<WhyView> {
+  const { master } = context;
+  const live = await seeJob<Live | string>(
+    context,
+    job,
+    (found, state, time) => {
+      if (task >= found.tasks.count) throw noSuchTask(found.id, task);
+      const running = isRunning(master, found, task);
+      const { conditions } = master.sessions;
+      const waits = conditions
+        .unstored(state)
+        .find((one) => one.job === found.number && one.task === task);
+      const said = explain(state, found, task, time, {
+        started: running,
+        ailing: conditions.ailing(state),
+        unstored: waits?.why,
+      });
+      const ahead = outlook(state, found, task, time);
+      const stuck = said.state === "ready" && isStuck(state, found, conditions.ailing(state));
+      return { id: found.id, running, tries: found.spec.retry.attempts, stuck, ...said, ...ahead };
+    },
+    ({ id }) => id,
+  );
+  if (typeof live === "string") {
+    await checkArchived(context, job);
+    return retired(live, task, await master.archive.task(job, task));
+  }
+  // People ask most when the disk is full, so an archive error must not hide what the state knows.
+  const record = await master.archive.task(job, task).catch(asError);
+  if (!(record instanceof Error)) return alive(master, live, task, record);
+  const view = alive(master, live, task, { outcome: undefined, attempts: [] });
+  const text = `What became of its earlier attempts cannot be read: ${record.message}.`;
+  return { ...view, reasons: [...view.reasons, { rule: "archive", text, workers: [] }] };
+}
+
+function alive(master: Master, live: Live, task: number, record: TaskRecord): WhyView {
+  if (record.outcome)
+    return ended(taskName(live.id, task), record.outcome, attemptsOf(record, live.tries));
+  const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
+  const reasons = stopped ? [stopped, ...live.reasons] : live.reasons;
+  return {
+    task: taskName(live.id, task),
+    state: live.running ? "running" : live.state,
+    verdict: stopped?.text ?? live.verdict,
+    reasons: reasons.map((reason) => ({ ...reason, workers: [...reason.workers] })),
+    line: live.line && { tasks: live.line.tasks, jobs: live.line.jobs, text: lineText(live.line) },
+    forecast: live.forecast,
+    stuck: live.stuck || stopped !== undefined,
+    change: live.change.map(toStep),
+    attempts: attemptsOf(record, live.tries),
+  };
+}
+
+function retired(id: string, task: number, record: TaskRecord): WhyView {
+  if (!record.outcome) throw noSuchTask(id, task);
+  return ended(taskName(id, task), record.outcome, attemptsOf(record, undefined));
+}
+
+function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): WhyView {
+  const verdict = `It has ended: ${endText(outcome)}.`;
+  const reasons = [{ rule: "ended", text: verdict, workers: [] }];
+  const { state } = reasonOf(outcome.code);
+  return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
+}
+
+/** Reports that a full disk has stopped dispatch (J7). The core cannot, since usage is not in the state. */
+function dispatchStopped({ usage }: Master): Reason | undefined {
+  const { share } = usage();
+  if (share < limits.stopDispatchAt) return undefined;
+  const percent = Math.min(100, Math.round(share * 100));
+  const text = `Nothing is started: the journal or its disk is ${percent} % full. Free space.`;
+  return { rule: "journal", text, workers: [] };
+}
+
+function lineText({ before, tasks, jobs }: InLine): string {
+  if (tasks === 0) return "Nothing goes before it.";
+  const whose = jobs > 0 ? [counted(jobs, "other job")] : [];
+  if (before.length > jobs) whose.push(jobs > 0 ? "its own" : "its own job");
+  return `${counted(tasks, "task")} ${tasks === 1 ? "goes" : "go"} before it, of ${whose.join(" and ")}.`;
+}
+
+// ── what would let it run ────────────────────────────────────────────────────────────────
+
+/** Turns a suggested change into a sentence and a command. */
+function toStep(change: Change): WhyView["change"][number] {
+  switch (change.kind) {
+    case "resume":
+      return {
+        text: `Let queue "${change.queue}" go on.`,
+        command: `skein queue resume ${change.queue}`,
+      };
+    case "runningMax":
+      return {
+        text: `Let queue "${change.queue}" run ${counted(change.to, "task")} at once.`,
+        command: `skein queue set ${change.queue} --running-max ${change.to}`,
+      };
+    case "undrain":
+      return {
+        text: `Let worker ${change.worker} take work again.`,
+        command: `skein worker drain ${change.worker} --undo`,
+      };
+    case "label":
+      return {
+        text: `Start worker ${change.worker} anew with ${labelWords(change.labels) || "this version of Skein"}.`,
+        command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
+      };
+    case "worker":
+      return {
+        text: `Start another worker with at least ${needWords(change.amounts, change.labels)}.`,
+        command: `skein worker${amountOptions(change.amounts)}${labelOptions(change.labels)}`,
+      };
+  }
+}
+
+function needWords(amounts: Amounts, labels: Labels): string {
+  const parts = Object.entries(amounts).map(([name, amount]) => words(name, amount));
+  if (labelWords(labels) !== "") parts.push(labelWords(labels));
+  return parts.length === 0 ? "a free slot" : parts.join(", ");
+}
+
+function labelWords(labels: Labels): string {
+  return Object.entries(ownLabels(labels))
+    .map(([name, value]) => `label ${name}=${value}`)
+    .join(", ");
+}
+
+function amountOptions(amounts: Amounts): string {
+  return Object.entries(amounts)
+    .map(([name, thousandths]) => {
+      if (name === "cpu") return ` --cpus ${Math.ceil(thousandths / 1_000)}`;
+      const whole = Math.ceil(thousandths / 1_000);
+      if (name === "memory") return ` --memory ${quantity(name, whole * 1_000).replace(" ", "")}`;
+      return ` --amount ${name}=${whole}`;
+    })
+    .join("");
+}
+
+function labelOptions(labels: Labels): string {
+  return Object.entries(ownLabels(labels))
+    .map(([name, value]) => ` --label ${shellWord(`${name}=${value}`)}`)
+    .join("");
+}
+
+// ── what became of its attempts ──────────────────────────────────────────────────────────
+
+/** Describes each ended attempt, in order: why it ended and why the task was retried. */
+function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined) {
+  let failures = 0;
+  const told = attempts
+    .toSorted((a, b) => a.attempt - b.attempt)
+    .map((record) => {
+      if (record.charged && record.code !== endReasons.workerLost.code) failures++;
+      const { attempt, worker } = record;
+      return { attempt, worker, text: attemptText(record, failures, tries) };
+    });
+  if (outcome && outcome.attempt > 0) {
+    const { attempt, worker } = outcome;
+    const ran = Math.round(runMsOf(outcome));
+    const text = `${sentence(endText(outcome))}. That is its outcome, after ${ran} ms.`;
+    told.push({ attempt, worker, text });
+  }
+  return told;
+}
+
+/** Describes the outcome, with the first line of its error. */
+function endText({ code, value }: Outcome): string {
+  const { state, text } = reasonOf(code);
+  const message = state === "succeeded" ? undefined : errorMessage(value);
+  return message === undefined ? text : `${text}: ${firstLine(message).replace(/\.$/, "")}`;
+}
+
+function attemptText(record: AttemptRecord, failures: number, tries: number | undefined): string {
+  const { code, charged } = record;
+  const message = errorMessage(record.error);
+  const reason = sentence(reasonOf(code).text);
+  if (code === endReasons.workerLost.code) {
+    const why = message === undefined ? "" : `: ${firstLine(message)}`;
+    const mind = charged
+      ? "It may have been running, so this death is counted"
+      : "It was not running";
+    return `${reason}${why}. ${mind}; the task was placed anew.`;
+  }
+  const why = message === undefined ? "" : `: ${firstLine(message)}`;
+  if (!charged) return `${reason}${why}. That costs it no try.`;
+  const of = tries === undefined ? "" : ` of ${tries}`;
+  return `${reason}${why}. Failure ${failures}${of}; it was tried again.`;
+}
+
+function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+}
