@@ -87,7 +87,7 @@ export function untilToldToEnd(cli: Cli, owned: boolean): Told {
 /** Marks our locks as about to be released, so that a process starting in the same directory waits for them. */
 async function tellOthers(): Promise<void> {
   // Imported lazily for `--help`. A process that holds a lock has already loaded the module.
-  const { sayEnding } = await import("../lib/file-lock.ts");
+  const { sayEnding } = await import("../lib/files/file-lock.ts");
   sayEnding();
 }
 

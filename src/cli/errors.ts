@@ -1,6 +1,6 @@
 // Turns an error into a message (what happened, why, and how to fix it) and an exit code.
 
-import { isNoSpace, systemCode } from "../lib/no-space.ts";
+import { isNoSpace, systemCode } from "../lib/files/no-space.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import { exitCodes } from "./exit-codes.ts";

@@ -2,14 +2,14 @@
 // runner: a case passes if `run` does not throw, and it may return a note to print. Each case gets an empty
 // bench.
 //
-// The cases that need processes (kill -9, fsyncs) are in `conformance-durable.ts`.
+// The cases that need processes (kill -9, fsyncs) are in `conformance/durable.ts`.
 
 import assert from "node:assert/strict";
 import { delay } from "../lib/abort.ts";
 import { decodeBatch, encodeBatch, newBatchId } from "./batch.ts";
 import { checkNext, headOf } from "./chain.ts";
-import { durableCases } from "./conformance-durable.ts";
-import type { JournalBench, JournalCase } from "./conformance-bench.ts";
+import { durableCases } from "./conformance/durable.ts";
+import type { JournalBench, JournalCase } from "./conformance/bench.ts";
 import { JournalHalt, type HaltKind } from "./halt.ts";
 import { emptyHead, type AppendResult, type Batch, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, JournalUsage } from "./journal.ts";

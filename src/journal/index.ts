@@ -17,7 +17,7 @@
 export { decodeBatch, encodeBatch, newBatchId, newJournalId } from "./batch.ts";
 export { checkNext, headOf } from "./chain.ts";
 export { journalCases } from "./conformance.ts";
-export type { DurableBench, JournalBench, JournalCase } from "./conformance-bench.ts";
+export type { DurableBench, JournalBench, JournalCase } from "./conformance/bench.ts";
 export { openJournal } from "./engines.ts";
 export type { OpenJournalOptions } from "./engines.ts";
 export { EtcdJournal, openEtcdJournal } from "./etcd.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { encodeBatch, newBatchId } from "./batch.ts";
 import { journalCases } from "./conformance.ts";
-import type { JournalBench } from "./conformance-bench.ts";
+import type { JournalBench } from "./conformance/bench.ts";
 import { openJournal } from "./engines.ts";
 import { emptyHead, type Journal } from "./journal.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournalOptions } from "./memory.ts";

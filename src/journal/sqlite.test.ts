@@ -6,11 +6,11 @@ import { DatabaseSync } from "@photostructure/sqlite";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { runnableFile } from "../lib/thread.ts";
 import { fill, nextBatch } from "./batches.fixture.ts";
-import { everyCommitIsSynced } from "./conformance-durable.ts";
+import { everyCommitIsSynced } from "./conformance/durable.ts";
 import { journalCases } from "./conformance.ts";
-import type { JournalBench } from "./conformance-bench.ts";
+import type { JournalBench } from "./conformance/bench.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
-import { syncCounter } from "./sync-count.ts";
+import { syncCounter } from "./conformance/sync-count.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 const root = mkdtempSync(join(tmpdir(), "skein-sqlite-"));
@@ -156,7 +156,7 @@ describe("a SQLite journal without space", () => {
 
 describe("a SQLite journal that meets a limit other than a full disk", () => {
   it.skipIf(process.platform === "win32")("refuses for lack of space, and does not halt", () => {
-    const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
+    const file = runnableFile(new URL("./conformance/child.ts", import.meta.url));
     const url = `sqlite:${join(freshFolder(), "journal.db")}`;
     const plan = JSON.stringify({ url, options: {}, appends: 1_000 });
     // Limit files to 1 MiB. A larger write fails the same way as one over a quota.
@@ -182,7 +182,7 @@ describe("a SQLite journal on a dying disk", () => {
     async () => {
       if (!counter) return;
       const path = join(freshFolder(), "journal.db");
-      const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
+      const file = runnableFile(new URL("./conformance/child.ts", import.meta.url));
       const plan = JSON.stringify({ url: `sqlite:${path}`, options: {}, appends: 1000 });
       const { command, args, env } = counter.wrap(process.execPath, [file, plan], 40);
       const child = spawnSync(command, args, { env });
@@ -214,7 +214,7 @@ describe("the write-ahead log", () => {
 describe("a SQLite journal under garbage collection", () => {
   it("keeps its database alive for its statements", () => {
     const path = join(freshFolder(), "journal.db");
-    const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
+    const file = runnableFile(new URL("./conformance/child.ts", import.meta.url));
     const plan = JSON.stringify({ url: `sqlite:${path}`, options: {}, appends: 60 });
     const child = spawnSync(process.execPath, ["--gc-interval=300", file, plan]);
     expect(child.signal).toBeNull();

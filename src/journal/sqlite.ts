@@ -3,11 +3,11 @@
 //     this thread ──append, head, trim────────────▶ writer thread
 //                 ──read, verify, usage, copyLog──▶ reader thread
 //
-// This file maps the threads' results to the journal contract. See `sqlite-connections.ts` for the threads,
-// `sqlite-store.ts` for the SQL, and `sqlite-connection.ts` and `sqlite-preflight.ts` for the startup checks.
+// This file maps the threads' results to the journal contract. See `sqlite/threads.ts` for the threads,
+// `sqlite/store.ts` for the SQL, and `sqlite/connection.ts` and `sqlite/preflight.ts` for the startup checks.
 //
 // - The writer thread stays free for appends. It never reads ranges, and checkpoints a few MiB at most.
-// - The WAL is checkpointed and restarted every 16 MiB, unless a reader is using it (`sqlite-wal.ts`).
+// - The WAL is checkpointed and restarted every 16 MiB, unless a reader is using it (`sqlite/wal.ts`).
 // - Several masters on one machine may open the same file. SQLite's locks order their appends.
 // - `usage` also detects files that were deleted, moved or replaced.
 
@@ -15,16 +15,16 @@ import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { asError } from "../lib/as-error.ts";
 import { systemClock, type Clock } from "../lib/clock.ts";
-import { lockHolders } from "../lib/lock-holders.ts";
+import { lockHolders } from "../lib/files/lock-holders.ts";
 import { decodeChecked } from "./batch.ts";
 import { checkExpected, foreignJournal, headWentBack } from "./chain.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
-import type { SqliteSettings } from "./sqlite-calls.ts";
-import { indexOf, longMs, SqliteConnections } from "./sqlite-connections.ts";
-import { checkPlace } from "./sqlite-preflight.ts";
-import { WalKeeper } from "./sqlite-wal.ts";
+import type { SqliteSettings } from "./sqlite/calls.ts";
+import { indexOf, longMs, SqliteConnections } from "./sqlite/threads.ts";
+import { checkPlace } from "./sqlite/preflight.ts";
+import { WalKeeper } from "./sqlite/wal.ts";
 
 export interface SqliteJournalOptions {
   /** The file; it and its folder are created if they are missing. */

@@ -7,12 +7,12 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { waitForFileLock } from "../lib/file-lock.ts";
-import type { FileLock, Patience } from "../lib/file-lock.ts";
-import { foreignFiles } from "../lib/foreign-files.ts";
+import { waitForFileLock } from "../lib/files/file-lock.ts";
+import type { FileLock, Patience } from "../lib/files/file-lock.ts";
+import { foreignFiles } from "../lib/files/foreign-files.ts";
 import { addressFile, leftAddresses, mastersDir } from "../lib/master-addresses.ts";
-import { makeDatabasePrivate, makePrivateDir } from "../lib/private-files.ts";
-import { writeWholeSync } from "../lib/whole-file.ts";
+import { makeDatabasePrivate, makePrivateDir } from "../lib/files/private-files.ts";
+import { writeWholeSync } from "../lib/files/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { findToken } from "./token.ts";
 import type { FoundToken } from "./token.ts";

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { writeWhole } from "../lib/whole-file.ts";
+import { writeWhole } from "../lib/files/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";

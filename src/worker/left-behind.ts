@@ -9,7 +9,7 @@
 
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { takeFileLock, waitForFileLock } from "../lib/file-lock.ts";
+import { takeFileLock, waitForFileLock } from "../lib/files/file-lock.ts";
 import type { Log } from "../lib/log.ts";
 import { namePattern } from "../protocol/ids.ts";
 import type { RunningWorker } from "./lives.ts";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { backoffMs } from "../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
-import { writeWhole } from "../lib/whole-file.ts";
+import { writeWhole } from "../lib/files/whole-file.ts";
 import { limits } from "../protocol/limits.ts";
 import { type Body, LogBacklog } from "./log-backlog.ts";
 import type { LogPush, Pushed } from "./log-push.ts";

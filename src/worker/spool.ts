@@ -13,7 +13,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type FileHandle, mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Log } from "../lib/log.ts";
-import { renameDurably } from "../lib/whole-file.ts";
+import { renameDurably } from "../lib/files/whole-file.ts";
 import { limits } from "../protocol/limits.ts";
 import type { WorkerReport } from "../protocol/messages.ts";
 import type { JournalPosition } from "../protocol/model.ts";

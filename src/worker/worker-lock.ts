@@ -2,10 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { waitForFileLock } from "../lib/file-lock.ts";
-import type { Patience } from "../lib/file-lock.ts";
-import { foreignFiles } from "../lib/foreign-files.ts";
-import { makePrivateDir } from "../lib/private-files.ts";
+import { waitForFileLock } from "../lib/files/file-lock.ts";
+import type { Patience } from "../lib/files/file-lock.ts";
+import { foreignFiles } from "../lib/files/foreign-files.ts";
+import { makePrivateDir } from "../lib/files/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 /** The paths whose owner is checked. Files that tasks leave inside slot folders may belong to any user. */

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { journalCases } from "../../src/journal/conformance.ts";
-import type { JournalBench } from "../../src/journal/conformance-bench.ts";
+import type { JournalBench } from "../../src/journal/conformance/bench.ts";
 import { openJournal } from "../../src/journal/engines.ts";
 import { openEtcdJournal } from "../../src/journal/etcd.ts";
 import { JournalKeys } from "../../src/journal/etcd/keys.ts";

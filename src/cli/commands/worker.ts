@@ -6,7 +6,7 @@ import type { WorkerView } from "../../client/index.ts";
 import { parseDuration, parseMemoryMiB } from "../../sdk/units.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { delay } from "../../lib/abort.ts";
-import { makePrivateDir } from "../../lib/private-files.ts";
+import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { workerStates } from "../../protocol/model.ts";

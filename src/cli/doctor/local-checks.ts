@@ -1,7 +1,7 @@
 // Local checks. They are pure functions of the measurements from machine.ts, so tests can pass in bad values.
 
 import { type Capacity, usable } from "../../lib/capacity.ts";
-import type { FileSystem } from "../../lib/file-systems.ts";
+import type { FileSystem } from "../../lib/files/file-systems.ts";
 import { bytes, duration, plural } from "../format.ts";
 import { bad, ok, unknown, warn } from "./finding.ts";
 import type { Finding } from "./finding.ts";

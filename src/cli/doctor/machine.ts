@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { capacity } from "../../lib/capacity.ts";
-import { fileSystemOf } from "../../lib/file-systems.ts";
+import { fileSystemOf } from "../../lib/files/file-systems.ts";
 import { firstProgram } from "../../lib/proc.ts";
 import { networkReason } from "../network-reason.ts";
 import type { Lookup, Place, TokenFile } from "./local-checks.ts";

@@ -5,7 +5,7 @@
 // - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { isSqliteNoSpace } from "../../lib/no-space.ts";
+import { isSqliteNoSpace } from "../../lib/files/no-space.ts";
 import { layouts } from "./archive-layouts.ts";
 import type { Agreed } from "./agreed.ts";
 import { describeCause, StoreTrouble } from "./trouble.ts";

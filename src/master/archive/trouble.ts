@@ -1,7 +1,7 @@
 // Errors in the files that a master keeps for itself: archive, history and snapshots. Each message states
 // what happened, why, and what to do.
 
-import { isNoSpace } from "../../lib/no-space.ts";
+import { isNoSpace } from "../../lib/files/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export type TroubleKind =

@@ -14,7 +14,7 @@ import { createReadStream } from "node:fs";
 import { mkdir, open, rm, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { renameDurably } from "../../lib/whole-file.ts";
+import { renameDurably } from "../../lib/files/whole-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 const magic = Buffer.from("SKEINBK1");

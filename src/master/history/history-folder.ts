@@ -3,7 +3,7 @@
 import { mkdir, open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
-import { writeWhole } from "../../lib/whole-file.ts";
+import { writeWhole } from "../../lib/files/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
 import { isPlainName, scanRecords, sealedFromName, spanOf } from "./segment.ts";
 import type { Segment } from "./segment.ts";

@@ -17,7 +17,7 @@ import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock, type CancelTimer, type Clock } from "../../lib/clock.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
-import { syncFolder } from "../../lib/whole-file.ts";
+import { syncFolder } from "../../lib/files/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 import { openFolder } from "./history-folder.ts";
 import { headerBytes, plainName, readSegment, recordHeader, seal, writeAt } from "./segment.ts";

@@ -10,7 +10,7 @@ import { open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
-import { writeWhole } from "../../lib/whole-file.ts";
+import { writeWhole } from "../../lib/files/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
 
 export interface HistoryRecord {

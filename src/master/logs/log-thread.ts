@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { parentPort } from "node:worker_threads";
-import { isNoSpace, isSqliteNoSpace } from "../../lib/no-space.ts";
+import { isNoSpace, isSqliteNoSpace } from "../../lib/files/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { givenLines } from "./given-lines.ts";
 import { jobLines } from "./job-lines.ts";

@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { delay } from "../../lib/abort.ts";
-import { renameDurably } from "../../lib/whole-file.ts";
+import { renameDurably } from "../../lib/files/whole-file.ts";
 import type { Journal } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";

@@ -4,7 +4,7 @@ import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { decodeBatch } from "../../journal/batch.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
-import { syncFolder, writeWhole } from "../../lib/whole-file.ts";
+import { syncFolder, writeWhole } from "../../lib/files/whole-file.ts";
 import { listSegments } from "../history/history-folder.ts";
 import { plainName, readSegment, recordHeader } from "../history/segment.ts";
 import type { HistoryRecord, Segment } from "../history/segment.ts";

@@ -15,7 +15,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { renameDurably } from "../../lib/whole-file.ts";
+import { renameDurably } from "../../lib/files/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 
 export interface SnapshotHeader {

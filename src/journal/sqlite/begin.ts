@@ -1,8 +1,8 @@
 // Creates a journal that starts at a later index, for restoring a backup. Earlier indexes count as trimmed.
 
-import type { EncodedBatch } from "./journal.ts";
-import { closeConnection, openConnection, pragma } from "./sqlite-connection.ts";
-import { JournalHalt } from "./halt.ts";
+import type { EncodedBatch } from "../journal.ts";
+import { closeConnection, openConnection, pragma } from "./connection.ts";
+import { JournalHalt } from "../halt.ts";
 
 /** Throws if the file already holds batches. */
 export function beginSqliteJournal(path: string, first: EncodedBatch): void {

@@ -8,14 +8,14 @@
 import type { DatabaseSyncInstance, StatementSyncInstance } from "@photostructure/sqlite";
 import { closeSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { decodeBatch } from "./batch.ts";
-import type { EncodedBatch } from "./journal.ts";
-import { checkExtends, checkNext, gap, headOf, trimmedAway } from "./chain.ts";
-import { JournalHalt } from "./halt.ts";
-import { emptyHead, type AppendResult, type Head } from "./journal.ts";
-import { appendTrouble } from "./sqlite-errors.ts";
-import type { CopiedLog, RawBatch } from "./sqlite-calls.ts";
-import { busyMs, pragma, type Connection } from "./sqlite-connection.ts";
+import { decodeBatch } from "../batch.ts";
+import type { EncodedBatch } from "../journal.ts";
+import { checkExtends, checkNext, gap, headOf, trimmedAway } from "../chain.ts";
+import { JournalHalt } from "../halt.ts";
+import { emptyHead, type AppendResult, type Head } from "../journal.ts";
+import { appendTrouble } from "./errors.ts";
+import type { CopiedLog, RawBatch } from "./calls.ts";
+import { busyMs, pragma, type Connection } from "./connection.ts";
 
 /** A trim holds the write lock for one slice; this much takes a few milliseconds. */
 const sliceBytes = 4 * 1024 * 1024;

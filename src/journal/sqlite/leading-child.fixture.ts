@@ -2,10 +2,10 @@
 // usage, and prints each acknowledged index.
 
 import { writeSync } from "node:fs";
-import { nextBatch, patiently } from "./batches.fixture.ts";
-import { headOf } from "./chain.ts";
-import { openSqliteJournal } from "./sqlite.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { nextBatch, patiently } from "../batches.fixture.ts";
+import { headOf } from "../chain.ts";
+import { openSqliteJournal } from "../sqlite.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 const journal = await openSqliteJournal({ path: process.argv[2] ?? "" });
 setInterval(() => {

@@ -5,10 +5,10 @@
 // C2  A thread that died answers all that waits for it, and all that comes later.
 
 import type { Worker } from "node:worker_threads";
-import type { Clock } from "../lib/clock.ts";
-import { haltFromText, JournalHalt, type HaltKind } from "./halt.ts";
-import type { AppendResult, Head } from "./journal.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { haltFromText, JournalHalt, type HaltKind } from "../halt.ts";
+import type { AppendResult, Head } from "../journal.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 export interface OpenAsk {
   readonly path: string;

@@ -8,9 +8,9 @@
 import { DatabaseSync } from "@photostructure/sqlite";
 import { existsSync, realpathSync } from "node:fs";
 import { realpath, rm, stat } from "node:fs/promises";
-import { lockReaders } from "../lib/lock-holders.ts";
-import { troubleOf } from "./sqlite-errors.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { lockReaders } from "../../lib/files/lock-holders.ts";
+import { troubleOf } from "./errors.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 /** The inode at each file name, or undefined if the file is missing. */
 export interface JournalFiles {

@@ -4,14 +4,14 @@
 // that long ones (trim, verify) work in slices and let others pass in between (E9).
 
 import { parentPort } from "node:worker_threads";
-import { decodeHeader } from "./batch.ts";
-import { JournalHalt } from "./halt.ts";
-import { readBytesDefault } from "./journal.ts";
-import { closeConnection, openConnection, type Connection } from "./sqlite-connection.ts";
-import { haltOf } from "./sqlite-errors.ts";
-import { SqliteStore } from "./sqlite-store.ts";
-import type { Answer, Ask, CallKind, Calls, RawBatch } from "./sqlite-calls.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { decodeHeader } from "../batch.ts";
+import { JournalHalt } from "../halt.ts";
+import { readBytesDefault } from "../journal.ts";
+import { closeConnection, openConnection, type Connection } from "./connection.ts";
+import { haltOf } from "./errors.ts";
+import { SqliteStore } from "./store.ts";
+import type { Answer, Ask, CallKind, Calls, RawBatch } from "./calls.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 /** Larger ones are handed over, smaller ones are cheaper to copy. */
 const transferBytesMin = 16 * 1024;

@@ -1,7 +1,7 @@
 // The types of the conformance suite: the test bench that an engine provides, and a test case.
 
-import type { OpenJournalOptions } from "./engines.ts";
-import type { Journal } from "./journal.ts";
+import type { OpenJournalOptions } from "../engines.ts";
+import type { Journal } from "../journal.ts";
 
 /** One empty journal of an engine, and the means to damage it. */
 export interface JournalBench {

@@ -6,10 +6,10 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runnableFile } from "../lib/thread.ts";
-import type { ChildPlan } from "./conformance-child.ts";
-import type { DurableBench, JournalBench, JournalCase } from "./conformance-bench.ts";
-import type { Journal } from "./journal.ts";
+import { runnableFile } from "../../lib/thread.ts";
+import type { ChildPlan } from "./child.ts";
+import type { DurableBench, JournalBench, JournalCase } from "./bench.ts";
+import type { Journal } from "../journal.ts";
 import { syncCounter, type Started, type SyncCounter } from "./sync-count.ts";
 
 const kills = 20;
@@ -111,7 +111,7 @@ function startChild(
   { appends, counter }: { appends: number; counter?: SyncCounter },
 ): Child {
   const plan: ChildPlan = { url, options, appends };
-  const file = runnableFile(new URL("./conformance-child.ts", import.meta.url));
+  const file = runnableFile(new URL("./child.ts", import.meta.url));
   const args = [file, JSON.stringify(plan)];
   const started: Started = counter?.wrap(process.execPath, args) ?? {
     command: process.execPath,

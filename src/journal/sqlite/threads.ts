@@ -9,21 +9,15 @@
 // - A deleted or moved database is a halt. Its contents are first saved next to the original path.
 
 import { realpath } from "node:fs/promises";
-import { delay } from "../lib/abort.ts";
-import type { Clock } from "../lib/clock.ts";
-import { programOf } from "../lib/proc.ts";
-import { startThread } from "../lib/thread.ts";
-import { JournalHalt } from "./halt.ts";
-import type { EngineWarning } from "./journal.ts";
-import {
-  ThreadCaller,
-  type CallKind,
-  type Calls,
-  type OpenAsk,
-  type Opened,
-} from "./sqlite-calls.ts";
-import { filesAt, othersAt, removeImpostors, type JournalFiles } from "./sqlite-files.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { delay } from "../../lib/abort.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { programOf } from "../../lib/proc.ts";
+import { startThread } from "../../lib/thread.ts";
+import { JournalHalt } from "../halt.ts";
+import type { EngineWarning } from "../journal.ts";
+import { ThreadCaller, type CallKind, type Calls, type OpenAsk, type Opened } from "./calls.ts";
+import { filesAt, othersAt, removeImpostors, type JournalFiles } from "./files.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 /** How long most calls may take. */
 export const callMs = 60_000;
@@ -222,7 +216,7 @@ const writerKinds: ReadonlySet<CallKind> = new Set<CallKind>([
 const stopping: ReadonlySet<string> = new Set(["fsync_failed", "engine_failed"]);
 
 async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
-  const url = new URL("./sqlite-thread.ts", import.meta.url);
+  const url = new URL("./journal-thread.ts", import.meta.url);
   const writer = new ThreadCaller(startThread(url, { name: "journal" }), clock);
   const reader = new ThreadCaller(startThread(url, { name: "journal-reads" }), clock);
   try {

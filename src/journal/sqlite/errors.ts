@@ -1,10 +1,10 @@
 // Maps SQLite's result codes to journal outcomes, and decides which of them stop a master.
 
-import { asError } from "../lib/as-error.ts";
-import { isSqliteNoSpace } from "../lib/no-space.ts";
-import { JournalHalt } from "./halt.ts";
-import type { AppendResult } from "./journal.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { asError } from "../../lib/as-error.ts";
+import { isSqliteNoSpace } from "../../lib/files/no-space.ts";
+import { JournalHalt } from "../halt.ts";
+import type { AppendResult } from "../journal.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 export type SqliteTrouble =
   | "busy"

@@ -9,7 +9,7 @@ import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite"
 import { accessSync, constants, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
-import { delay } from "./abort.ts";
+import { delay } from "../abort.ts";
 import { writeWholeSync } from "./whole-file.ts";
 
 export interface FileLock {

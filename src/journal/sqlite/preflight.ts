@@ -1,11 +1,11 @@
-// Refuses SQLite versions and file locations that could lose acknowledged writes (J6). `sqlite-connection.ts`
+// Refuses SQLite versions and file locations that could lose acknowledged writes (J6). `connection.ts`
 // checks the connection's settings.
 
 import { accessSync, constants, existsSync, fsyncSync, openSync, closeSync } from "node:fs";
 import { mkdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { byNumber, fileSystemOf, type FileSystem } from "../lib/file-systems.ts";
-import { JournalHalt } from "./halt.ts";
+import { byNumber, fileSystemOf, type FileSystem } from "../../lib/files/file-systems.ts";
+import { JournalHalt } from "../halt.ts";
 
 /** The first SQLite without the WAL-reset race that can corrupt a database with two writers. */
 const versionMin = [3, 51, 3] as const;

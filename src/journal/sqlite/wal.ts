@@ -7,12 +7,12 @@
 // - The writer thread only copies the few MiB that were appended during the reader thread's checkpoint.
 // - If a reader blocks the restart, it is retried after another 16 MiB or after `againMs`.
 
-import { delay } from "../lib/abort.ts";
-import type { Clock } from "../lib/clock.ts";
-import { lockReaders } from "../lib/lock-holders.ts";
-import { programOf } from "../lib/proc.ts";
-import type { EngineWarning } from "./journal.ts";
-import type { CallKind, Calls } from "./sqlite-calls.ts";
+import { delay } from "../../lib/abort.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { lockReaders } from "../../lib/files/lock-holders.ts";
+import { programOf } from "../../lib/proc.ts";
+import type { EngineWarning } from "../journal.ts";
+import type { CallKind, Calls } from "./calls.ts";
 
 type Call = <K extends CallKind>(kind: K, ask: Calls[K]["ask"]) => Promise<Calls[K]["answer"]>;
 

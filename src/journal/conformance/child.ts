@@ -2,9 +2,9 @@
 // killed. It prints a line after each acknowledged append.
 
 import { writeSync } from "node:fs";
-import { encodeBatch, newBatchId } from "./batch.ts";
-import { headOf } from "./chain.ts";
-import { openJournal, type OpenJournalOptions } from "./engines.ts";
+import { encodeBatch, newBatchId } from "../batch.ts";
+import { headOf } from "../chain.ts";
+import { openJournal, type OpenJournalOptions } from "../engines.ts";
 
 export interface ChildPlan {
   readonly url: string;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { foreignFiles } from "./foreign-files.ts";
-import { runnableFile } from "./thread.ts";
+import { runnableFile } from "../thread.ts";
 
 const nobody = 65_534;
 

@@ -6,14 +6,14 @@
 //   statement of a garbage-collected database crashes the process.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { checkJournalId, newJournalId } from "./batch.ts";
-import { foreignJournal } from "./chain.ts";
-import { JournalHalt } from "./halt.ts";
-import { describe, haltOf, troubleOf } from "./sqlite-errors.ts";
-import { waitForOthers } from "./sqlite-files.ts";
-import { cannotLie, checkVersion } from "./sqlite-preflight.ts";
-import type { OpenAsk, SqliteSettings } from "./sqlite-calls.ts";
-import { EngineUnavailable } from "./unavailable.ts";
+import { checkJournalId, newJournalId } from "../batch.ts";
+import { foreignJournal } from "../chain.ts";
+import { JournalHalt } from "../halt.ts";
+import { describe, haltOf, troubleOf } from "./errors.ts";
+import { waitForOthers } from "./files.ts";
+import { cannotLie, checkVersion } from "./preflight.ts";
+import type { OpenAsk, SqliteSettings } from "./calls.ts";
+import { EngineUnavailable } from "../unavailable.ts";
 
 export interface Connection {
   /** This reference keeps the database alive for its statements. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { JournalHalt } from "./halt.ts";
-import { appendTrouble, haltOf } from "./sqlite-errors.ts";
-import { checkVersion } from "./sqlite-preflight.ts";
+import { JournalHalt } from "../halt.ts";
+import { appendTrouble, haltOf } from "./errors.ts";
+import { checkVersion } from "./preflight.ts";
 
 describe("the version of SQLite", () => {
   it("may be 3.51.3 or later", () => {

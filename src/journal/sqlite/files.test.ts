@@ -18,9 +18,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { runnableFile } from "../lib/thread.ts";
-import { fill, nextBatch, patiently } from "./batches.fixture.ts";
-import { openSqliteJournal, type SqliteJournal } from "./sqlite.ts";
+import { runnableFile } from "../../lib/thread.ts";
+import { fill, nextBatch, patiently } from "../batches.fixture.ts";
+import { openSqliteJournal, type SqliteJournal } from "../sqlite.ts";
 
 let folder: string;
 let path: string;
