@@ -6,7 +6,7 @@ import type { Note } from "../core/note.ts";
 import type { State } from "../core/state.ts";
 import { endReasons } from "../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "./archive/archive.ts";
-import { noteWords } from "./archive/timeline-words.ts";
+import { noteWords } from "./archive/timeline/timeline-words.ts";
 import type { Hub } from "./hub.ts";
 import { bareJobView } from "./api/jobs/view.ts";
 

@@ -14,7 +14,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { peerPath, sessionPath } from "../protocol/routes.ts";
 import { createApi } from "./api/api.ts";
-import { openArchive } from "./archive/sqlite-archive.ts";
+import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./peers/catch-up.ts";
 import type { Master } from "./context.ts";
 import { openDataDir } from "./data-dir.ts";

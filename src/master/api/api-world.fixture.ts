@@ -21,7 +21,7 @@ import { taskState } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import { MemoryArchive } from "../archive/memory-archive.ts";
+import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../context.ts";
 import type { LeadershipView, Master, Usage } from "../context.ts";
 import type { Standby } from "../peers/peers.ts";

@@ -6,11 +6,11 @@ import { afterEach, describe, expect, test } from "vitest";
 import { parseFilter } from "../../protocol/filter.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import type { Archive, ArchiveEvent, JobsQuery, TimelineQuery } from "./archive.ts";
-import { archiveCases, jobEvent, outcome, type ArchiveUnderTest } from "./conformance.ts";
-import { noteEvent, timelineCases } from "./conformance-timeline.ts";
-import { listCases } from "./conformance-lists.ts";
-import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.ts";
-import { openArchive } from "./sqlite-archive.ts";
+import { archiveCases, jobEvent, outcome, type ArchiveUnderTest } from "./conformance.fixture.ts";
+import { noteEvent, timelineCases } from "./conformance-timeline.fixture.ts";
+import { listCases } from "./conformance-lists.fixture.ts";
+import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
+import { openArchive } from "./sqlite/sqlite-archive.ts";
 
 const folders: string[] = [];
 afterEach(() => {

@@ -22,7 +22,7 @@ import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreTrouble } from "./trouble.ts";
-import type { Said } from "./timeline-words.ts";
+import type { Said } from "./timeline/timeline-words.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventKind } from "../../protocol/event.ts";
 

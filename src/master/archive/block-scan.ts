@@ -3,7 +3,7 @@
 import { ByteReader } from "../../protocol/varint.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
 import { endReason } from "../../protocol/model.ts";
-import { finalStates } from "./archive-wire.ts";
+import { finalStates } from "./sqlite/wire.ts";
 import type { FinalState } from "./archive.ts";
 
 export interface BlockScan {

@@ -11,7 +11,7 @@ import { delay } from "../../lib/abort.ts";
 import { version } from "../../lib/version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ErrorCode } from "../../protocol/errors.ts";
-import { openArchive } from "../archive/sqlite-archive.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../peers/peer-files.ts";
 import { getFromPeer, openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";

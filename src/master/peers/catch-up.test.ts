@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { openJournal } from "../../journal/engines.ts";
 import { createLog, silentLog } from "../../lib/log.ts";
-import { openArchive } from "../archive/sqlite-archive.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
 import { ground } from "../replica/ground.ts";
 import { openHistory } from "../history/history.ts";

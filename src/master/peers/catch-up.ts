@@ -14,7 +14,7 @@ import { renameDurably } from "../../lib/files/whole-file.ts";
 import type { Journal } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
-import { openArchive } from "../archive/sqlite-archive.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
 import { openFromPeer, peerFilePaths } from "./peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";

@@ -22,7 +22,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Agreed } from "../archive/agreed.ts";
 import type { Archive } from "../archive/archive.ts";
-import { openArchive } from "../archive/sqlite-archive.ts";
+import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
-import { MemoryArchive } from "../archive/memory-archive.ts";
+import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../context.ts";
 import { ground } from "./ground.ts";
 import type { GroundOptions } from "./ground.ts";

@@ -8,7 +8,7 @@ import {
   positionPattern,
 } from "../../../protocol/outcome-stream.ts";
 import { eventStreamType } from "../../../protocol/routes.ts";
-import { afterIndex } from "../../archive/timeline-order.ts";
+import { afterIndex } from "../../archive/timeline/timeline-order.ts";
 
 import type { BodyStream } from "../http/body-stream.ts";
 import { stream } from "../http/stream-response.ts";

@@ -5,7 +5,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import type { ChangedView, EventView, ResetView, TickView } from "../../../protocol/views.ts";
 import type { TimelineRow } from "../../archive/archive.ts";
-import { isBefore } from "../../archive/timeline-order.ts";
+import { isBefore } from "../../archive/timeline/timeline-order.ts";
 import type { Master } from "../../context.ts";
 
 /** A message without `at` has no `id:` and does not move the reader's position. */

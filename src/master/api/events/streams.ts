@@ -5,7 +5,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../../../protocol/picture-views.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { isBefore } from "../../archive/timeline-order.ts";
+import { isBefore } from "../../archive/timeline/timeline-order.ts";
 import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";

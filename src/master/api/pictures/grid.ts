@@ -8,7 +8,7 @@ import { pictureStates } from "../../../protocol/picture-states.ts";
 import type { PictureState } from "../../../protocol/picture-states.ts";
 import type { GridView } from "../../../protocol/picture-views.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";
-import { noCode } from "../../archive/run-picture.ts";
+import { noCode } from "../../archive/pictures/codes-and-errors.ts";
 import type { Master } from "../../context.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";

@@ -8,7 +8,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import type { Archive, JobRow } from "../../archive/archive.ts";
-import { finalStates } from "../../archive/archive-wire.ts";
+import { finalStates } from "../../archive/sqlite/wire.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { Listing, Page } from "../http/list-query.ts";

@@ -1,0 +1,163 @@
+// Opens the archive's database: checks its owner, configures it, and migrates its tables.
+//
+// - The `DatabaseSync` must live as long as its statements. @photostructure/sqlite does not keep it alive for
+//   them, and using a statement of a collected database crashes the process.
+// - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
+
+import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { isSqliteNoSpace } from "../../../lib/files/no-space.ts";
+import { layouts } from "./layouts.ts";
+import type { Agreed } from "../agreed.ts";
+import { describeCause, StoreTrouble } from "../trouble.ts";
+
+export interface Connection {
+  readonly db: DatabaseSyncInstance;
+  readonly path: string;
+}
+
+export interface OpenArchiveAsk {
+  readonly path: string;
+  readonly journalId: string;
+  /** For tests: SQLite reports a full disk beyond this many pages. */
+  readonly pagesMax?: number;
+  /** Discards everything after this point, because the journal has diverged from the archive. */
+  readonly takeBack?: Agreed;
+}
+
+const applicationId = 0x534b4152; // "SKAR"
+/** Measured CPU per 1,100-byte block: 5.1 µs at 4 KiB, 3.5 at 16 KiB, 3.3 at 64 KiB (which writes more). */
+const pageBytes = 16_384;
+
+export function openConnection(ask: OpenArchiveAsk): Connection {
+  let db: DatabaseSyncInstance | undefined;
+  try {
+    db = new DatabaseSync(ask.path, { timeout: 1000 });
+    checkOwner(db, ask.path);
+    configure(db, ask);
+    createOrCheck(db, ask);
+    return { db, path: ask.path };
+  } catch (cause) {
+    if (db?.isOpen) db.close();
+    throw archiveTrouble(cause, `The archive ${ask.path} cannot be opened`, ask.path);
+  }
+}
+
+function checkOwner(db: DatabaseSyncInstance, path: string): void {
+  const owner = Number(single(db, "PRAGMA application_id"));
+  const tables = Number(single(db, "SELECT count(*) FROM sqlite_schema"));
+  if (owner !== applicationId && tables > 0) {
+    throw new StoreTrouble("foreign", {
+      what: `${path} is not opened as an archive`,
+      why: "it is a database of something else",
+      todo: "Choose another place; nothing was changed",
+    });
+  }
+  const version = Number(single(db, "PRAGMA user_version"));
+  if (version > layouts.length) {
+    throw new StoreTrouble("version", {
+      what: `The archive ${path} is not opened`,
+      why: `its layout ${version} is newer than ${layouts.length}`,
+      todo: "Run the version of Skein that wrote it, or a newer one",
+    });
+  }
+}
+
+function configure(db: DatabaseSyncInstance, { pagesMax }: OpenArchiveAsk): void {
+  db.exec(`PRAGMA page_size = ${pageBytes}`);
+  db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Like page_size, this must precede the first table.
+  db.exec("PRAGMA locking_mode = EXCLUSIVE");
+  db.exec("PRAGMA journal_mode = WAL");
+  db.exec("PRAGMA synchronous = FULL"); // The watermark relies on an fsync at every commit.
+  db.exec("PRAGMA fullfsync = ON");
+  db.exec("PRAGMA checkpoint_fullfsync = ON");
+  db.exec("PRAGMA wal_autocheckpoint = 1000"); // 16 MiB
+  db.exec("PRAGMA journal_size_limit = 67108864");
+  db.exec("PRAGMA cache_size = -32768");
+  // Read the settings back, because some SQLite builds default to weaker ones.
+  const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
+  if (settings.join() !== "wal,2") {
+    throw new StoreTrouble("failed", {
+      what: "The archive cannot keep what it says is durable",
+      why: `journal_mode and synchronous are ${settings.join()} instead of wal,2`,
+      todo: "Put it on a local disk, and use the packaged SQLite",
+    });
+  }
+  if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
+}
+
+function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: OpenArchiveAsk): void {
+  db.exec("BEGIN IMMEDIATE");
+  try {
+    const version = Number(single(db, "PRAGMA user_version"));
+    for (const [place, sql] of layouts.entries()) {
+      if (place < version) continue;
+      db.exec(sql);
+      // Later layouts read the rows of `meta`, so insert them now.
+      if (place === 0) begin(db, journalId);
+    }
+    if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
+    db.exec("COMMIT");
+  } catch (error) {
+    if (db.isTransaction) db.exec("ROLLBACK");
+    throw error;
+  }
+  const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
+  if (owner === journalId) return;
+  throw new StoreTrouble("foreign", {
+    what: `The archive ${path} is not opened`,
+    why: `it belongs to journal ${owner}, not to ${journalId}`,
+    todo: "Give this master its own data directory, or move the old archive away",
+  });
+}
+
+function begin(db: DatabaseSyncInstance, journalId: string): void {
+  db.exec(`PRAGMA application_id = ${applicationId}`);
+  const insert = db.prepare("INSERT INTO meta (key, value) VALUES (?, ?)");
+  insert.run("journal_id", journalId);
+  insert.run("watermark", 0);
+  insert.run("bytes", 0);
+}
+
+/** The single value of a pragma or a query with one row. */
+export function single(db: DatabaseSyncInstance, sql: string): unknown {
+  const row: unknown = db.prepare(sql).get();
+  return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
+}
+
+/** Translates an SQLite error on the archive at `path` into a StoreTrouble. */
+export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
+  if (cause instanceof StoreTrouble) return cause;
+  const code =
+    typeof cause === "object" && cause !== null && "errcode" in cause ? Number(cause.errcode) : 0;
+  const why = describeCause(cause);
+  if (isSqliteNoSpace(cause, path)) {
+    const todo = "Free space on this master's disk";
+    return new StoreTrouble("full", { what, why, todo, cause });
+  }
+  switch (code & 0xff) {
+    case 5:
+      return new StoreTrouble("in_use", {
+        what,
+        why: "another process has it open",
+        todo: "Stop the other master that uses this data directory",
+        cause,
+      });
+    case 11:
+    case 26:
+      return new StoreTrouble("corrupt", {
+        what,
+        why: `its file is damaged (${why})`,
+        todo:
+          "Check the disk, move the file away and restart: this master then archives from its " +
+          "snapshot on; copy the rest from another master",
+        cause,
+      });
+    default:
+      return new StoreTrouble("failed", {
+        what,
+        why: code === 0 ? why : `${why}, code ${code}`,
+        todo: "Check this master's disk, then restart it: what is missing is in the journal",
+        cause,
+      });
+  }
+}

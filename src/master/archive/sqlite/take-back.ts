@@ -1,0 +1,48 @@
+// Rewinds an archive that is ahead of its journal to the last batch on which the two agree. This runs while
+// the archive is being opened.
+
+import type { Agreed } from "../agreed.ts";
+import type { Connection } from "./connection.ts";
+import { blockAt, inputAt } from "./task-reads.ts";
+import { ArchiveStore } from "./store.ts";
+
+export function takeBack(connection: Connection, to: Agreed): void {
+  const { db } = connection;
+  const store = new ArchiveStore(connection);
+  const run = (sql: string, ...values: (number | bigint | string)[]) =>
+    db.prepare(sql).run(...values);
+  store.begin();
+  const next = blockAt({ index: to.index + 1, n: 0 });
+  run("DELETE FROM blocks WHERE at >= ?", next);
+  run("DELETE FROM timeline WHERE at >= ?", next);
+  // Attempt rows store their batch's wall clock time, but not its index.
+  run("DELETE FROM attempts WHERE ended > ?", to.wall);
+  run("DELETE FROM lacks WHERE first > ?", to.index);
+  run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
+  removeLater(store, to.nextJob);
+  for (const { number, tasks, hasEnded } of to.jobs) {
+    store.jobs.reopen(number, hasEnded);
+    // Later inputs may arrive again, split into different parts.
+    const [from, end] = [inputAt(number, tasks), inputAt(number + 1, 0)];
+    run("DELETE FROM inputs WHERE at >= ? AND at < ?", from, end);
+  }
+  store.jobs.flush();
+  const meta = "UPDATE meta SET value = ? WHERE key = ";
+  run(`${meta}'watermark'`, to.index);
+  run(`${meta}'bytes'`, store.jobs.bytes);
+  run(`${meta}'timeline_memory'`, "[]");
+  run(`${meta}'timeline_floor' AND CAST(value AS INTEGER) > ?`, `${to.index}.0`, to.index);
+  db.exec("COMMIT");
+}
+
+const sliceRows = 1_000;
+
+/** Removes the jobs that were created later, because their numbers will be reused. */
+function removeLater(store: ArchiveStore, nextJob: number): void {
+  const later = store.connection.db.prepare("SELECT number, bytes FROM jobs WHERE number >= ?");
+  for (const { number, bytes } of later.all(nextJob) as { number: number; bytes: number }[]) {
+    store.jobs.hide(number);
+    while (!store.removeSlice(number, sliceRows));
+    store.jobs.remove(number, bytes);
+  }
+}

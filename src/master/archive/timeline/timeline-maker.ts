@@ -1,0 +1,173 @@
+// Derives timeline rows from archive events (see docs/events.md). The only state is the number of recent rows
+// of each kind, which is committed with the watermark.
+
+import { eventKinds, isEventKind } from "../../../protocol/event.ts";
+import type { EventKind } from "../../../protocol/event.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
+import type { Added } from "../sqlite/wire.ts";
+import type { ArchiveEvent, AttemptEnded, OutcomesRecorded, TimelineRow } from "../archive.ts";
+import { bitOf, scanBlock, stateBit } from "../block-scan.ts";
+import { createdWords, endedWords, failedWords, leftWords, manyWords } from "./timeline-words.ts";
+import type { Said } from "./timeline-words.ts";
+
+/** The fields of a job that timeline rows need. */
+export interface KnownJob {
+  readonly id: string;
+  readonly queue: string;
+}
+
+export interface JobsKnown {
+  job(number: number): KnownJob | undefined;
+  /** Counts one more failed attempt for a job, and returns the previous count. */
+  failedBefore(number: number): number;
+}
+
+interface Window {
+  readonly window: number;
+  rows: number;
+  left: number;
+}
+
+/** For each job, the timeline shows this many failed attempts that were retried. */
+const retriesShown = 3;
+
+export class TimelineMaker {
+  readonly #jobs: JobsKnown;
+  readonly #windows = new Map<EventKind, Window>();
+  /** The number of kinds whose current window has dropped rows. */
+  #full = 0;
+  #rows: TimelineRow[] = [];
+  #at = { index: 0, wall: 0 };
+
+  constructor(jobs: JobsKnown) {
+    this.#jobs = jobs;
+  }
+
+  /** Rows of the batch so far, in their order. */
+  get rows(): readonly TimelineRow[] {
+    return this.#rows;
+  }
+
+  begin({ index, wall }: Pick<Added, "index" | "wall">): void {
+    this.#rows = [];
+    this.#at = { index, wall };
+    if (this.#full > 0) this.#turn();
+  }
+
+  /** Call this after the event is stored, so that its job can be looked up. */
+  event(event: ArchiveEvent): void {
+    switch (event.kind) {
+      case "note": {
+        const { kind: _, about, ...said } = event;
+        return this.#say(about, () => ({ ...said, kind: about }));
+      }
+      case "job":
+        return this.#say("job.created", () => createdWords(event.id, event.queue, event.json));
+      case "jobEnded":
+        return this.#say("job.ended", () => {
+          const job = this.#jobs.job(event.job);
+          return job && endedWords(job.id, job.queue, event.state, event.json);
+        });
+      case "attempt":
+        return this.#attempt(event);
+      case "outcomes":
+        return this.#outcomes(event);
+      default:
+        return undefined;
+    }
+  }
+
+  #attempt(event: AttemptEnded): void {
+    if (!event.charged) return;
+    const { job: number } = event;
+    this.#say("attempt.failed", () => {
+      if (this.#jobs.failedBefore(number) >= retriesShown) return undefined;
+      const job = this.#jobs.job(number);
+      return job && failedWords(job.id, job.queue, { ...event, last: false });
+    });
+  }
+
+  #outcomes({ job: number, worker, block }: OutcomesRecorded): void {
+    const failed = stateBit("failed");
+    if ((scanBlock(block).states & failed) === 0) return;
+    const columns = decodeOutcomes(block);
+    for (let i = 0; i < columns.count; i++) {
+      if (bitOf(columns.codes[i] ?? 0) !== failed) continue;
+      this.#say("attempt.failed", () => {
+        const job = this.#jobs.job(number);
+        const { task, attempt, code, value } = outcomeItem(columns, i);
+        const plain = code & ~storedBit;
+        // The value of a stored payload is a reference, not the error itself.
+        const error = plain === code ? value : null;
+        return (
+          job &&
+          failedWords(job.id, job.queue, { task, attempt, code: plain, worker, error, last: true })
+        );
+      });
+    }
+  }
+
+  /** Adds a row unless its kind is over the rate limit. `words` is called lazily and may decline the row. */
+  #say(kind: EventKind, words: () => Said | undefined): void {
+    const window = this.#windowOf(kind);
+    if (window.rows >= limits.timelineRowsMax) {
+      if (window.left++ > 0) return;
+      this.#full++;
+      this.#push(manyWords(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000));
+      return;
+    }
+    const said = words();
+    if (!said) return;
+    this.#push(said);
+    window.rows++;
+  }
+
+  #push(said: Said): void {
+    const { index, wall } = this.#at;
+    this.#rows.push({ ...said, index, n: this.#rows.length + 1, wall });
+  }
+
+  #windowOf(kind: EventKind): Window {
+    const window = Math.floor(this.#at.wall / limits.timelineWindowMs);
+    const known = this.#windows.get(kind);
+    if (known?.window === window) return known;
+    const made = { window, rows: 0, left: 0 };
+    this.#windows.set(kind, made);
+    return made;
+  }
+
+  /** Reports how many rows each expired window dropped. */
+  #turn(): void {
+    const now = Math.floor(this.#at.wall / limits.timelineWindowMs);
+    for (const kind of eventKinds) {
+      const window = this.#windows.get(kind);
+      if (!window || window.left === 0 || window.window === now) continue;
+      this.#push(leftWords(kind, window.left));
+      this.#windows.delete(kind);
+      this.#full--;
+    }
+  }
+
+  // ── saving and restoring the windows ─────────────────────────────────────────────────────
+
+  memory(): string {
+    return JSON.stringify([...this.#windows].map(([kind, w]) => [kind, w.window, w.rows, w.left]));
+  }
+
+  recall(memory: string): void {
+    this.#windows.clear();
+    this.#full = 0;
+    // `memory()` wrote this JSON, possibly in a version with other event kinds.
+    for (const [kind, window, rows, left] of JSON.parse(memory) as [
+      string,
+      number,
+      number,
+      number,
+    ][]) {
+      if (!isEventKind(kind)) continue;
+      this.#windows.set(kind, { window, rows, left });
+      if (left > 0) this.#full++;
+    }
+  }
+}
