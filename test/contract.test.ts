@@ -50,6 +50,6 @@ const talkers = new Set([
   "client/transport.ts",
   "sdk/node-transport.ts",
   "sdk/laptop.ts",
-  "cli/http-transport.ts",
+  "cli/connection/http-transport.ts",
   "cli/doctor/machine.ts",
 ]);

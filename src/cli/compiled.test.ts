@@ -8,14 +8,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { exitCodes } from "./exit-codes.ts";
+import { exitCodes } from "./process/exit-codes.ts";
 import { fakeCluster, page } from "./fakes.fixture.ts";
 import type { FakeCluster } from "./fakes.fixture.ts";
 import { fakeStatus } from "./doctor/cluster.fixture.ts";
 import { compiledCases } from "./golden/cases.fixture.ts";
 import { checkGolden } from "./golden/golden-file.fixture.ts";
 import type { Run } from "./golden/transcript.fixture.ts";
-import { idOfHost } from "./worker-offer.ts";
+import { idOfHost } from "./daemon/worker-offer.ts";
 
 const compiled = (file: string) =>
   fileURLToPath(new URL(`../../dist/cli/${file}`, import.meta.url));

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
-import type { Io, Sink } from "./io.ts";
+import type { Io, Sink } from "./process/io.ts";
 import { runCli } from "./program.ts";
 
 export const noon = "2026-11-20T12:00:00.000Z";

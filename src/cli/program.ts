@@ -3,12 +3,12 @@
 
 import { Command, CommanderError } from "commander";
 import type { Argument } from "commander";
-import { Cli } from "./cli.ts";
-import type { CliFlags } from "./cli.ts";
-import { describeError, exitCodeOf, Quit, usageError } from "./errors.ts";
-import { exitCodes } from "./exit-codes.ts";
-import type { Io } from "./io.ts";
-import { described, showOptions } from "./options.ts";
+import { Cli } from "./invocation/cli.ts";
+import type { CliFlags } from "./invocation/cli.ts";
+import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
+import { exitCodes } from "./process/exit-codes.ts";
+import type { Io } from "./process/io.ts";
+import { described, showOptions } from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Cli } from "../../src/cli/cli.ts";
+import { Cli } from "../../src/cli/invocation/cli.ts";
 import { fakeIo, run, wordsOf } from "../../src/cli/fakes.fixture.ts";
 import { runCli, wholeProgram } from "../../src/cli/program.ts";
 import { chromiumFound, Dashboard } from "../browser/dashboard.fixture.ts";

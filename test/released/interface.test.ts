@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Cli } from "../../src/cli/cli.ts";
-import { exitCodes } from "../../src/cli/exit-codes.ts";
+import { Cli } from "../../src/cli/invocation/cli.ts";
+import { exitCodes } from "../../src/cli/process/exit-codes.ts";
 import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 import { wholeProgram } from "../../src/cli/program.ts";
 import { openApi } from "../../src/master/api/http/openapi.ts";

@@ -3,11 +3,11 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../cli.ts";
-import { findCluster } from "../connection.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { bytes, count, homePath, plural } from "../format.ts";
-import { clusterOptions, described, jsonOption, showOptions } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { findCluster } from "../connection/connection.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { bytes, count, homePath, plural } from "../text/format.ts";
+import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
 
 export function defineBackup(backup: Command, cli: Cli): void {
   described(backup, "Pack the whole cluster into a file, while it works on.", [

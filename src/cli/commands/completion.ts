@@ -4,15 +4,15 @@ import { Argument } from "commander";
 import type { Command } from "commander";
 import { createClient } from "../../client/index.ts";
 import type { Client } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
+import type { Cli } from "../invocation/cli.ts";
 import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, Place } from "../completion/candidates.ts";
 import { filesMark, scripts, shells } from "../completion/scripts.ts";
 import type { Shell } from "../completion/scripts.ts";
-import { findCluster } from "../connection.ts";
-import { plural, shortId } from "../format.ts";
-import { described, showOptions } from "../options.ts";
-import { httpTransport } from "../http-transport.ts";
+import { findCluster } from "../connection/connection.ts";
+import { plural, shortId } from "../text/format.ts";
+import { described, showOptions } from "../invocation/options.ts";
+import { httpTransport } from "../connection/http-transport.ts";
 
 export function defineCompletion(completion: Command, cli: Cli): void {
   described(

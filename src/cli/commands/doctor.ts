@@ -1,15 +1,15 @@
 // skein doctor: checks this machine and the cluster for common problems.
 
 import type { Command } from "commander";
-import type { Cli } from "../cli.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { plural } from "../format.ts";
-import { clusterOptions, described, jsonOption } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { plural } from "../text/format.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { worstOf } from "../doctor/finding.ts";
 import type { Finding, Level } from "../doctor/finding.ts";
 import type { DoctorOptions, Examined } from "../doctor/examine.ts";
-import type { Style } from "../style.ts";
-import { wrapped } from "../wrap.ts";
+import type { Style } from "../text/style.ts";
+import { wrapped } from "../text/wrap.ts";
 
 export function defineDoctor(doctor: Command, cli: Cli): void {
   const text =

@@ -4,12 +4,18 @@ import type { Command } from "commander";
 import type { Client, EventView } from "../../client/index.ts";
 import { holds, isTerm, parseFilter } from "../../protocol/filter.ts";
 import type { Term } from "../../protocol/filter.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { filterOption, printPage, sayPart, take } from "../lists.ts";
-import { clusterOptions, described, jobArgument, jsonOption, wholeNumber } from "../options.ts";
-import type { Style } from "../style.ts";
-import { wrapped } from "../wrap.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { filterOption, printPage, sayPart, take } from "../invocation/lists.ts";
+import {
+  clusterOptions,
+  described,
+  jobArgument,
+  jsonOption,
+  wholeNumber,
+} from "../invocation/options.ts";
+import type { Style } from "../text/style.ts";
+import { wrapped } from "../text/wrap.ts";
 
 interface EventsOptions extends ClusterOptions {
   readonly follow?: boolean;

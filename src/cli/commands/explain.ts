@@ -6,12 +6,12 @@ import { errorKinds, isErrorCode } from "../../protocol/errors.ts";
 import type { ErrorCode } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { EndReason } from "../../protocol/model.ts";
-import type { Cli } from "../cli.ts";
-import { usageError } from "../errors.ts";
-import { described, jsonOption, showOptions } from "../options.ts";
-import type { WordParser } from "../options.ts";
-import { fields } from "../render.ts";
-import type { Style } from "../style.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
+import { described, jsonOption, showOptions } from "../invocation/options.ts";
+import type { WordParser } from "../invocation/options.ts";
+import { fields } from "../text/render.ts";
+import type { Style } from "../text/style.ts";
 
 const reasons: readonly EndReason[] = Object.values(endReasons);
 

@@ -1,12 +1,12 @@
 // skein help [TOPIC]: prints the help for a command or a general topic.
 
 import type { Command } from "commander";
-import type { Cli } from "../cli.ts";
-import { usageError } from "../errors.ts";
-import { exitCodeTexts } from "../exit-codes.ts";
-import { described, showOptions } from "../options.ts";
-import { fields } from "../render.ts";
-import type { Style } from "../style.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
+import { exitCodeTexts } from "../process/exit-codes.ts";
+import { described, showOptions } from "../invocation/options.ts";
+import { fields } from "../text/render.ts";
+import type { Style } from "../text/style.ts";
 
 const topics: Readonly<Record<string, (style: Style) => string>> = {
   "exit-codes": exitCodePage,

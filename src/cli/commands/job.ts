@@ -4,14 +4,21 @@ import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { parseDuration } from "../../sdk/units.ts";
-import type { BulkOptions } from "../bulk-jobs.ts";
-import { forEach, idsFrom } from "../bulk.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { ago, between, count, duration, labelText, plural, shortId } from "../format.ts";
-import { filterOption, filterQuery, labelOption, printPage, sayPart, take } from "../lists.ts";
-import type { FilterOptions } from "../lists.ts";
+import type { BulkOptions } from "../invocation/bulk-jobs.ts";
+import { forEach, idsFrom } from "../invocation/bulk.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { ago, between, count, duration, labelText, plural, shortId } from "../text/format.ts";
+import {
+  filterOption,
+  filterQuery,
+  labelOption,
+  printPage,
+  sayPart,
+  take,
+} from "../invocation/lists.ts";
+import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
   described,
@@ -20,12 +27,12 @@ import {
   jsonOption,
   someOf,
   wholeNumber,
-} from "../options.ts";
-import { fields, state, table } from "../render.ts";
+} from "../invocation/options.ts";
+import { fields, state, table } from "../text/render.ts";
 import { defineReport } from "./report.ts";
-import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../views.ts";
-import { stepsText } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { stepsText } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 const states = ["open", "waiting", "running", "succeeded", "failed", "cancelled"];
 const waitMsMax = 25_000;
@@ -212,7 +219,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: CancelOptions) => {
-    const { changeFitting, checkWhich } = await import("../bulk-jobs.ts");
+    const { changeFitting, checkWhich } = await import("../invocation/bulk-jobs.ts");
     checkWhich(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -276,7 +283,7 @@ function defineRetry(retry: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: RetryOptions) => {
-    const { changeFitting, checkWhich } = await import("../bulk-jobs.ts");
+    const { changeFitting, checkWhich } = await import("../invocation/bulk-jobs.ts");
     checkWhich(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;

@@ -2,14 +2,14 @@
 
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { usageError } from "../errors.ts";
-import { followTask, isMissing, printedNothing, writeRecord } from "../follow-task.ts";
-import type { TaskAddress } from "../follow-task.ts";
-import { shortId } from "../format.ts";
-import { showJobLines } from "../job-lines.ts";
-import { clusterOptions, described, taskArgument, wholeNumber } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { usageError } from "../text/errors.ts";
+import { followTask, isMissing, printedNothing, writeRecord } from "../task-output/follow-task.ts";
+import type { TaskAddress } from "../task-output/follow-task.ts";
+import { shortId } from "../text/format.ts";
+import { showJobLines } from "../task-output/job-lines.ts";
+import { clusterOptions, described, taskArgument, wholeNumber } from "../invocation/options.ts";
 
 interface LogsOptions extends ClusterOptions {
   readonly follow?: boolean;

@@ -3,13 +3,19 @@
 import type { Command } from "commander";
 import { startExport } from "../../lib/tracing.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../cli.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon.ts";
-import type { LogOptions } from "../daemon.ts";
-import { idOfHost } from "../worker-offer.ts";
-import { homePath } from "../format.ts";
-import { collected, described, jsonOption, showOptions, wholeNumber } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon/daemon.ts";
+import type { LogOptions } from "../daemon/daemon.ts";
+import { idOfHost } from "../daemon/worker-offer.ts";
+import { homePath } from "../text/format.ts";
+import {
+  collected,
+  described,
+  jsonOption,
+  showOptions,
+  wholeNumber,
+} from "../invocation/options.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 

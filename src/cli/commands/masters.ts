@@ -4,12 +4,12 @@ import type { Command } from "commander";
 import type { Client, MastersView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { ago, count, duration } from "../format.ts";
-import { fromLeader } from "../from-leader.ts";
-import { clusterOptions, described, jsonOption } from "../options.ts";
-import { state, table } from "../render.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { ago, count, duration } from "../text/format.ts";
+import { fromLeader } from "../invocation/from-leader.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { state, table } from "../text/render.ts";
 
 type Master = MastersView["items"][number];
 

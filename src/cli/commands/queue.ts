@@ -2,12 +2,12 @@
 
 import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { usageError } from "../errors.ts";
-import { count, thousandths } from "../format.ts";
-import { filterOption, filterQuery, printPage, sayPart, take } from "../lists.ts";
-import type { FilterOptions } from "../lists.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { usageError } from "../text/errors.ts";
+import { count, thousandths } from "../text/format.ts";
+import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
+import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
   described,
@@ -15,9 +15,9 @@ import {
   jsonOption,
   someOf,
   wholeNumber,
-} from "../options.ts";
-import { table } from "../render.ts";
-import type { Step } from "../wrap.ts";
+} from "../invocation/options.ts";
+import { table } from "../text/render.ts";
+import type { Step } from "../text/wrap.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Queues: the lines that jobs wait in.", [

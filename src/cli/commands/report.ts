@@ -3,10 +3,10 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { bytes, homePath, plural } from "../format.ts";
-import { clusterOptions, described, jobArgument, jsonOption } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { bytes, homePath, plural } from "../text/format.ts";
+import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
 
 export function defineReport(report: Command, cli: Cli): void {
   described(report, "A job as one HTML file: opens anywhere, needs nothing else.", [

@@ -2,13 +2,13 @@
 
 import type { Command } from "commander";
 import { lineageOf } from "../../sdk/lineage.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { plural, shortId } from "../format.ts";
-import { clusterOptions, described, jobArgument, wholeNumber } from "../options.ts";
-import { failedSteps, hasEnded, lostTasks } from "../views.ts";
-import { wholeLines } from "../whole-lines.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { plural, shortId } from "../text/format.ts";
+import { clusterOptions, described, jobArgument, wholeNumber } from "../invocation/options.ts";
+import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { wholeLines } from "../task-output/whole-lines.ts";
 
 interface ResultsOptions extends ClusterOptions {
   readonly follow?: boolean;

@@ -2,15 +2,15 @@
 
 import type { Command } from "commander";
 import type { StatusView } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { ago, bytes, count, plural } from "../format.ts";
-import { fromLeader } from "../from-leader.ts";
-import { clusterOptions, described, jsonOption } from "../options.ts";
-import { fields } from "../render.ts";
-import { countsText } from "../views.ts";
-import { stepsText, wrapped } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { ago, bytes, count, plural } from "../text/format.ts";
+import { fromLeader } from "../invocation/from-leader.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { fields } from "../text/render.ts";
+import { countsText } from "../text/job-text.ts";
+import { stepsText, wrapped } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 export function defineStatus(status: Command, cli: Cli): void {
   described(status, "The cluster in one screen.", ["skein status", "skein status --json"]);

@@ -3,11 +3,11 @@
 import type { Command } from "commander";
 import type { TaskDetailView, TaskView } from "../../client/index.ts";
 import { taskStateWords } from "../../protocol/filter-fields.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { between, duration, shortId } from "../format.ts";
-import { filterOption, filterQuery, printPage, sayPart, take } from "../lists.ts";
-import type { FilterOptions } from "../lists.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { between, duration, shortId } from "../text/format.ts";
+import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
+import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
   described,
@@ -16,13 +16,13 @@ import {
   jsonOption,
   someOf,
   wholeNumber,
-} from "../options.ts";
-import { oneTask } from "../pick-task.ts";
-import { cut, fields, state, table } from "../render.ts";
-import { errorText, taskError } from "../task-error.ts";
-import { taskEnded } from "../views.ts";
-import { stepsText } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+} from "../invocation/options.ts";
+import { oneTask } from "../invocation/pick-task.ts";
+import { cut, fields, state, table } from "../text/render.ts";
+import { errorText, taskError } from "../text/task-error.ts";
+import { taskEnded } from "../text/job-text.ts";
+import { stepsText } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 const valueCharsMax = 2_000;
 

@@ -2,10 +2,10 @@
 
 import { spawn } from "node:child_process";
 import type { Command } from "commander";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import type { Io } from "../io.ts";
-import { clusterOptions, described, jsonOption } from "../options.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import type { Io } from "../process/io.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 
 interface UiOptions extends ClusterOptions {
   readonly open: boolean;

@@ -4,10 +4,10 @@ import type { Command } from "commander";
 import { version as ownVersion } from "../../lib/version.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { clusterOptions, described, jsonOption } from "../options.ts";
-import { fields } from "../render.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { fields } from "../text/render.ts";
 
 export function defineVersion(version: Command, cli: Cli): void {
   described(version, "Versions of this CLI and of the cluster.", ["skein version --json"]);

@@ -4,18 +4,18 @@ import type { Command } from "commander";
 import { createClient, SkeinError } from "../../client/index.ts";
 import type { Client, JobView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
-import type { Cli } from "../cli.ts";
-import { findCluster } from "../connection.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { duration } from "../format.ts";
-import { clusterOptions, described, jobArgument, jsonOption } from "../options.ts";
-import { doneTasks, hasEnded } from "../views.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { findCluster } from "../connection/connection.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { duration } from "../text/format.ts";
+import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
+import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
 import { Screen, sizeOf } from "../watch/screen.ts";
 import type { Size } from "../watch/screen.ts";
-import { httpTransport } from "../http-transport.ts";
+import { httpTransport } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =

@@ -2,17 +2,17 @@
 
 import type { Command } from "commander";
 import type { WhyView } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { count, shortId } from "../format.ts";
-import { clusterOptions, described, jsonOption, taskArgument } from "../options.ts";
-import { tellingTask } from "../pick-task.ts";
-import { cut, state, table } from "../render.ts";
-import { widthOf } from "../style.ts";
-import type { Style } from "../style.ts";
-import { countsText } from "../views.ts";
-import { stepsText, wrapped } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { count, shortId } from "../text/format.ts";
+import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
+import { tellingTask } from "../invocation/pick-task.ts";
+import { cut, state, table } from "../text/render.ts";
+import { widthOf } from "../text/style.ts";
+import type { Style } from "../text/style.ts";
+import { countsText } from "../text/job-text.ts";
+import { stepsText, wrapped } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 const workersShown = 6;
 

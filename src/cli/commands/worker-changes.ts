@@ -2,11 +2,11 @@
 
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
-import { forEach } from "../bulk.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { plural } from "../format.ts";
-import { clusterOptions, described, dryRunOption, jsonOption } from "../options.ts";
+import { forEach } from "../invocation/bulk.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { plural } from "../text/format.ts";
+import { clusterOptions, described, dryRunOption, jsonOption } from "../invocation/options.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly dryRun?: boolean;

@@ -2,13 +2,13 @@
 
 import type { Command } from "commander";
 import type { ListedAttemptView, WorkerDetailView } from "../../client/index.ts";
-import type { Cli } from "../cli.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { ago, amount, count, duration, labelText, plural, shortId } from "../format.ts";
-import { clusterOptions, described, jsonOption, wholeNumber } from "../options.ts";
-import { fields, state, table } from "../render.ts";
-import { stepsText } from "../wrap.ts";
-import type { Step } from "../wrap.ts";
+import type { Cli } from "../invocation/cli.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
+import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
+import { fields, state, table } from "../text/render.ts";
+import { stepsText } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 export function defineGet(get: Command, cli: Cli): void {
   described(get, "One worker, and what it ran last.", ["skein worker get w4"]);

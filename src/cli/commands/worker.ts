@@ -10,17 +10,24 @@ import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { workerStates } from "../../protocol/model.ts";
-import { forEach } from "../bulk.ts";
-import type { Cli } from "../cli.ts";
-import { findCluster } from "../connection.ts";
-import type { ClusterOptions } from "../connection.ts";
-import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon.ts";
-import type { LogOptions } from "../daemon.ts";
-import { usageError } from "../errors.ts";
-import { exitCodes } from "../exit-codes.ts";
-import { amount, count, duration, labelText, plural } from "../format.ts";
-import { filterOption, filterQuery, labelOption, printPage, sayPart, take } from "../lists.ts";
-import type { FilterOptions } from "../lists.ts";
+import { forEach } from "../invocation/bulk.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { findCluster } from "../connection/connection.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon/daemon.ts";
+import type { LogOptions } from "../daemon/daemon.ts";
+import { usageError } from "../text/errors.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { amount, count, duration, labelText, plural } from "../text/format.ts";
+import {
+  filterOption,
+  filterQuery,
+  labelOption,
+  printPage,
+  sayPart,
+  take,
+} from "../invocation/lists.ts";
+import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
   collected,
@@ -32,12 +39,12 @@ import {
   showOptions,
   someOf,
   wholeNumber,
-} from "../options.ts";
-import { state, table } from "../render.ts";
+} from "../invocation/options.ts";
+import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
 import { passEnvName } from "../../worker/slots/kept-environment.ts";
-import { idOfHost, offer } from "../worker-offer.ts";
+import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
 /** How long running tasks may take to finish after a stop signal. */
 const drainMs = 10_000;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { counts, fakeCluster, fakeWorker, run } from "../fakes.fixture.ts";
 import type { FakeRoutes } from "../fakes.fixture.ts";
-import { plainText } from "../style.ts";
+import { plainText } from "../text/style.ts";
 import * as cluster from "./cluster-checks.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixture.ts";
 import { newestBackup } from "./backups.ts";

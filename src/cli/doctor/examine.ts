@@ -6,10 +6,10 @@ import { version } from "../../lib/version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { findCluster } from "../connection.ts";
-import type { Cluster, ClusterOptions } from "../connection.ts";
-import type { Io } from "../io.ts";
-import { networkReason } from "../network-reason.ts";
+import { findCluster } from "../connection/connection.ts";
+import type { Cluster, ClusterOptions } from "../connection/connection.ts";
+import type { Io } from "../process/io.ts";
+import { networkReason } from "../connection/network-reason.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
@@ -18,7 +18,7 @@ import type { Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { Machine } from "./machine.ts";
-import { httpTransport } from "../http-transport.ts";
+import { httpTransport } from "../connection/http-transport.ts";
 
 export interface Examined {
   readonly findings: readonly Finding[];

@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { capacity } from "../../lib/capacity.ts";
 import { fileSystemOf } from "../../lib/files/file-systems.ts";
 import { firstProgram } from "../../lib/proc.ts";
-import { networkReason } from "../network-reason.ts";
+import { networkReason } from "../connection/network-reason.ts";
 import type { Lookup, Place, TokenFile } from "./local-checks.ts";
 
 export { capacity, firstProgram };

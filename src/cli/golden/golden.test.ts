@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Closer } from "../../lib/closer.ts";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
-import { Cli } from "../cli.ts";
+import { Cli } from "../invocation/cli.ts";
 import { fakeCluster, fakeIo } from "../fakes.fixture.ts";
 import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";

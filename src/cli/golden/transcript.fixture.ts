@@ -7,8 +7,8 @@
 import { expect } from "vitest";
 import { fakeIo, wordsOf } from "../fakes.fixture.ts";
 import type { FakeIo, FakeOptions, Piece } from "../fakes.fixture.ts";
-import type { Io } from "../io.ts";
-import { plainText, widthOf } from "../style.ts";
+import type { Io } from "../process/io.ts";
+import { plainText, widthOf } from "../text/style.ts";
 
 export interface Case {
   /** The arguments after "skein". */

@@ -3,7 +3,7 @@
 import type { Client, ErrorGroupsView, GridView, JobView, StreamView } from "../../client/index.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import type { PictureState } from "../../protocol/picture-states.ts";
-import { count, plural } from "../format.ts";
+import { count, plural } from "../text/format.ts";
 
 export interface Facts {
   readonly job: JobView;

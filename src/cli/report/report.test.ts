@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeCluster, fakeJob, problem } from "../fakes.fixture.ts";
-import { plainText } from "../style.ts";
+import { plainText } from "../text/style.ts";
 import type { Facts } from "./facts.ts";
 import { largeFacts, smallFacts } from "./facts.fixture.ts";
 import { jsonData, markup, visible } from "./html.ts";

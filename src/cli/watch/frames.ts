@@ -8,12 +8,12 @@ import type {
   SeriesView,
 } from "../../client/index.ts";
 import { jobTitle } from "../../protocol/command-line.ts";
-import { between, count, duration, plural, shortId } from "../format.ts";
-import { bar, cut, state } from "../render.ts";
+import { between, count, duration, plural, shortId } from "../text/format.ts";
+import { bar, cut, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
-import { widthOf } from "../style.ts";
-import type { Style } from "../style.ts";
-import { countsText, doneTasks, hasEnded, lostTasks } from "../views.ts";
+import { widthOf } from "../text/style.ts";
+import type { Style } from "../text/style.ts";
+import { countsText, doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
 import type { Size } from "./screen.ts";
 
 const labelColumns = 9;

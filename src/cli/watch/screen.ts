@@ -3,11 +3,11 @@
 // - The main screen and the cursor are restored however the watch ends.
 // - Each frame replaces the previous one in a single write, and never exceeds the terminal's size.
 
-import type { Sink } from "../io.ts";
-import { cut } from "../render.ts";
-import { terminalText } from "../terminal-text.ts";
-import { plainText, widthOf } from "../style.ts";
-import type { Style } from "../style.ts";
+import type { Sink } from "../process/io.ts";
+import { cut } from "../text/render.ts";
+import { terminalText } from "../text/terminal-text.ts";
+import { plainText, widthOf } from "../text/style.ts";
+import type { Style } from "../text/style.ts";
 
 const enter = "\u001b[?1049h\u001b[?25l\u001b[2J";
 const leave = "\u001b[?25h\u001b[?1049l";

@@ -3,7 +3,7 @@ import { fakeOverview } from "../doctor/cluster.fixture.ts";
 import { counts, fakeCluster, fakeIo, fakeJob, noon, problem } from "../fakes.fixture.ts";
 import type { FakeCluster, FakeIo, FakeOptions, FakeRoutes } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
-import { plainText, styleFor, widthOf } from "../style.ts";
+import { plainText, styleFor, widthOf } from "../text/style.ts";
 import { clusterFrame, jobFrame, sparkline } from "./frames.ts";
 import { fitted, Screen } from "./screen.ts";
 

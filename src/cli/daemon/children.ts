@@ -1,0 +1,134 @@
+// Child processes of `skein up`: this same program, run as `master` or `worker`.
+//
+// - A child never outlives this process. It exits when its stdin closes, which happens however this process
+//   dies.
+// - A child reports that it is ready with one line of JSON on stdout.
+
+import { spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { defer } from "../../sdk/deferred.ts";
+import type { Io } from "../process/io.ts";
+
+export interface Ready {
+  /** Set in the last line of a drained worker, which must not be restarted. */
+  readonly left?: boolean;
+  readonly url?: string;
+  readonly amounts?: Readonly<Record<string, number>>;
+}
+
+export interface Child {
+  /** The name in messages: "master m1", "worker laptop". */
+  readonly name: string;
+  readonly pid: number;
+  readonly ready: Promise<Ready>;
+  readonly lives: boolean;
+  /** True once the child has reported that it is leaving for good. */
+  readonly hasLeft: boolean;
+  /** Never rejects. */
+  readonly exited: Promise<Exit>;
+  kill(signal: NodeJS.Signals): void;
+  /**
+   * Warns the child that it will be stopped soon, so that a replacement waits for its lock instead of
+   * failing.
+   */
+  announceEnd(): void;
+  /** Closes the child's stdin, which makes it exit immediately. */
+  release(): void;
+}
+
+export interface Exit {
+  readonly code: number;
+  /** "exit code 1", "killed by SIGKILL". */
+  readonly how: string;
+}
+
+export interface ChildOptions {
+  readonly name: string;
+  readonly args: readonly string[];
+  readonly env: Io["env"];
+  /** Receives each line of the child's stderr. */
+  readonly onLine: (line: string) => void;
+}
+
+/** A child exited before it was ready. Its error output went to `onLine`. */
+export class ChildFailed extends Error {
+  override readonly name = "ChildFailed";
+  readonly exit: Exit;
+
+  constructor(child: string, exit: Exit) {
+    super(`the ${child} did not start: ${exit.how}`);
+    this.exit = exit;
+  }
+}
+
+export function startChild({ name, args, env, onLine }: ChildOptions): Child {
+  // The child's command line selects the cluster, so the environment must not.
+  const { SKEIN_URL: _url, SKEIN_TOKEN: _token, SKEIN_DATA: _data, ...rest } = env;
+  const child = spawn(
+    process.execPath,
+    [...process.execArgv, mainFile(), ...args, "--json", "--exit-with-stdin"],
+    // The child stays in our process group, so that a signal to the group reaches it too.
+    { stdio: ["pipe", "pipe", "pipe"], env: rest },
+  );
+  const { stdin, stdout, stderr } = child;
+  // The child may have exited by the time its stdin is closed.
+  stdin.on("error", () => {});
+  const lines = createInterface({ input: stderr });
+  lines.on("line", onLine);
+  const read = new Promise<void>((resolve) => lines.once("close", resolve));
+  const exited = endOf(child).then(async (exit) => {
+    await read;
+    return exit;
+  });
+  const ready = defer<Ready>();
+  let hasLeft = false;
+  createInterface({ input: stdout }).on("line", (line) => {
+    const said = parseLine(line);
+    if (said?.ready) ready.resolve(said);
+    hasLeft ||= said?.left === true;
+  });
+  void exited.then((exit) => ready.reject(new ChildFailed(name, exit)));
+  // Avoids an unhandled rejection if the caller does not await `ready`.
+  ready.promise.catch(() => {});
+  return {
+    name,
+    pid: child.pid ?? 0,
+    ready: ready.promise,
+    get lives() {
+      return child.exitCode === null && child.signalCode === null;
+    },
+    get hasLeft() {
+      return hasLeft;
+    },
+    exited,
+    kill: (signal) => void child.kill(signal),
+    announceEnd: () => void (stdin.writable && stdin.write("ending\n")),
+    release: () => void stdin.end(),
+  };
+}
+
+function endOf(child: ChildProcess): Promise<Exit> {
+  return new Promise((resolve) => {
+    child.once("error", (error) => resolve({ code: 70, how: error.message }));
+    child.once("exit", (code, signal) => {
+      if (signal) resolve({ code: 1, how: `killed by ${signal}` });
+      else resolve({ code: code ?? 1, how: `exit code ${code}` });
+    });
+  });
+}
+
+function parseLine(line: string): (Ready & { readonly ready?: boolean }) | undefined {
+  try {
+    return JSON.parse(line) as Ready & { readonly ready?: boolean };
+  } catch {
+    return undefined; // not JSON
+  }
+}
+
+/** The CLI's entry file, as source or compiled. */
+function mainFile(): string {
+  const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
+  return fileURLToPath(new URL(`../main${extension}`, import.meta.url));
+}

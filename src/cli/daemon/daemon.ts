@@ -1,0 +1,104 @@
+// Logging and shutdown handling for the long-running commands: `master`, `worker` and `up`.
+
+import type { Command } from "commander";
+import { Option } from "commander";
+import { createLog } from "../../lib/log.ts";
+import type { Log, LogLevel } from "../../lib/log.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { defer } from "../../sdk/deferred.ts";
+import { watchNpx } from "./npx-parent.ts";
+import { oneOf } from "../invocation/options.ts";
+
+export interface LogOptions {
+  readonly logFormat?: string;
+  readonly logLevel: string;
+}
+
+export function logOptions(command: Command): Command {
+  return levelOption(
+    command.option(
+      "--log-format <format>",
+      "json or text; text on a terminal unless set",
+      oneOf("json", "text"),
+    ),
+    "info",
+  );
+}
+
+export function levelOption(command: Command, level: LogLevel): Command {
+  const levels = ["debug", "info", "warn", "error"];
+  return command.option("--log-level <level>", levels.join(", "), oneOf(...levels), level);
+}
+
+/** Adds the hidden option with which `up` and tests own a process: it exits when they close its stdin. */
+export function ownedOption(command: Command): Command {
+  return command.addOption(
+    new Option(
+      "--exit-with-stdin",
+      "end when stdin closes; Ctrl-C is left to the owner",
+    ).hideHelp(),
+  );
+}
+
+/** Whether stderr carries readable text. Otherwise every line is JSON. */
+export function isForPeople({ logFormat }: LogOptions, cli: Cli): boolean {
+  return logFormat === "text" || (logFormat === undefined && cli.io.stderr.isTTY);
+}
+
+export function makeLog(options: LogOptions, cli: Cli): Log {
+  const text = isForPeople(options, cli);
+  return createLog({
+    // The option's parser has validated the level.
+    level: options.logLevel as LogLevel,
+    format: text ? "text" : "json",
+    write: (line) => void cli.raw(line),
+  });
+}
+
+export interface Told extends Disposable {
+  /** Resolves on the first signal, or when the owner closes stdin. */
+  readonly asked: Promise<"signal" | "owner">;
+  /** Resolves on the second signal. */
+  readonly insisted: Promise<void>;
+}
+
+/** Listens for shutdown requests. An owned process ignores Ctrl-C, which its owner handles. */
+export function untilToldToEnd(cli: Cli, owned: boolean): Told {
+  const asked = defer<"signal" | "owner">();
+  const insisted = defer<void>();
+  let count = 0;
+  const told = () => {
+    count++;
+    if (count === 1) asked.resolve("signal");
+    else insisted.resolve();
+  };
+  const stops = [cli.io.onInterrupt(owned ? () => {} : told), cli.io.onTerminate(told)];
+  if (!owned) stops.push(watchNpx(cli.io.env, told));
+  // The owner writes to stdin to announce the shutdown, and closes stdin to start it.
+  if (owned) void drained(cli.io.stdin, tellOthers).then(() => asked.resolve("owner"));
+  void asked.promise.then(tellOthers);
+  return {
+    asked: asked.promise,
+    insisted: insisted.promise,
+    [Symbol.dispose]: () => stops.forEach((stop) => stop()),
+  };
+}
+
+/** Marks our locks as about to be released, so that a process starting in the same directory waits for them. */
+async function tellOthers(): Promise<void> {
+  // Imported lazily for `--help`. A process that holds a lock has already loaded the module.
+  const { sayEnding } = await import("../../lib/files/file-lock.ts");
+  sayEnding();
+}
+
+/** Resolves when the stream ends or fails. */
+export async function drained(
+  stream: AsyncIterable<unknown>,
+  onData: () => unknown = () => {},
+): Promise<void> {
+  try {
+    for await (const _ of stream) void onData();
+  } catch {
+    // A broken pipe counts as the end.
+  }
+}

@@ -1,0 +1,268 @@
+// Starts and stops the master and worker processes of `skein up`.
+
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { createClient } from "../../client/index.ts";
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { usable } from "../../lib/capacity.ts";
+import { startChild } from "./children.ts";
+import type { Child, Ready } from "./children.ts";
+import type { Io } from "../process/io.ts";
+import { httpTransport } from "../connection/http-transport.ts";
+import type { Post } from "./supervisor.ts";
+
+export interface LaptopOptions {
+  readonly dataDir: string;
+  /** The number of masters. m1 listens on `port` and the others on free ports. All share one journal. */
+  readonly masters: number;
+  readonly port: number;
+  /** Ids of the workers. */
+  readonly workers: readonly string[];
+  readonly logLevel: string;
+  readonly env: Io["env"];
+  /** Receives each line that a child prints on stderr. */
+  readonly onLine: (child: string, line: string) => void;
+}
+
+export interface MasterPost extends Post {
+  /** Empty until the master is ready. It stays the same across restarts. */
+  readonly url: string;
+}
+
+/** How long running tasks may take to finish at shutdown. */
+export const drainMs = 10_000;
+/** Extra time for workers to get their reports recorded. */
+const reportMs = 8_000;
+const masterStopMs = 5_000;
+const forcedMs = 1_000;
+const registeredMs = 15_000;
+const electedMs = 10_000;
+/** The timeout for asking a local master whether it leads. */
+const askMs = 1_000;
+const tellMs = 500;
+const lookMs = 20;
+const mib = 1024 * 1024;
+const memoryShare = 0.8;
+
+export class LaptopCluster {
+  readonly masters: Master[] = [];
+  readonly workers: Worker[] = [];
+  readonly #options: LaptopOptions;
+  #token = "";
+  #client: Client | undefined;
+
+  constructor(options: LaptopOptions) {
+    this.#options = options;
+    // The first master starts alone, so that it creates the journal and becomes the leader.
+    this.#startMaster("m1", options.port);
+  }
+
+  /** The URLs of the masters that have started. */
+  get urls(): readonly string[] {
+    return this.masters.map(({ url }) => url).filter((url) => url !== "");
+  }
+
+  get token(): string {
+    return this.#token;
+  }
+
+  get posts(): readonly Post[] {
+    return [...this.masters, ...this.workers];
+  }
+
+  get children(): readonly Child[] {
+    return this.posts.map(({ child }) => child);
+  }
+
+  /** Waits until all masters are ready. @throws ChildFailed */
+  async mastersReady(): Promise<void> {
+    const { dataDir, masters } = this.#options;
+    await this.#answers();
+    this.#token = (await readFile(join(dataDir, "token"), "utf8")).trim();
+    for (let n = 2; n <= masters; n++) this.#startMaster(`m${n}`, 0);
+    await this.#answers();
+    this.#client = this.#clientOf(this.urls);
+    const end = performance.now() + electedMs;
+    while (masters > 1 && !(await this.leader()) && performance.now() < end) await delay(lookMs);
+  }
+
+  /** Starts all workers, each with its share of this machine. */
+  startWorkers(): void {
+    const { workers, dataDir } = this.#options;
+    const share = shareOf(workers.length);
+    for (const id of workers) {
+      const place = ["--data", dataDir, ...this.urls.flatMap((url) => ["--master", url])];
+      const args = ["worker", ...place, "--id", id, ...share];
+      this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
+    }
+  }
+
+  /** Waits until all workers are connected and can take tasks. @throws ChildFailed */
+  async workersReady(): Promise<readonly Ready[]> {
+    const ready = await Promise.all(this.workers.map(({ child }) => child.ready));
+    const wanted = new Set(this.workers.map(({ id }) => id));
+    const end = performance.now() + registeredMs;
+    while (performance.now() < end) {
+      // The call fails if a master has just died and is restarting.
+      const page = await this.#client?.workers({ limit: 1_000 }).catch(() => undefined);
+      const there = page?.items.filter((one) => one.connected && wanted.has(one.id)) ?? [];
+      if (there.length === wanted.size) break;
+      await delay(lookMs);
+    }
+    return ready;
+  }
+
+  /** Returns the number of running tasks, or 0 if no master responds. */
+  async running(): Promise<number> {
+    try {
+      const page = await this.#client?.workers({ limit: 1_000 }, { retryMs: 0 });
+      return (page?.items ?? []).reduce((sum, worker) => sum + worker.running, 0);
+    } catch {
+      // The master is gone. The next one will learn from the workers what is running.
+      return 0;
+    }
+  }
+
+  /** Makes a cluster that starts in this directory during our shutdown wait instead of fail. */
+  announceEnd(): void {
+    for (const child of this.children) child.announceEnd();
+  }
+
+  /** Drains the workers, then stops the masters. The leader stops last, to avoid an election. */
+  async end(): Promise<void> {
+    await endAll(this.workers, drainMs + reportMs);
+    // Give waiting clients time to receive the last outcomes.
+    await delay(tellMs);
+    const leader = await this.leader();
+    await endAll(
+      this.masters.filter((master) => master !== leader),
+      masterStopMs,
+    );
+    if (leader) await endAll([leader], masterStopMs);
+  }
+
+  /** Stops all processes immediately, killing running tasks. */
+  async endNow(): Promise<void> {
+    for (const child of this.children) child.release();
+    await ended(this.children, masterStopMs);
+  }
+
+  /** Handles the second Ctrl-C by killing the processes. The journal is safe at any moment. */
+  async force(): Promise<void> {
+    for (const { child } of this.workers) child.kill("SIGKILL");
+    for (const { child } of this.masters) child.kill("SIGTERM");
+    await ended(this.children, forcedMs);
+  }
+
+  #startMaster(id: string, port: number): void {
+    const { dataDir, masters } = this.#options;
+    const name = masters === 1 ? "master" : `master ${id}`;
+    const start = (at: number) =>
+      this.#start(name, ["master", "--data", dataDir, "--id", id, "--port", String(at)]);
+    this.masters.push(new Master(id, port, start));
+  }
+
+  async #answers(): Promise<void> {
+    await Promise.all(this.masters.map((master) => master.answers()));
+  }
+
+  /** Returns the master that reports itself as the leader. */
+  async leader(): Promise<MasterPost | undefined> {
+    const living = this.masters.filter(({ child, url }) => child.lives && url !== "");
+    const leads = await Promise.all(
+      living.map(async ({ url }) => {
+        const signal = AbortSignal.timeout(askMs);
+        return this.#clientOf([url])
+          .status({ signal, retryMs: 0 })
+          .then(({ master }) => master.leads)
+          .catch(() => false);
+      }),
+    );
+    return living[leads.indexOf(true)];
+  }
+
+  #clientOf(masters: readonly string[]): Client {
+    const token = this.#token;
+    return createClient({ masters, token, transport: httpTransport, retryMs: 2_000 });
+  }
+
+  #start(name: string, args: readonly string[]): Child {
+    const { env, logLevel, onLine } = this.#options;
+    const log = ["--log-level", logLevel, "--log-format", "text"];
+    return startChild({ name, args: [...args, ...log], env, onLine: (line) => onLine(name, line) });
+  }
+}
+
+class Master implements MasterPost {
+  readonly kind = "master";
+  readonly id: string;
+  url = "";
+  child: Child;
+  readonly #start: (port: number) => Child;
+
+  constructor(id: string, port: number, start: (port: number) => Child) {
+    this.id = id;
+    this.#start = start;
+    this.child = start(port);
+  }
+
+  /** @throws ChildFailed */
+  async answers(): Promise<void> {
+    this.url ||= (await this.child.ready).url ?? "";
+  }
+
+  /** Restarts on the same port, where clients and workers expect the master. */
+  startAgain(): Child {
+    this.child = this.#start(Number(new URL(this.url).port || 80));
+    return this.child;
+  }
+}
+
+class Worker implements Post {
+  readonly kind = "worker";
+  readonly id: string;
+  child: Child;
+  readonly #start: () => Child;
+
+  constructor(id: string, start: () => Child) {
+    this.id = id;
+    this.#start = start;
+    this.child = start();
+  }
+
+  startAgain(): Child {
+    this.child = this.#start();
+    return this.child;
+  }
+}
+
+async function endAll(
+  owners: readonly { readonly child: Child }[],
+  patienceMs: number,
+): Promise<void> {
+  const children = owners.map(({ child }) => child);
+  for (const child of children) child.kill("SIGTERM");
+  await ended(children, patienceMs);
+}
+
+/** Waits for the children to exit, and kills those that are late. */
+async function ended(children: readonly Child[], ms: number): Promise<void> {
+  const patience = new AbortController();
+  const late = delay(ms, patience.signal).then(
+    () => children.forEach((child) => child.kill("SIGKILL")),
+    () => {},
+  );
+  await Promise.all(children.map(({ exited }) => exited));
+  patience.abort();
+  await late;
+}
+
+/** Returns the flags that split the machine among several workers. A single worker needs none. */
+function shareOf(workers: number): readonly string[] {
+  if (workers <= 1) return [];
+  const all = usable();
+  const cpus = Math.max(1, Math.floor(all.cpus / workers));
+  const memoryMiB = Math.floor(((all.memoryBytes / mib) * memoryShare) / workers);
+  return ["--cpus", String(cpus), "--memory", `${memoryMiB}MiB`];
+}

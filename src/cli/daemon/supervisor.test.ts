@@ -1,0 +1,113 @@
+import { expect, test } from "vitest";
+import { defer } from "../../sdk/deferred.ts";
+import type { Child, Exit, Ready } from "./children.ts";
+import { failuresMax, Revival } from "./supervisor.ts";
+import type { Post } from "./supervisor.ts";
+
+const killed: Exit = { code: 1, how: "killed by SIGKILL" };
+const refused: Exit = { code: 5, how: "exit code 5" };
+
+/** A master or worker whose process exits when the test says so. */
+class FakePost implements Post {
+  readonly kind: Post["kind"];
+  readonly id: string;
+  starts = 0;
+  child!: Child;
+  end: (exit: Exit, more?: { readonly hasLeft: boolean }) => void = () => {};
+
+  constructor(kind: Post["kind"], id: string) {
+    this.kind = kind;
+    this.id = id;
+    this.startAgain();
+  }
+
+  startAgain(): Child {
+    const exited = defer<Exit>();
+    const ready: Ready = {};
+    const child = {
+      name: `${this.kind} ${this.id}`,
+      pid: ++this.starts,
+      ready: Promise.resolve(ready),
+      lives: true,
+      hasLeft: false,
+      exited: exited.promise,
+      kill: () => {},
+      announceEnd: () => {},
+      release: () => {},
+    };
+    this.end = (exit, { hasLeft } = { hasLeft: false }) => {
+      child.hasLeft = hasLeft;
+      exited.resolve(exit);
+    };
+    return (this.child = child);
+  }
+}
+
+function revive(posts: readonly FakePost[], soundMs = 60_000) {
+  const waits: (number | undefined)[] = [];
+  const left: string[] = [];
+  const back: string[] = [];
+  const ending = new AbortController();
+  const revival = new Revival({
+    posts: () => posts,
+    signal: ending.signal,
+    onEnd: (_child, _exit, waitMs) => waits.push(waitMs),
+    onLeave: ({ name }) => left.push(name),
+    onBack: ({ id }) => back.push(id),
+    timing: { firstMs: 1, maxMs: 4, soundMs },
+  });
+  for (const post of posts) revival.watch(post);
+  /** Ends the current process and waits for the restart. */
+  const again = async (post: FakePost, exit = killed) => {
+    const { starts } = post;
+    post.end(exit);
+    await expect.poll(() => post.starts, { interval: 1 }).toBe(starts + 1);
+  };
+  return { revival, ending, waits, left, back, again };
+}
+
+test("who dies is started again, each time after a longer wait", async () => {
+  const master = new FakePost("master", "m1");
+  const { waits, back, again } = revive([master]);
+  for (let n = 1; n < failuresMax; n++) await again(master);
+  expect(waits).toEqual([1, 2, 4, 4]);
+  expect(back).toHaveLength(failuresMax - 1);
+});
+
+test("who had worked for a while is started again at once", async () => {
+  const master = new FakePost("master", "m1");
+  const { waits, again } = revive([master], 0);
+  for (let n = 0; n < 2 * failuresMax; n++) await again(master);
+  expect(new Set(waits)).toEqual(new Set([1]));
+});
+
+test("it is over when none of a kind can be brought back, with the last one's exit code", async () => {
+  const posts = ["w1", "w2"].map((id) => new FakePost("worker", id));
+  const [first, second] = posts as [FakePost, FakePost];
+  const { revival, again, waits } = revive([...posts, new FakePost("master", "m1")]);
+  // One worker keeps being restarted as long as the other is running.
+  for (let n = 0; n < 2 * failuresMax; n++) await again(first);
+  for (let n = 1; n < failuresMax; n++) await again(second);
+  second.end(refused);
+  expect(await revival.lost).toEqual({ kind: "worker", exit: refused });
+  expect(waits.at(-1)).toBeUndefined();
+});
+
+test("a worker that was drained stays away, and is no failure", async () => {
+  const worker = new FakePost("worker", "w1");
+  const { left } = revive([worker]);
+  worker.end({ code: 0, how: "exit code 0" }, { hasLeft: true });
+  await expect.poll(() => left).toEqual(["worker w1"]);
+  expect(worker.starts).toBe(1);
+});
+
+test("nothing is started any more once the cluster ends", async () => {
+  const master = new FakePost("master", "m1");
+  const { ending, waits } = revive([master]);
+  master.end(killed);
+  await expect.poll(() => waits).toHaveLength(1);
+  ending.abort();
+  const { starts } = master;
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  expect(master.starts).toBe(starts);
+});

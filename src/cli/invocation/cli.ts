@@ -1,0 +1,129 @@
+// The context that every command receives: its output streams, its cluster connection and its exit code.
+//
+// - Data goes to stdout, and messages go to stderr.
+// - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
+
+import type { Client } from "../../client/index.ts";
+import type { ClusterOptions, Connection } from "../connection/connection.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import type { Io, Sink } from "../process/io.ts";
+import { plainText, styleFor, widthOf } from "../text/style.ts";
+import type { Style, StyleFlags } from "../text/style.ts";
+import { terminalText, TerminalText } from "../text/terminal-text.ts";
+import { stepLines, wrapped } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
+
+export interface CliFlags extends StyleFlags {
+  readonly debug: boolean;
+  /** The arguments after the first `--`, or undefined if there is no `--`. */
+  readonly behindDashes?: readonly string[] | undefined;
+}
+
+/** Version of the documents that --json prints. */
+const apiVersion = "skein/v1";
+
+export class Cli {
+  readonly io: Io;
+  readonly flags: CliFlags;
+  /** The style for stdout. */
+  readonly out: Style;
+  /** The style for stderr. */
+  readonly err: Style;
+  exitCode: number = exitCodes.ok;
+  #line = "";
+  readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
+  readonly #connections: Connection[] = [];
+
+  constructor(io: Io, flags: CliFlags) {
+    this.io = io;
+    this.flags = flags;
+    this.out = styleFor(io.stdout, io.env, flags);
+    this.err = styleFor(io.stderr, io.env, flags);
+  }
+
+  /** Writes data to stdout. */
+  print(data: string | Uint8Array): boolean {
+    return this.#above(() => this.io.stdout.write(safe(this.io.stdout, data)));
+  }
+
+  /** Writes a message and a newline to stderr. */
+  say(text: string): void {
+    const lines = text.split("\n").flatMap((line) => wrapped(line, this.err.width));
+    this.raw(`${lines.join("\n")}\n`);
+  }
+
+  /** Writes a message and suggested commands, on one line if the terminal is wide enough. */
+  sayNext(text: string, ...steps: readonly Step[]): void {
+    const { width } = this.err;
+    const [first = "", ...more] = stepLines(steps, width - 2);
+    const fits = more.length === 0 && widthOf(text) + widthOf(first) + 3 <= width;
+    if (fits) return this.say(`${text}   ${first}`);
+    this.say(text);
+    for (const line of [first, ...more]) this.raw(`  ${line}\n`);
+  }
+
+  /** Writes to stderr without adding a newline. */
+  raw(data: string | Uint8Array): boolean {
+    return this.#above(() => this.io.stderr.write(safe(this.io.stderr, data)));
+  }
+
+  /** Writes a task's output. On a terminal, control sequences other than colors are removed. */
+  output(stream: "stdout" | "stderr", bytes: Uint8Array): boolean {
+    const safe = this.io[stream].isTTY ? this.#filters[stream].push(bytes) : bytes;
+    return stream === "stdout" ? this.print(safe) : this.raw(safe);
+  }
+
+  /** Prints the document for --json. */
+  json(document: object): void {
+    this.print(`${JSON.stringify({ apiVersion, ...document }, null, 2)}\n`);
+  }
+
+  /** Prints a document on one line, for commands that print several or keep running. */
+  jsonLine(document: object): void {
+    this.print(`${JSON.stringify({ apiVersion, ...document })}\n`);
+  }
+
+  get canShowProgress(): boolean {
+    return this.io.stderr.isTTY && this.io.env["TERM"] !== "dumb";
+  }
+
+  /** Sets the progress line. An empty string clears it. */
+  progress(text: string): void {
+    if (!this.canShowProgress || text === this.#line) return;
+    const back = this.#line === "" ? "" : "\r\u001b[K";
+    // A wrapped line could not be erased, so a long line is truncated and loses its colors.
+    const room = (this.io.stderr.columns ?? 80) - 1;
+    this.#line = widthOf(text) <= room ? text : plainText(text).slice(0, room);
+    this.io.stderr.write(back + terminalText(this.#line));
+  }
+
+  /** Connects to the cluster selected by the options, the environment or the data directory. */
+  async connect(options: ClusterOptions): Promise<Connection> {
+    const { openConnection } = await import("../connection/connection.ts");
+    const connection = await openConnection(options, this.io.env, (text) => this.say(text));
+    this.#connections.push(connection);
+    return connection;
+  }
+
+  async client(options: ClusterOptions): Promise<Client> {
+    return (await this.connect(options)).client;
+  }
+
+  async close(): Promise<void> {
+    this.progress("");
+    await Promise.all(this.#connections.splice(0).map((connection) => connection.close()));
+  }
+
+  #above(write: () => boolean): boolean {
+    const line = this.#line;
+    this.progress("");
+    const room = write();
+    this.progress(line);
+    return room;
+  }
+}
+
+/** Filters strings for a terminal. Bytes are task output, which `output` has already filtered. */
+function safe({ isTTY }: Sink, data: string | Uint8Array): string | Uint8Array {
+  return isTTY && typeof data === "string" ? terminalText(data) : data;
+}

@@ -1,0 +1,48 @@
+// Resolves a JOB or JOB/TASK argument to one task.
+
+import type { Client, JobView, TaskView } from "../../client/index.ts";
+import { usageError } from "../text/errors.ts";
+import { count, shortId } from "../text/format.ts";
+import { taskArgument } from "./options.ts";
+
+interface CallOptions {
+  readonly signal: AbortSignal;
+}
+
+/** Returns the named task. A job id is enough if the job has only one task. */
+export async function oneTask(
+  client: Client,
+  text: string,
+  options: CallOptions,
+): Promise<{ readonly job: string; readonly task: number }> {
+  const name = taskArgument(text);
+  if (name.task !== undefined) return { job: name.job, task: name.task };
+  const job = await client.job(name.job, options);
+  if (job.tasks === 1) return { job: job.id, task: 0 };
+  const id = shortId(job.id);
+  throw usageError(
+    `Job ${id} has ${count(job.tasks)} tasks: say which one.`,
+    `Write ${id}/NUMBER; \`skein task list ${id}\` shows them.`,
+  );
+}
+
+/**
+ * Picks the most informative task: a failed one, then a waiting one, then any. `like` counts the tasks in its
+ * state.
+ */
+export async function tellingTask(
+  client: Client,
+  job: JobView,
+  options: CallOptions,
+): Promise<{ readonly task: TaskView; readonly like: number } | undefined> {
+  const states = ["failed", "backoff", "ready", "waiting", "assigned", "cancelled", "succeeded"];
+  const counts: Readonly<Record<string, number>> = job.counts;
+  for (const state of states) {
+    const like = counts[state] ?? 0;
+    if (like === 0) continue;
+    const page = await client.tasks(job.id, { filter: `state:${state}`, limit: 1 }, options);
+    const [task] = page.items;
+    if (task) return { task, like };
+  }
+  return undefined;
+}

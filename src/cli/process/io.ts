@@ -1,0 +1,139 @@
+// The CLI's interface to its process (streams, environment, signals), so that tests can run commands in
+// memory.
+
+import { once } from "node:events";
+import { exitCodes } from "./exit-codes.ts";
+import { hangUpEndsDaemon, isUnderNohup } from "./hang-up.ts";
+import type { Machine } from "../doctor/machine.ts";
+import type { StdinSource } from "./stdin-source.ts";
+
+export interface Sink {
+  readonly isTTY: boolean;
+  /** The terminal's width, or undefined if the stream is not a terminal. */
+  readonly columns: number | undefined;
+  /** The terminal's height. */
+  readonly rows?: number | undefined;
+  /** False when the reader is behind: wait for `drained` before writing much more. */
+  write(data: string | Uint8Array): boolean;
+  drained(): Promise<void>;
+}
+
+export interface Io {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly stdin: AsyncIterable<Uint8Array | string> & {
+    readonly isTTY: boolean;
+    /** Inspects where stdin comes from. Without this, stdin is assumed to be a pipe that will end. */
+    readonly source?: () => Promise<StdinSource>;
+  };
+  readonly stdout: Sink;
+  readonly stderr: Sink;
+  /** Milliseconds since 1970. */
+  now(): number;
+  /** Replaces the real measurements of `skein doctor` in tests. */
+  readonly machine?: Machine;
+  /** Aborted when writing to stdout fails. If the reason is PipeClosed, the CLI exits silently. */
+  readonly signal: AbortSignal;
+  /** Calls `listener` on Ctrl-C instead of exiting. Returns a function that removes the listener. */
+  onInterrupt(listener: () => void): () => void;
+  /** Like `onInterrupt`, for SIGTERM and a closed terminal (see hang-up.ts). */
+  onTerminate(listener: () => void): () => void;
+  /** Calls `listener` for each key pressed in a terminal. Returns a function that removes the listener. */
+  onKey?(listener: (key: string) => void): () => void;
+}
+
+/** The abort reason of `Io.signal` when the reader of stdout is gone. */
+export class PipeClosed extends Error {
+  override readonly name = "PipeClosed";
+}
+
+/** How long a command may keep running after stdout has failed. */
+const pipeGraceMs = 3_000;
+export const pipeExit = 141;
+
+export function processIo(): Io {
+  const pipe = new AbortController();
+  /** Silences stderr after a closed pipe, but not after other errors, such as a full disk. */
+  const left = new AbortController();
+  const closed = (error: NodeJS.ErrnoException) => {
+    if (pipe.signal.aborted) return;
+    const isClosed = error.code === "EPIPE" || error.code === "ECONNRESET";
+    if (isClosed) left.abort();
+    // Any other error comes from a file that cannot be written.
+    pipe.abort(isClosed ? new PipeClosed("nobody reads stdout") : named(error, "stdout"));
+    const code = isClosed ? pipeExit : exitCodes.limit;
+    setTimeout(() => process.exit(code), pipeGraceMs).unref();
+  };
+  // An empty listener keeps SIGHUP from ending the process.
+  if (isUnderNohup()) process.on("SIGHUP", () => {});
+  process.stdout.on("error", closed);
+  // There is nowhere to report an error on stderr.
+  process.stderr.on("error", () => {});
+  return {
+    env: process.env,
+    stdin: {
+      [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator](),
+      get isTTY() {
+        return process.stdin.isTTY === true;
+      },
+      source: async () => (await import("./stdin-source.ts")).stdinSource(),
+    },
+    stdout: sinkOf(process.stdout, pipe.signal),
+    stderr: sinkOf(process.stderr, left.signal),
+    now: () => Date.now(),
+    signal: pipe.signal,
+    onInterrupt: (listener) => onSignals(["SIGINT"], listener),
+    onTerminate: (listener) => {
+      const stops = [
+        onSignals(["SIGTERM"], listener),
+        onSignals(["SIGHUP"], hangUpEndsDaemon() ? listener : () => {}),
+      ];
+      return () => stops.forEach((stop) => stop());
+    },
+    onKey: (listener) => {
+      if (!process.stdin.isTTY) return () => {};
+      // Imported lazily: every command loads this file, but few read keys.
+      const began = import("./keys.ts").then(({ onKeys }) => onKeys(process.stdin, listener));
+      return () => void began.then((stop) => stop());
+    },
+  };
+}
+
+function named(error: NodeJS.ErrnoException, path: string): Error {
+  return Object.assign(error, { path });
+}
+
+function sinkOf(stream: NodeJS.WriteStream, signal: AbortSignal): Sink {
+  return {
+    get isTTY() {
+      return stream.isTTY === true;
+    },
+    get columns() {
+      return stream.isTTY ? stream.columns : undefined;
+    },
+    get rows() {
+      return stream.isTTY ? stream.rows : undefined;
+    },
+    write: (data) => signal.aborted || stream.write(data),
+    drained: async () => {
+      if (!stream.writableNeedDrain || signal.aborted) return;
+      await once(stream, "drain", { signal });
+    },
+  };
+}
+
+function onSignals(names: readonly NodeJS.Signals[], listener: () => void): () => void {
+  for (const name of names) process.on(name, listener);
+  return () => {
+    for (const name of names) process.off(name, listener);
+  };
+}
+
+/** Flushes stdout and stderr, then exits. */
+export async function endProcess(code: number): Promise<never> {
+  const flushed = [process.stdout, process.stderr].map(
+    (stream) => new Promise<void>((resolve) => stream.write("", () => resolve())),
+  );
+  const limit = new Promise<void>((resolve) => setTimeout(resolve, pipeGraceMs).unref());
+  await Promise.race([Promise.all(flushed), limit]);
+  process.exit(code);
+}

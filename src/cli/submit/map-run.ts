@@ -1,0 +1,186 @@
+// Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
+
+import { delay } from "../../lib/abort.ts";
+import { defer } from "../../sdk/deferred.ts";
+import type { Task } from "../../sdk/define-task.ts";
+import type { JobHandle } from "../../sdk/job-handle.ts";
+import type { Outcome } from "../../sdk/outcomes.ts";
+import type { Skein } from "../../sdk/skein.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { shownOutput } from "./command-outputs.ts";
+import { Quit } from "../text/errors.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { count, duration, plural, shortId } from "../text/format.ts";
+import type { Inputs } from "../inputs/inputs.ts";
+import { onInterrupts } from "../process/interrupts.ts";
+import { toSubmitOptions } from "./job-options.ts";
+import type { JobOptions } from "./job-options.ts";
+import { MapWatch } from "./map-watch.ts";
+import { failedSteps } from "../text/job-text.ts";
+import { warnIfStuck } from "./warn-stuck.ts";
+import { stepsText } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
+
+export interface MapRunOptions extends JobOptions {
+  readonly detach?: boolean;
+  readonly stop?: boolean;
+  readonly json?: boolean | undefined;
+}
+
+/** How long to wait for a second Ctrl-C. */
+const secondMs = 3_000;
+
+export class MapRun {
+  readonly #cli: Cli;
+  readonly #skein: Skein;
+  readonly #options: MapRunOptions;
+  /** Aborted by Ctrl-C while inputs are still being sent, which cancels the job. */
+  readonly #feeding = new AbortController();
+  /** Aborted by Ctrl-C after all inputs are sent. The job keeps running. */
+  readonly #watching = new AbortController();
+  readonly #second = new AbortController();
+  readonly #shows: "results" | "output";
+  /** The exit codes of failed commands, with undefined for a failure without one. */
+  readonly #failures = new Set<number | undefined>();
+  #fed = false;
+
+  /** `shows` selects what to print: a line of JSON per result, or the commands' output. */
+  constructor(cli: Cli, skein: Skein, options: MapRunOptions, shows: "results" | "output") {
+    this.#cli = cli;
+    this.#skein = skein;
+    this.#options = options;
+    this.#shows = shows;
+  }
+
+  async run(task: Task<unknown, unknown>, inputs: Inputs): Promise<void> {
+    const cli = this.#cli;
+    const begin = performance.now();
+    using _interrupts = onInterrupts(
+      cli.io,
+      () => this.#interrupted(),
+      () => this.#second.abort(new Quit(exitCodes.interrupted)),
+    );
+    const signal = AbortSignal.any([this.#watching.signal, this.#feeding.signal, cli.io.signal]);
+    const watch =
+      task.kind === "command" && this.#shows === "output"
+        ? new MapWatch(cli, inputs.size, (outcome) => this.#output(outcome, signal))
+        : new MapWatch(cli, inputs.size);
+    const watched = defer<void>();
+    // The promise can reject while inputs are still being sent, before it is awaited.
+    watched.promise.catch(() => {});
+    let started = false;
+    const onJob = (handle: JobHandle<unknown>) => {
+      started = true;
+      if (this.#options.detach) return watched.resolve();
+      watch.follow(handle, signal).then(watched.resolve, watched.reject);
+    };
+    try {
+      const job = await this.#submit(task, inputs, onJob);
+      this.#fed = true;
+      if (this.#options.detach) {
+        this.#detached(job.id);
+        return await warnIfStuck(this.#skein.client, job.id, cli);
+      }
+      await watched.promise;
+      this.#conclude(job, watch, performance.now() - begin);
+    } catch (error) {
+      if (started) await watched.promise.catch(() => {});
+      if (this.#watching.signal.aborted) await this.#left(watch);
+      throw error;
+    }
+  }
+
+  async #submit(
+    task: Task<unknown, unknown>,
+    inputs: Inputs,
+    onJob: (job: JobHandle<unknown>) => void,
+  ): Promise<JobHandle<unknown>> {
+    const { stop } = this.#options;
+    const job = await this.#skein.map(task, inputs.items, {
+      ...toSubmitOptions(this.#options),
+      ...(stop ? { onFailure: "stop" } : {}),
+      signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
+      onJob: (handle) => {
+        this.#job = handle;
+        onJob(handle);
+      },
+    });
+    return job;
+  }
+
+  #output(outcome: Outcome<unknown>, signal: AbortSignal) {
+    if (outcome.state !== "succeeded") this.#failures.add(outcome.error.exitCode);
+    const { client } = this.#skein;
+    return shownOutput(client, this.#job?.id ?? "", outcome, { cli: this.#cli, signal });
+  }
+
+  #job: JobHandle<unknown> | undefined;
+
+  #interrupted(): void {
+    if (this.#fed) return this.#watching.abort(new Quit(exitCodes.interrupted));
+    this.#cli.say("\nNot all inputs were sent: the job is cancelled.");
+    this.#feeding.abort(new Quit(exitCodes.interrupted));
+  }
+
+  /** Handles the first Ctrl-C: the job keeps running unless a second one follows soon. */
+  async #left(watch: MapWatch): Promise<void> {
+    const cli = this.#cli;
+    const job = this.#job;
+    if (!job) return;
+    const id = shortId(job.id);
+    const soon = `Ctrl-C again within ${secondMs / 1_000} s cancels it.`;
+    const asks = cli.io.stderr.isTTY;
+    const state = `${count(watch.done)} of ${count(watch.total)} done`;
+    cli.say(`\nNo longer watching: job ${id} goes on (${state}). ${asks ? soon : ""}`.trimEnd());
+    const steps: readonly Step[] = [
+      ["results", `skein results ${id} -f`],
+      ["cancel", `skein job cancel ${id}`],
+    ];
+    cli.raw(stepsText(steps, cli.err));
+    if (!asks) return;
+    await delay(secondMs, this.#second.signal).catch(() => {});
+    if (!this.#second.signal.aborted) return;
+    await job.cancel("cancelled with Ctrl-C", { signal: cli.io.signal });
+    cli.say(`${cli.err.symbols.ok} Job ${id} is cancelled.`);
+  }
+
+  #detached(id: string): void {
+    const cli = this.#cli;
+    if (this.#options.json) return cli.json({ job: id });
+    cli.print(`${id}\n`);
+    const short = shortId(id);
+    const steps: readonly Step[] = [
+      ["results", `skein results ${short} -f`],
+      ["state", `skein job get ${short}`],
+    ];
+    cli.raw(stepsText(steps, cli.err));
+  }
+
+  #conclude(job: JobHandle<unknown>, watch: MapWatch, spentMs: number): void {
+    const cli = this.#cli;
+    const { failed, cancelled } = watch.tally;
+    const { dim, symbols } = cli.err;
+    const id = shortId(job.id);
+    const rate = count(Math.round(watch.done / (spentMs / 1_000)));
+    const took = `in ${duration(spentMs)} (${rate}/s)   job ${id}`;
+    if (failed + cancelled === 0) {
+      if (!cli.io.stderr.isTTY) return;
+      return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
+    }
+    cli.exitCode = this.#exitCode();
+    const parts = [
+      failed && `${count(failed)} failed`,
+      cancelled && `${count(cancelled)} cancelled`,
+    ];
+    const bad = parts.filter(Boolean).join(", ");
+    const steps = failedSteps({ id: job.id, tasks: watch.done, counts: watch.tally });
+    cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
+  }
+
+  /** Returns 126 or 127, like `skein run`, if every failure had that code. */
+  #exitCode(): number {
+    const [only, ...others] = this.#failures;
+    const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;
+    return isStart && others.length === 0 ? only : exitCodes.failed;
+  }
+}

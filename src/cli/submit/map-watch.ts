@@ -1,0 +1,191 @@
+// Prints a map's results in input order as they arrive, along with progress and the first failure.
+
+import type { JobHandle } from "../../sdk/job-handle.ts";
+import type { Outcome } from "../../sdk/outcomes.ts";
+import { delay } from "../../lib/abort.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { count, duration, shortId } from "../text/format.ts";
+import { bar } from "../text/render.ts";
+import { errorText } from "../text/task-error.ts";
+
+/** Returns the text for an outcome, or a function that writes it when its turn comes. */
+export type Show = (outcome: Outcome<unknown>) => string | (() => Promise<void>);
+
+export interface Tally {
+  succeeded: number;
+  failed: number;
+  cancelled: number;
+}
+
+const flushCharsMin = 16_384;
+const drawMs = 100;
+const askMs = 500;
+const barColumns = 20;
+/** The rate is averaged over this window. */
+const rateWindowMs = 4_000;
+
+export class MapWatch {
+  readonly tally: Tally = { succeeded: 0, failed: 0, cancelled: 0 };
+  readonly #cli: Cli;
+  /** The total number of tasks, as far as it is known. */
+  #total: number | undefined;
+  #running = 0;
+  #next = 0;
+  readonly #show: Show;
+  readonly #early = new Map<number, ReturnType<Show>>();
+  #ready: ReturnType<Show>[] = [];
+  #readyChars = 0;
+  /** Serializes writes. */
+  #writing: Promise<void> = Promise.resolve();
+  #failureTold = false;
+  readonly #samples: { readonly at: number; readonly done: number }[] = [];
+
+  constructor(cli: Cli, total: number | undefined, show: Show = resultLine) {
+    this.#cli = cli;
+    this.#total = total;
+    this.#show = show;
+  }
+
+  get done(): number {
+    const { succeeded, failed, cancelled } = this.tally;
+    return succeeded + failed + cancelled;
+  }
+
+  get total(): number {
+    return this.#total ?? this.done;
+  }
+
+  /** Prints outcomes until the job ends or the signal aborts. */
+  async follow(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+    const drawing = new AbortController();
+    const drawn = this.#cli.canShowProgress
+      ? this.#draw(job, AbortSignal.any([signal, drawing.signal]))
+      : Promise.resolve();
+    try {
+      for await (const outcome of job.outcomes({ signal })) {
+        this.#take(outcome, job.id);
+        if (this.#readyChars >= flushCharsMin) await this.#flush();
+        else if (this.#ready.length > 0) setImmediate(() => void this.#flush().catch(() => {}));
+      }
+    } finally {
+      drawing.abort();
+      await drawn;
+      await this.#flush();
+      this.#cli.progress("");
+    }
+  }
+
+  #take(outcome: Outcome<unknown>, job: string): void {
+    this.tally[outcome.state]++;
+    if (outcome.state === "failed") this.#tellFailure(outcome, job);
+    const shown = this.#show(outcome);
+    if (outcome.task === this.#next) {
+      this.#next++;
+      this.#ready.push(shown);
+      this.#readyChars += shown.length;
+    } else this.#early.set(outcome.task, shown);
+    for (let ready = this.#takeNext(); ready !== undefined; ready = this.#takeNext()) {
+      this.#ready.push(ready);
+      this.#readyChars += ready.length;
+    }
+  }
+
+  #takeNext(): ReturnType<Show> | undefined {
+    const ready = this.#early.get(this.#next);
+    if (ready !== undefined) this.#early.delete(this.#next++);
+    return ready;
+  }
+
+  /** Reports the first failure immediately, because the rest of the job may take hours. */
+  #tellFailure(outcome: Outcome<unknown>, job: string): void {
+    if (this.#failureTold || outcome.state === "succeeded") return;
+    this.#failureTold = true;
+    const { error, reason, task, attempt } = outcome;
+    const name = `${shortId(job)}/${task}`;
+    const { dim, symbols } = this.#cli.err;
+    const place = error.stack?.split("\n").find((line) => /^\s+at /.test(line));
+    const tries = attempt > 1 ? ` in attempt ${attempt}` : "";
+    this.#cli.say(`${symbols.fail} task ${name} failed${tries}: ${errorText(error, reason)}`);
+    if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
+    this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
+  }
+
+  #flush(): Promise<void> {
+    this.#writing = this.#writing.then(() => this.#write());
+    return this.#writing;
+  }
+
+  async #write(): Promise<void> {
+    const ready = this.#ready;
+    this.#ready = [];
+    this.#readyChars = 0;
+    let lines = "";
+    const print = async () => {
+      const text = lines;
+      lines = "";
+      if (text !== "" && !this.#cli.print(text)) await this.#cli.io.stdout.drained();
+    };
+    for (const piece of ready) {
+      if (typeof piece === "string") {
+        lines += piece;
+        continue;
+      }
+      await print();
+      this.#cli.progress("");
+      await piece();
+    }
+    await print();
+  }
+
+  async #draw(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+    let askAt = 0;
+    try {
+      for (;;) {
+        if (performance.now() >= askAt) {
+          askAt = performance.now() + askMs;
+          const { counts, tasks } = await job.view({ signal });
+          this.#running = counts.assigned;
+          this.#total = Math.max(this.#total ?? 0, tasks);
+        }
+        this.#cli.progress(this.#line());
+        await delay(drawMs, signal);
+      }
+    } catch (error) {
+      // Only the progress line is lost. `follow` reports any lasting error.
+      if (!signal.aborted) this.#cli.progress(`no counts: ${String(error)}`);
+    }
+  }
+
+  #line(): string {
+    const { failed, cancelled } = this.tally;
+    const style = this.#cli.err;
+    const bad = failed + cancelled;
+    const rate = this.#rate();
+    const left = this.total - this.done;
+    const known = this.#total !== undefined;
+    const parts = [
+      known ? bar(this.done / Math.max(1, this.total), barColumns, style) : "",
+      known ? `${count(this.done)}/${count(this.total)}` : `${count(this.done)} done`,
+      `run ${count(Math.min(this.#running, Math.max(0, left)))}`,
+      bad > 0 ? style.red(`failed ${count(bad)}`) : "failed 0",
+      rate > 0 ? `${rate < 10 ? rate.toFixed(1) : count(Math.round(rate))}/s` : "",
+      known && rate > 0 && left > 0 ? `ETA ${duration((left / rate) * 1_000)}` : "",
+    ];
+    return parts.filter((part) => part !== "").join("  ");
+  }
+
+  #rate(): number {
+    const now = performance.now();
+    this.#samples.push({ at: now, done: this.done });
+    while ((this.#samples[0]?.at ?? now) < now - rateWindowMs) this.#samples.shift();
+    const first = this.#samples[0];
+    if (!first || now - first.at < drawMs) return 0;
+    return ((this.done - first.done) / (now - first.at)) * 1_000;
+  }
+}
+
+/** Prints null for a task that did not succeed, so that line n belongs to input n. */
+function resultLine(outcome: Outcome<unknown>): string {
+  const value = outcome.state === "succeeded" ? outcome.value : null;
+  return `${JSON.stringify(value ?? null)}\n`;
+}

@@ -1,0 +1,81 @@
+import { createHash } from "node:crypto";
+import { expect, test } from "vitest";
+import type { Client } from "../../client/index.ts";
+import { limits } from "../../protocol/limits.ts";
+import { Cli } from "../invocation/cli.ts";
+import { fakeIo } from "../fakes.fixture.ts";
+import type { FakeOptions } from "../fakes.fixture.ts";
+import { sendStdin } from "./send-stdin.ts";
+import type { StdinSource } from "../process/stdin-source.ts";
+
+const pipe = { kind: "pipe", fed: true, loop: false, remote: false } as const;
+const never = new AbortController().signal;
+
+async function sent(
+  chunks: AsyncIterable<Uint8Array> | string,
+  source: StdinSource,
+  more: { readonly stdin?: boolean; readonly columns?: number } = {},
+) {
+  const options: FakeOptions = more.columns === undefined ? {} : { columns: more.columns };
+  const fake = fakeIo(typeof chunks === "string" ? { ...options, stdin: chunks } : options);
+  const stdin = {
+    isTTY: fake.stdin.isTTY,
+    source: () => Promise.resolve(source),
+    [Symbol.asyncIterator]: () =>
+      (typeof chunks === "string" ? fake.stdin : chunks)[Symbol.asyncIterator](),
+  };
+  const stored = new Map<string, Uint8Array>();
+  const putPayload = async (hash: string, bytes: Uint8Array) => void stored.set(hash, bytes);
+  const cli = new Cli({ ...fake, stdin }, { noColor: true, ascii: false, debug: false });
+  const client = { putPayload } as unknown as Client;
+  const pieces = await sendStdin(cli, client, { stdin: more.stdin, signal: never });
+  const bytes = pieces && Buffer.concat(pieces.map(({ hash }) => stored.get(hash) ?? Buffer.of()));
+  return { pieces, text: bytes?.toString("latin1"), said: fake.text.stderr };
+}
+
+async function* silence(): AsyncGenerator<Uint8Array> {
+  await new Promise(() => {});
+  yield Buffer.of();
+}
+
+test("stdin is cut into pieces, however it comes", async () => {
+  const all = Buffer.alloc(2 * limits.stdinPieceBytes + 5, "0123456789");
+  async function* chunks() {
+    for (let at = 0; at < all.length; at += 7_000_001) yield all.subarray(at, at + 7_000_001);
+  }
+  const { pieces, text } = await sent(chunks(), pipe);
+  expect(pieces?.map(({ size }) => size)).toEqual([
+    limits.stdinPieceBytes,
+    limits.stdinPieceBytes,
+    5,
+  ]);
+  const sum = (data: string | Uint8Array) => createHash("sha256").update(data).digest("hex");
+  expect(sum(Buffer.from(text ?? "", "latin1"))).toBe(sum(all));
+});
+
+test("a terminal, an empty pipe, and what is not meant give nothing", async () => {
+  const nothing = { pieces: undefined, text: undefined, said: "" };
+  expect(await sent("", { kind: "none" })).toEqual(nothing);
+  expect(await sent("", pipe)).toEqual(nothing);
+  expect(await sent("", pipe, { columns: 80 })).toEqual(nothing);
+  expect(await sent("a", pipe, { stdin: false })).toEqual(nothing);
+});
+
+test("a pipe into which nobody seems to write is left alone", async () => {
+  const { pieces, said } = await sent(silence(), { ...pipe, fed: false });
+  expect([pieces, said]).toEqual([undefined, ""]);
+});
+
+test("a file that somebody has begun to read stays theirs, unless it is asked for", async () => {
+  const file = { kind: "file", begun: true, left: 2 } as const;
+  const { pieces, said } = await sent("b\n", file);
+  expect([pieces, said]).toEqual([undefined, expect.stringContaining("stdin is not sent")]);
+  expect((await sent("b\n", { ...file, left: 0 })).said).toBe("");
+  expect(await sent("b\n", file, { stdin: true })).toMatchObject({ text: "b\n", said: "" });
+});
+
+test("whoever feeds a loop with the pipe is told that it is read to its end", async () => {
+  const loop = { ...pipe, loop: true };
+  expect((await sent("a", loop)).said).toContain("In a loop that reads it add -n");
+  expect((await sent("a", loop, { stdin: true })).said).toBe("");
+});

@@ -1,0 +1,158 @@
+// Uploads the stdin of `skein run` in pieces before the command starts. Every attempt can then read it from
+// the beginning, and memory use does not grow with its size.
+//
+// Like ssh, `skein run` reads stdin by default. It skips a pipe that appears idle, which would block the
+// command forever. --stdin and -n override the guess.
+
+import { createHash } from "node:crypto";
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { StdinPiece } from "../../protocol/model.ts";
+import type { Cli } from "../invocation/cli.ts";
+
+import type { StdinSource } from "../process/stdin-source.ts";
+
+export interface StdinOptions {
+  /** True always waits for stdin, false never reads it, and undefined guesses. */
+  readonly stdin?: boolean | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** How long to wait for the first byte from a pipe with no known writer. */
+const idleMs = 1_000;
+/** The wait is longer over ssh, where the writer cannot be inspected. */
+const idleRemoteMs = 10_000;
+/** After this long, a message explains the wait. */
+const tellMs = 3_000;
+
+const unknownPipe: StdinSource = { kind: "pipe", fed: true, loop: false, remote: false };
+
+/** Returns undefined if the command gets no stdin. */
+export async function sendStdin(
+  cli: Cli,
+  client: Client,
+  { stdin: wanted, signal }: StdinOptions,
+): Promise<readonly StdinPiece[] | undefined> {
+  const { stdin } = cli.io;
+  if (wanted === false || stdin.isTTY) return undefined;
+  const source = (await stdin.source?.()) ?? unknownPipe;
+  if (source.kind === "none") return undefined;
+  if (source.kind === "file" && source.begun && !wanted) {
+    if (source.left > 0) {
+      cli.say(
+        "stdin is not sent: the loop or script around this has begun to read it. --stdin sends the rest, -n says nothing.",
+      );
+    }
+    return undefined;
+  }
+  const chunks = stdin[Symbol.asyncIterator]();
+  const first = chunks.next();
+  const isIdle = source.kind === "pipe" && !source.fed && !wanted;
+  const silentMs = isIdle && source.remote ? idleRemoteMs : idleMs;
+  if (isIdle && (await told(cli, signal, isSilent(first, silentMs, signal)))) {
+    sayLate(cli, first);
+    return undefined;
+  }
+  const pieces = await told(cli, signal, store(client, again(first, chunks), signal));
+  if (pieces.length > 0 && source.kind === "pipe" && source.loop && !wanted) {
+    cli.say(
+      "The command took all of stdin, as with ssh. In a loop that reads it add -n; --stdin says that it is meant.",
+    );
+  }
+  return pieces.length > 0 ? pieces : undefined;
+}
+
+/** Warns if data arrives after stdin was skipped, so that it is not lost silently. */
+function sayLate(cli: Cli, first: Promise<IteratorResult<unknown>>): void {
+  const late =
+    "Something came on stdin after the command had begun without it. --stdin waits for it.";
+  first.then(
+    ({ done }) => void (done || cli.say(late)),
+    () => {},
+  );
+}
+
+async function isSilent(
+  first: Promise<unknown>,
+  ms: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const stop = new AbortController();
+  const silence = delay(ms, AbortSignal.any([signal, stop.signal])).then(() => true);
+  try {
+    return await Promise.race([first.then(() => false), silence]);
+  } finally {
+    silence.catch(() => {});
+    stop.abort();
+  }
+}
+
+/** Awaits `storing`, and explains the wait if it is long. */
+async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Promise<T> {
+  const stop = new AbortController();
+  delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
+    () => cli.say("The command starts when stdin has ended. With -n it would start without."),
+    () => {},
+  );
+  const aborted = new Promise<never>((_, reject) => {
+    const leave = () => reject(signal.reason as Error);
+    if (signal.aborted) leave();
+    signal.addEventListener("abort", leave, { once: true });
+  });
+  try {
+    return await Promise.race([storing, aborted]);
+  } finally {
+    storing.catch(() => {});
+    aborted.catch(() => {});
+    stop.abort();
+  }
+}
+
+async function* again(
+  first: Promise<IteratorResult<Uint8Array | string>>,
+  rest: AsyncIterator<Uint8Array | string>,
+): AsyncGenerator<Uint8Array> {
+  for (let next = await first; !next.done; next = await rest.next()) {
+    yield typeof next.value === "string" ? Buffer.from(next.value) : next.value;
+  }
+}
+
+async function store(
+  client: Client,
+  chunks: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<StdinPiece[]> {
+  const pieces: StdinPiece[] = [];
+  let held: Uint8Array[] = [];
+  let size = 0;
+  const flush = async () => {
+    const bytes = Buffer.concat(held);
+    held = [];
+    size = 0;
+    if (bytes.length === 0) return;
+    if (pieces.length === limits.stdinPiecesMax) throw tooLarge();
+    const hash = createHash("sha256").update(bytes).digest("hex");
+    pieces.push({ hash, size: bytes.length });
+    await client.putPayload(hash, bytes, { signal });
+  };
+  for await (const chunk of chunks) {
+    for (let rest = chunk; rest.length > 0;) {
+      const taken = rest.subarray(0, limits.stdinPieceBytes - size);
+      held.push(taken);
+      size += taken.length;
+      rest = rest.subarray(taken.length);
+      if (size === limits.stdinPieceBytes) await flush();
+    }
+  }
+  await flush();
+  return pieces;
+}
+
+function tooLarge(): SkeinError {
+  const gib = (limits.stdinPiecesMax * limits.stdinPieceBytes) / 2 ** 30;
+  return new SkeinError("too_large", `stdin has more than ${gib} GiB.`, {
+    hint: "Put it where workers can read it, and name the file.",
+  });
+}

@@ -1,0 +1,135 @@
+// Streams a task's output across all its attempts, until the task ends.
+
+import type { Client, TaskDetailView } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { cut } from "../text/render.ts";
+import { taskEnded } from "../text/job-text.ts";
+
+export interface TaskAddress {
+  readonly job: string;
+  readonly task: number;
+}
+
+const lookMsFirst = 10;
+const lookMsMax = 250;
+const missingTries = 4;
+const missingMs = 50;
+/** If the task has not started after this long, the progress line shows why. */
+const whyAfterMs = 1_000;
+const whyEveryMs = 2_000;
+
+/** Writes stdout to stdout and stderr to stderr. */
+export async function followTask(
+  client: Client,
+  { job, task }: TaskAddress,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  let shown = 0;
+  let lookMs = lookMsFirst;
+  let whyAt = performance.now() + whyAfterMs;
+  for (;;) {
+    const view = await client.task(job, task, { signal });
+    const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
+    if (next) {
+      cli.progress("");
+      await followAttempt(client, { job, task }, next.attempt, cli, signal);
+      shown = next.attempt;
+      lookMs = lookMsFirst;
+      continue;
+    }
+    if (taskEnded(view)) return;
+    if (performance.now() >= whyAt) {
+      await sayWhy(client, view, cli, signal);
+      whyAt = performance.now() + whyEveryMs;
+    }
+    await delay(lookMs, signal);
+    lookMs = Math.min(lookMsMax, lookMs * 2);
+  }
+}
+
+/** Streams one attempt's output until the attempt ends. */
+export async function followAttempt(
+  client: Client,
+  { job, task }: TaskAddress,
+  attempt: number,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let tries = 1; ;) {
+    try {
+      for await (const record of client.logs(job, task, { attempt, follow: true, signal })) {
+        // The master may report missing output before it knows that the attempt never started.
+        const nothing =
+          record.missing && (await printedNothing(client, { job, task }, attempt, signal));
+        if (!nothing) await writeRecord(record, cli);
+      }
+      return;
+    } catch (error) {
+      if (signal.aborted || !isMissing(error)) throw error;
+      const one = await attemptOf(client, { job, task }, attempt, signal);
+      if (one && hasNoLog(one)) return;
+      // Lost output is not an error: the task can still succeed on another worker.
+      if (tries === missingTries) {
+        return cli.say(cli.err.dim(`The output of attempt ${attempt} is lost: ${error.message}`));
+      }
+      // The output of a very short attempt may not have reached the disk yet.
+      await delay(missingMs * tries, signal);
+      // Tries do not count while the attempt runs, because a busy worker may not have created the log yet.
+      if (!one || one.ended !== null) tries++;
+    }
+  }
+}
+
+/** Whether the error means that the log does not exist. */
+export function isMissing(error: unknown): error is SkeinError {
+  return error instanceof SkeinError && error.code === "not_found";
+}
+
+/** Whether the attempt was given back or ended without a log. */
+export async function printedNothing(
+  client: Client,
+  { job, task }: TaskAddress,
+  attempt: number | undefined,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const one = await attemptOf(client, { job, task }, attempt, signal);
+  return one !== undefined && hasNoLog(one);
+}
+
+type AttemptView = TaskDetailView["attempts"][number];
+
+async function attemptOf(
+  client: Client,
+  { job, task }: TaskAddress,
+  attempt: number | undefined,
+  signal: AbortSignal,
+): Promise<AttemptView | undefined> {
+  const { attempts } = await client.task(job, task, { signal });
+  return attempt === undefined ? attempts.at(-1) : attempts.find((a) => a.attempt === attempt);
+}
+
+function hasNoLog({ state, ended, log }: AttemptView): boolean {
+  return state === "given_back" || (ended !== null && log === null);
+}
+
+export async function writeRecord(
+  { stream, bytes }: { readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array },
+  cli: Cli,
+): Promise<void> {
+  if (!cli.output(stream, bytes))
+    await (stream === "stdout" ? cli.io.stdout : cli.io.stderr).drained();
+}
+
+async function sayWhy(
+  client: Client,
+  { job, task }: TaskDetailView,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!cli.canShowProgress) return;
+  const { verdict } = await client.why(job, task, { signal });
+  cli.progress(cut(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err));
+}

@@ -1,0 +1,51 @@
+// Task counts and suggested next steps, shared by the commands that show jobs.
+
+import type { JobView, TaskView } from "../../client/index.ts";
+import { count, shortId } from "./format.ts";
+import { state } from "./render.ts";
+import type { Style } from "./style.ts";
+import type { Step } from "./wrap.ts";
+
+export function hasEnded({ state: word }: Pick<JobView, "state">): boolean {
+  return word === "succeeded" || word === "failed" || word === "cancelled";
+}
+
+export function taskEnded({ state: word }: Pick<TaskView, "state">): boolean {
+  return word === "succeeded" || word === "failed" || word === "cancelled";
+}
+
+export function doneTasks({ counts }: Pick<JobView, "counts">): number {
+  return counts.succeeded + counts.failed + counts.cancelled;
+}
+
+/** Tasks that cannot succeed any more. */
+export function lostTasks({ counts }: Pick<JobView, "counts">): number {
+  return counts.failed + counts.cancelled;
+}
+
+/** Formats the nonzero counts: "3 ready, 2 assigned, 995 succeeded". */
+export function countsText(counts: JobView["counts"], style: Style): string {
+  const words = ["waiting", "ready", "backoff", "assigned", "succeeded", "failed", "cancelled"];
+  const all: Readonly<Record<string, number>> = counts;
+  const parts = words.flatMap((word) =>
+    all[word] ? [`${count(all[word])} ${state(word, style)}`] : [],
+  );
+  return parts.join(", ") || "none";
+}
+
+export interface FailedJob {
+  readonly id: string;
+  readonly tasks: number;
+  readonly counts: Pick<JobView["counts"], "failed" | "cancelled">;
+}
+
+/** Suggests commands for a job that did not succeed. */
+export function failedSteps(job: FailedJob): readonly Step[] {
+  const id = shortId(job.id);
+  const bad = job.counts.failed > 0 ? "failed" : "cancelled";
+  const look: Step =
+    job.tasks === 1
+      ? ["logs", `skein logs ${id}`]
+      : ["which", `skein task list ${id} --state ${bad}`];
+  return [look, ["retry", `skein job retry ${id}`]];
+}

@@ -1,0 +1,29 @@
+// Formats a task's error for display.
+
+import type { TaskError } from "../../protocol/model.ts";
+
+/** Narrows an outcome's `error` field. Returns undefined if there is no error. */
+export function taskError(value: unknown): TaskError | undefined {
+  if (typeof value !== "object" || value === null || !("message" in value)) return undefined;
+  // Skein's own slot or master wrote the value.
+  return value as TaskError;
+}
+
+/** Reasons that add nothing to the error's message. */
+const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load_error"]);
+
+/** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
+export function errorText(error: TaskError | undefined, reason: string | null): string {
+  if (error === undefined) return reason ?? "no reason is known";
+  const own = reason === null || plainReasons.has(reason);
+  const named = error.name !== "Error" && reason !== "load_error";
+  if (own) return named ? `${error.name}: ${error.message}` : error.message;
+  if (!isOwnExit(reason)) return `${reason}: ${error.message}`;
+  if (error.signal !== undefined) return `ended by ${error.signal}`;
+  return error.exitCode === undefined ? error.message : `exit code ${error.exitCode}`;
+}
+
+/** Whether the command ended on its own, as opposed to being timed out, cancelled or lost. */
+export function isOwnExit(reason: string | null): boolean {
+  return reason === "exit" || reason === "crashed";
+}
