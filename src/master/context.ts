@@ -16,9 +16,9 @@ import type { KeptLogs } from "./logs/kept-logs.ts";
 import type { Metrics } from "./metrics/metrics.ts";
 import type { PayloadCopies } from "./payloads/payload-copies.ts";
 import type { PeersView } from "./peers/peers.ts";
-import type { PeerFiles } from "./peers/peer-files.ts";
-import type { Series } from "./series.ts";
-import type { WorkerEnds } from "./worker-ends.ts";
+import type { PeerFiles } from "./recovery/peer-files.ts";
+import type { Series } from "./metrics/series.ts";
+import type { WorkerEnds } from "./metrics/worker-ends.ts";
 import type { Sessions } from "./workers/sessions.ts";
 
 export interface Master {

@@ -14,13 +14,13 @@ import type { Loop } from "./loop/loop.ts";
 import type { Metrics } from "./metrics/metrics.ts";
 import type { PayloadCopies } from "./payloads/payload-copies.ts";
 import type { Peers } from "./peers/peers.ts";
-import type { Series } from "./series.ts";
+import type { Series } from "./metrics/series.ts";
 import type { Sessions } from "./workers/sessions.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import type { StoppedWriters } from "./leading/stopped-writer.ts";
-import type { Tail } from "./replica/tail.ts";
-import type { UsageWatch } from "./usage-watch.ts";
-import type { WorkerEnds } from "./worker-ends.ts";
+import type { Tail } from "./loop/tail.ts";
+import type { UsageWatch } from "./disk/usage-watch.ts";
+import type { WorkerEnds } from "./metrics/worker-ends.ts";
 
 /** What a master keeps on its disk. */
 export interface Kept {

@@ -14,15 +14,15 @@ import { Loop } from "./loop/loop.ts";
 import { Metrics } from "./metrics/metrics.ts";
 import { otherMasters, wireCopies, wirePeers } from "./peers/peer-wiring.ts";
 import { handOverIfCutOff } from "./leading/cut-off.ts";
-import { adopted, perform } from "./loop/performing.ts";
+import { adopted, perform } from "./performing.ts";
 import { exitDial, headTerm, journalPorts } from "./loop/ports.ts";
-import { traceQueued } from "./workers/queued-spans.ts";
-import { Series } from "./series.ts";
+import { traceQueued } from "./metrics/queued-spans.ts";
+import { Series } from "./metrics/series.ts";
 import { Sessions } from "./workers/sessions.ts";
 import { StoppedWriters } from "./leading/stopped-writer.ts";
-import { Tail } from "./replica/tail.ts";
+import { Tail } from "./loop/tail.ts";
 import type { The, Wired, WiringOptions } from "./wired.ts";
-import { WorkerEnds } from "./worker-ends.ts";
+import { WorkerEnds } from "./metrics/worker-ends.ts";
 
 export async function wire(options: WiringOptions): Promise<Wired> {
   const { kept } = options;

@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
-import { OwnHistory } from "../../src/master/replica/own-history.ts";
+import { OwnHistory } from "../../src/master/recovery/own-history.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { resultOf, work } from "./ledger-tasks.ts";
 import type { Work } from "./ledger-tasks.ts";

@@ -6,7 +6,7 @@ import type { Mutant } from "./mutants.ts";
 export const masterMutants: readonly Mutant[] = [
   one(
     "a candidate leads before its election is in the journal",
-    "src/master/leading/candidacy.ts",
+    "src/master/loop/candidacy.ts",
     "    this.#tries++;\n",
     "    this.#tries++;\n    this.#ports.won(decodeBatch(batch.bytes, batch.index));\n",
   ),

@@ -1,9 +1,9 @@
 // The types of a simulated master's parts. master-wiring.ts creates them.
 
 import type { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
-import type { Performer } from "../../src/master/loop/performing.ts";
+import type { Performer } from "../../src/master/performing.ts";
 import type { ReadGate } from "../../src/master/loop/read-gate.ts";
-import type { Tail } from "../../src/master/replica/tail.ts";
+import type { Tail } from "../../src/master/loop/tail.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
 

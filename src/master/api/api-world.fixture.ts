@@ -29,7 +29,7 @@ import type { LoopIdentity } from "../loop/loop-ports.ts";
 import type { Kept, Wired } from "../wired.ts";
 import { InlineLogs } from "../logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../logs/kept-logs.ts";
-import { PeerFiles } from "../peers/peer-files.ts";
+import { PeerFiles } from "../recovery/peer-files.ts";
 import { wire } from "../wiring.ts";
 import { createApi } from "./api.ts";
 import type { Api, ApiOptions } from "./api.ts";

@@ -12,7 +12,7 @@ import { version } from "../../lib/version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ErrorCode } from "../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
-import type { HistoryFile } from "../peers/peer-files.ts";
+import type { HistoryFile } from "../recovery/peer-files.ts";
 import { getFromPeer, openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
 import { foldAll } from "./fold.ts";

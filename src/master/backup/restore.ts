@@ -25,7 +25,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { giveArchive } from "../archive/sqlite/archive-owner.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
-import { ground } from "../replica/ground.ts";
+import { ground } from "../recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
 import type { BackupEnd } from "./backup.ts";

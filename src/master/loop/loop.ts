@@ -33,14 +33,14 @@ import type { StoredBatch } from "../../journal/journal.ts";
 import { asError } from "../../lib/as-error.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Appender } from "./appender.ts";
-import { Candidacy } from "../leading/candidacy.ts";
+import { Candidacy } from "./candidacy.ts";
 import type { Flight, Settle } from "./flight.ts";
 import { Inbox } from "./inbox.ts";
 import type { Waiting } from "./inbox.ts";
 import { noBatch } from "./loop-ports.ts";
 import type { Grounded, LoopIdentity, LoopPorts } from "./loop-ports.ts";
 import { notLeading, refusalOf, stopped, unknownOutcome } from "./loop-refusals.ts";
-import { Pump } from "./pump.ts";
+import { Pump } from "./turn-timer.ts";
 import { Replica } from "../replica/replica.ts";
 
 interface Resigning {

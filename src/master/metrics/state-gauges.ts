@@ -6,7 +6,7 @@
 
 import { shownState } from "../../core/commands/worker.ts";
 import { workerStates } from "../../protocol/model.ts";
-import { cpus, isHere } from "../series.ts";
+import { cpus, isHere } from "./series.ts";
 import type { State } from "../../core/state.ts";
 import type { Master } from "../context.ts";
 import type { Metrics } from "./metrics.ts";

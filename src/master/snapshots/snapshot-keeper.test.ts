@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { ask } from "../context.ts";
-import { ground } from "../replica/ground.ts";
+import { ground } from "../recovery/load-state.ts";
 import type { Loop } from "../loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
 

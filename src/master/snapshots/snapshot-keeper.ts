@@ -33,7 +33,7 @@ import type { SnapshotAnswer, SnapshotAsk } from "./snapshot-wire.ts";
 import { latestUsable } from "./snapshots.ts";
 import type { SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
-import { shareOf } from "../usage-watch.ts";
+import { shareOf } from "../disk/usage-watch.ts";
 
 export interface SnapshotKeeperOptions {
   readonly dir: string;

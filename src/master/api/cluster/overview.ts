@@ -8,7 +8,7 @@ import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
-import { cpus, oldestWait } from "../../series.ts";
+import { cpus, oldestWait } from "../../metrics/series.ts";
 import { commandOf, countsOf, iso } from "../jobs/view.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

@@ -13,7 +13,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { positionOf } from "../../../core/elections.ts";
 import { look } from "../../context.ts";
 import { fileNameHeader, peerFilePaths, peerPositionPath } from "../../peers/peer-http.ts";
-import type { PeerFile } from "../../peers/peer-files.ts";
+import type { PeerFile } from "../../recovery/peer-files.ts";
 import { stream } from "../http/stream-response.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { parseRange } from "../jobs/payloads.ts";

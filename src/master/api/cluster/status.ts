@@ -8,7 +8,7 @@ import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
 import { freshLeader } from "../../leading/not-leading.ts";
-import { cpus, oldestWait } from "../../series.ts";
+import { cpus, oldestWait } from "../../metrics/series.ts";
 import { countsOf } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
 import type { Answer, ApiContext } from "../http/handler.ts";

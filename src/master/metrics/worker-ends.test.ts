@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { HandClock } from "../lib/hand-clock.fixture.ts";
-import { endReasons } from "../protocol/model.ts";
-import type { EndReason } from "../protocol/model.ts";
-import { encodeOutcomes } from "../protocol/outcome-block.ts";
-import type { State } from "../core/state.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { EndReason } from "../../protocol/model.ts";
+import { encodeOutcomes } from "../../protocol/outcome-block.ts";
+import type { State } from "../../core/state.ts";
 import { WorkerEnds } from "./worker-ends.ts";
 
 /** The task name of each job, by job number. */

@@ -8,13 +8,13 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { takeFileLock } from "../lib/files/file-lock.ts";
-import type { FileLock } from "../lib/files/file-lock.ts";
-import type { Log } from "../lib/log.ts";
-import { makeDir } from "../lib/files/make-dir.ts";
-import { makePlaces } from "../payloads/payload-files.ts";
-import type { Archive } from "./archive/archive.ts";
-import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
+import { takeFileLock } from "../../lib/files/file-lock.ts";
+import type { FileLock } from "../../lib/files/file-lock.ts";
+import type { Log } from "../../lib/log.ts";
+import { makeDir } from "../../lib/files/make-dir.ts";
+import { makePlaces } from "../../payloads/payload-files.ts";
+import type { Archive } from "../archive/archive.ts";
+import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 
 export interface OwnFolderOptions {
   readonly dir: string;

@@ -4,8 +4,8 @@
 import { mkdir, open, rm, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { fileNameHeader, getFromPeer } from "./peer-http.ts";
-import type { PeerAnswer } from "./peer-http.ts";
+import { fileNameHeader, getFromPeer } from "../peers/peer-http.ts";
+import type { PeerAnswer } from "../peers/peer-http.ts";
 
 export interface DownloadGet {
   readonly token: string;

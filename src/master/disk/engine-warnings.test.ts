@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { EngineWarning } from "../journal/journal.ts";
-import type { Log } from "../lib/log.ts";
+import type { EngineWarning } from "../../journal/journal.ts";
+import type { Log } from "../../lib/log.ts";
 import { EngineWarnings } from "./engine-warnings.ts";
 
 test("a warning of the journal's engine is logged when it begins and when it is over, not at each look", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { JournalHalt } from "../journal/halt.ts";
-import { EngineUnavailable } from "../journal/unavailable.ts";
-import { createLog } from "../lib/log.ts";
+import { JournalHalt } from "../../journal/halt.ts";
+import { EngineUnavailable } from "../../journal/unavailable.ts";
+import { createLog } from "../../lib/log.ts";
 import { onceEngineAnswers } from "./engine-wait.ts";
 
 const logged: string[] = [];

@@ -4,8 +4,8 @@ import { silentLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../context.ts";
-import { ground } from "./ground.ts";
-import type { GroundOptions } from "./ground.ts";
+import { ground } from "./load-state.ts";
+import type { GroundOptions } from "./load-state.ts";
 
 test("what was freed while a master was away leaves its disk when it starts; what is named again stays", async () => {
   await using world = await ApiWorld.open();

@@ -1,11 +1,11 @@
 // Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
 // (J7).
 
-import type { Journal, JournalUsage } from "../journal/journal.ts";
-import { EngineUnavailable } from "../journal/unavailable.ts";
-import { limits } from "../protocol/limits.ts";
-import type { Archive } from "./archive/archive.ts";
-import type { Usage } from "./context.ts";
+import type { Journal, JournalUsage } from "../../journal/journal.ts";
+import { EngineUnavailable } from "../../journal/unavailable.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Archive } from "../archive/archive.ts";
+import type { Usage } from "../context.ts";
 
 /** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;

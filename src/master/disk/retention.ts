@@ -1,15 +1,15 @@
 // Periodically deletes retired jobs from the archive, old logs, and payloads that no entry ever named. The
 // core's own timers free the payloads that entries did name.
 
-import type { Clock } from "../lib/clock.ts";
-import type { Log } from "../lib/log.ts";
-import type { PayloadStore } from "../payloads/payload-store.ts";
-import { limits } from "../protocol/limits.ts";
-import type { Archive } from "./archive/archive.ts";
-import { ask, look } from "./context.ts";
-import type { LogStore } from "./logs/log-store.ts";
-import type { Loop } from "./loop/loop.ts";
-import type { PayloadCopies } from "./payloads/payload-copies.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import type { PayloadStore } from "../../payloads/payload-store.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Archive } from "../archive/archive.ts";
+import { ask, look } from "../context.ts";
+import type { LogStore } from "../logs/log-store.ts";
+import type { Loop } from "../loop/loop.ts";
+import type { PayloadCopies } from "../payloads/payload-copies.ts";
 
 export interface RetentionOptions {
   readonly loop: Loop;

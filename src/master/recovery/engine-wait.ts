@@ -1,9 +1,9 @@
 // Waits for the journal's engine at startup, because machines start in any order after a power failure. Any
 // error other than `EngineUnavailable` is permanent and fails the start at once.
 
-import { EngineUnavailable } from "../journal/unavailable.ts";
-import { delay } from "../lib/abort.ts";
-import type { Log } from "../lib/log.ts";
+import { EngineUnavailable } from "../../journal/unavailable.ts";
+import { delay } from "../../lib/abort.ts";
+import type { Log } from "../../lib/log.ts";
 
 export interface EngineWait {
   readonly log: Log;

@@ -7,11 +7,11 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { delay } from "../lib/abort.ts";
-import { takeFileLock, waitForFileLock } from "../lib/files/file-lock.ts";
-import { leftAddresses, mastersDir } from "../lib/master-addresses.ts";
-import { makeWholeSync, writeWholeSync } from "../lib/files/whole-file.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { delay } from "../../lib/abort.ts";
+import { takeFileLock, waitForFileLock } from "../../lib/files/file-lock.ts";
+import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
+import { makeWholeSync, writeWholeSync } from "../../lib/files/whole-file.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 
 export interface FoundToken {
   readonly token: string;

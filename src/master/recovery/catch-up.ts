@@ -16,7 +16,7 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
-import { openFromPeer, peerFilePaths } from "./peer-http.ts";
+import { openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";

@@ -3,7 +3,7 @@ import type { EncodedBatch } from "../../journal/journal.ts";
 import { silentLog } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Candidacy } from "./candidacy.ts";
-import { OnePlace, batchAt, refused, unknown } from "../loop/one-batch.fixture.ts";
+import { OnePlace, batchAt, refused, unknown } from "./one-batch.fixture.ts";
 
 let place: OnePlace;
 let candidacy: Candidacy;

@@ -4,13 +4,13 @@
 // Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
 // blamed.
 
-import type { Effect } from "../core/effect.ts";
-import type { State } from "../core/state.ts";
-import type { Clock } from "../lib/clock.ts";
-import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
-import { endReason } from "../protocol/model.ts";
-import { countEnds, storedBit } from "../protocol/outcome-block.ts";
-import { BoundedNames } from "./metrics/bounded-names.ts";
+import type { Effect } from "../../core/effect.ts";
+import type { State } from "../../core/state.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
+import { endReason } from "../../protocol/model.ts";
+import { countEnds, storedBit } from "../../protocol/outcome-block.ts";
+import { BoundedNames } from "./bounded-names.ts";
 
 interface Ends {
   ended: number;

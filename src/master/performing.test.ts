@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createState } from "../../core/state.ts";
-import { createLog } from "../../lib/log.ts";
-import { noBatch } from "./loop-ports.ts";
+import { createState } from "../core/state.ts";
+import { createLog } from "../lib/log.ts";
+import { noBatch } from "./loop/loop-ports.ts";
 import { perform } from "./performing.ts";
 import type { Performer } from "./performing.ts";
 

@@ -2,9 +2,9 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { silentLog } from "../lib/log.ts";
-import { startMaster } from "./master.ts";
-import type { RunningMaster } from "./master.ts";
+import { silentLog } from "../../lib/log.ts";
+import { startMaster } from "../master.ts";
+import type { RunningMaster } from "../master.ts";
 
 async function ask(master: RunningMaster, path: string, body?: string): Promise<object> {
   const headers = {

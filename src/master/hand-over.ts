@@ -1,7 +1,7 @@
 // A leader that is told to stop hands over first, so that the standbys need not detect its exit (L6).
 
-import { delay } from "../../lib/abort.ts";
-import type { Wired } from "../wired.ts";
+import { delay } from "../lib/abort.ts";
+import type { Wired } from "./wired.ts";
 
 /** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;

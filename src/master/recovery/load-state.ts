@@ -12,8 +12,8 @@ import type { Archive } from "../archive/archive.ts";
 import { feedArchive } from "../feed.ts";
 import type { History } from "../history/history.ts";
 import type { Grounded } from "../loop/loop-ports.ts";
-import { DigestWitness, foldBatch } from "./replay.ts";
-import type { Difference } from "./replay.ts";
+import { DigestWitness, foldBatch } from "../replica/replay.ts";
+import type { Difference } from "../replica/replay.ts";
 
 export interface GroundOptions {
   readonly journal: Journal;

@@ -1,15 +1,15 @@
 // Performs a durable batch: it goes to workers, other masters, the archive, readers and files, in that order.
 // A standby does the same, except that it sends no orders.
 
-import type { Effect } from "../../core/effect.ts";
-import type { State } from "../../core/state.ts";
-import { EngineUnavailable } from "../../journal/unavailable.ts";
-import { asError } from "../../lib/as-error.ts";
-import type { Log } from "../../lib/log.ts";
-import { feedArchive, ringHub } from "../feed.ts";
-import { addressesOf } from "../workers/greeting.ts";
-import type { Durable } from "./loop-ports.ts";
-import type { Kept, Wired } from "../wired.ts";
+import type { Effect } from "../core/effect.ts";
+import type { State } from "../core/state.ts";
+import { EngineUnavailable } from "../journal/unavailable.ts";
+import { asError } from "../lib/as-error.ts";
+import type { Log } from "../lib/log.ts";
+import { feedArchive, ringHub } from "./feed.ts";
+import { addressesOf } from "./workers/greeting.ts";
+import type { Durable } from "./loop/loop-ports.ts";
+import type { Kept, Wired } from "./wired.ts";
 
 /** The parts of a master that perform a batch. */
 export interface Performer {

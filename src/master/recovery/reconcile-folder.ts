@@ -26,7 +26,7 @@ import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";
-import { DigestWitness, foldBatch } from "./replay.ts";
+import { DigestWitness, foldBatch } from "../replica/replay.ts";
 
 export interface AgreeOptions {
   /** The master's own folder; nothing in it is open. */

@@ -8,7 +8,7 @@ import { openJournal } from "../../journal/engines.ts";
 import { createLog, silentLog } from "../../lib/log.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
-import { ground } from "../replica/ground.ts";
+import { ground } from "./load-state.ts";
 import { openHistory } from "../history/history.ts";
 import { startMaster } from "../master.ts";
 import type { RunningMaster } from "../master.ts";

@@ -1,8 +1,8 @@
 // Logs each warning of the journal's engine when it appears and when it clears. Status, metrics and `skein
 // doctor` read the warnings directly from the journal.
 
-import type { EngineWarning, Journal } from "../journal/journal.ts";
-import type { Log } from "../lib/log.ts";
+import type { EngineWarning, Journal } from "../../journal/journal.ts";
+import type { Log } from "../../lib/log.ts";
 
 export class EngineWarnings {
   readonly #journal: Pick<Journal, "warnings">;

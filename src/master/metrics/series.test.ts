@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createState } from "../core/state.ts";
-import { HandClock } from "../lib/hand-clock.fixture.ts";
+import { createState } from "../../core/state.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Series } from "./series.ts";
 
 test("a series has a point every ten seconds, and counts what ended between", () => {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { sayEnding } from "../lib/files/file-lock.ts";
-import { runnableFile } from "../lib/thread.ts";
+import { sayEnding } from "../../lib/files/file-lock.ts";
+import { runnableFile } from "../../lib/thread.ts";
 import { openDataDir } from "./data-dir.ts";
 
 let root: string;

@@ -7,13 +7,13 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { waitForFileLock } from "../lib/files/file-lock.ts";
-import type { FileLock, Patience } from "../lib/files/file-lock.ts";
-import { foreignFiles } from "../lib/files/foreign-files.ts";
-import { addressFile, leftAddresses, mastersDir } from "../lib/master-addresses.ts";
-import { makeDatabasePrivate, makePrivateDir } from "../lib/files/private-files.ts";
-import { writeWholeSync } from "../lib/files/whole-file.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { waitForFileLock } from "../../lib/files/file-lock.ts";
+import type { FileLock, Patience } from "../../lib/files/file-lock.ts";
+import { foreignFiles } from "../../lib/files/foreign-files.ts";
+import { addressFile, leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
+import { makeDatabasePrivate, makePrivateDir } from "../../lib/files/private-files.ts";
+import { writeWholeSync } from "../../lib/files/whole-file.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { findToken } from "./token.ts";
 import type { FoundToken } from "./token.ts";
 

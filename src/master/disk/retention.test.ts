@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createState } from "../core/state.ts";
-import { HandClock } from "../lib/hand-clock.fixture.ts";
-import { silentLog } from "../lib/log.ts";
+import { createState } from "../../core/state.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { silentLog } from "../../lib/log.ts";
 import { Retention, type RetentionOptions } from "./retention.ts";
 
 const hour = 60 * 60_000;

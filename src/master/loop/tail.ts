@@ -12,7 +12,7 @@ import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import type { Loop } from "../loop/loop.ts";
+import type { Loop } from "./loop.ts";
 
 export interface TailPorts {
   readonly clock: Clock;

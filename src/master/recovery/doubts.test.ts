@@ -12,8 +12,8 @@ import type { StoredBatch } from "../../journal/journal.ts";
 import { zeroHash } from "../../journal/journal.ts";
 import { silentLog } from "../../lib/log.ts";
 import { encodeEntries, entriesFormat } from "../replica/codec.ts";
-import { ground } from "../replica/ground.ts";
-import type { GroundOptions } from "../replica/ground.ts";
+import { ground } from "./load-state.ts";
+import type { GroundOptions } from "./load-state.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Replica } from "../replica/replica.ts";
 
