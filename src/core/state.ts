@@ -2,7 +2,7 @@
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
+import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
 import type { ProcessId } from "./entry.ts";
 import { createTimers } from "./timers.ts";
 import type { Timers } from "./timers.ts";
@@ -117,7 +117,7 @@ export interface Job {
   endedTime: number;
   endedWall: number;
   open: boolean;
-  ended: "" | "succeeded" | "failed" | "cancelled";
+  ended: "" | EndState;
   /** Once this is set, no more tasks are assigned, and a sweep ends the unfinished ones from `next` on. */
   stopping: null | (Stopped & { next: number });
   /** Jobs that must succeed before any task starts (mode `all`). */

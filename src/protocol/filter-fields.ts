@@ -1,6 +1,6 @@
 // The fields that each list in the API can be filtered by, and the values they accept.
 
-import { workerStates } from "./model.ts";
+import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 
 export type FieldKind =
   /** One of a fixed set of words. */
@@ -18,35 +18,8 @@ const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
 
 /** `unfinished` is open, waiting or running. */
-export const jobStateWords = [
-  "open",
-  "waiting",
-  "running",
-  "succeeded",
-  "failed",
-  "cancelled",
-  "unfinished",
-] as const;
-/** The journal knows only `assigned`. A task is `running` once its worker reports that it started. */
-export const taskStateWords = [
-  "waiting",
-  "ready",
-  "backoff",
-  "assigned",
-  "running",
-  "succeeded",
-  "failed",
-  "cancelled",
-] as const;
-export const attemptStateWords = [
-  "assigned",
-  "running",
-  "succeeded",
-  "failed",
-  "cancelled",
-  "lost",
-  "given_back",
-] as const;
+export const jobStateWords = [...jobStates, "unfinished"] as const;
+
 export const filterFields = {
   jobs: {
     state: words(...jobStateWords),
@@ -57,8 +30,8 @@ export const filterFields = {
     created: time,
     ended: time,
   },
-  tasks: { state: words(...taskStateWords), worker: text, reason: text },
-  attempts: { state: words(...attemptStateWords), worker: text, reason: text },
+  tasks: { state: words(...shownTaskStates), worker: text, reason: text },
+  attempts: { state: words(...attemptStates), worker: text, reason: text },
   workers: { state: words(...workerStates), label: labels, pool: text },
   queues: { state: words("paused", "open") },
   events: { kind: text, job: text, worker: text, queue: text, master: text, at: time },

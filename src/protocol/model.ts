@@ -1,6 +1,6 @@
 // The data model: types and tables for jobs, tasks, attempts, workers, and queues.
 
-import type { Incarnation, JobId, PayloadHash, TaskNumber, WorkerId } from "./ids.ts";
+import type { Incarnation, JobId, PayloadHash, WorkerId } from "./ids.ts";
 
 /** Amounts are integers in thousandths, so cpu 1500 is 1.5 cores. Memory is in thousandths of a MiB. */
 export type Amounts = Readonly<Record<string, number>>;
@@ -110,17 +110,26 @@ export interface JobSpec {
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
 
-/** A task's state as people see it. `running` is what a worker says; the journal knows `assigned`. */
-export const taskStates = [
-  "waiting", // for a dependency or a delay
-  "ready",
-  "backoff", // failed, waits for its next attempt
-  "assigned",
-  "succeeded",
-  "failed",
-  "cancelled",
-] as const;
+/** The states in which a task or a job ends. */
+export const endStates = ["succeeded", "failed", "cancelled"] as const;
+export type EndState = (typeof endStates)[number];
+
+export function isEndState(state: string): state is EndState {
+  return endStates.some((one) => one === state);
+}
+
+/** A task is `waiting` for a dependency or a delay, and in `backoff` between a failure and its retry. */
+const queuedStates = ["waiting", "ready", "backoff"] as const;
+
+/** The task states that the journal knows, in the order of their bytes in `taskState`. */
+export const taskStates = [...queuedStates, "assigned", ...endStates] as const;
 export type TaskState = (typeof taskStates)[number];
+export type TaskCounts = Readonly<Record<TaskState, number>>;
+
+/** The task states that users see. An assigned task is `running` once its worker reports that it started. */
+export const shownTaskStates = [...queuedStates, "assigned", "running", ...endStates] as const;
+
+export const attemptStates = ["assigned", "running", ...endStates, "lost", "given_back"] as const;
 
 /** The values of the state column. The `held` bit marks an ended task whose attempt still holds its amounts. */
 export const taskState = {
@@ -141,7 +150,7 @@ export const taskState = {
 export interface EndReason {
   readonly code: number;
   readonly name: string;
-  readonly state: "succeeded" | "failed" | "cancelled";
+  readonly state: EndState;
   readonly retry: boolean;
   readonly charged: boolean;
   readonly text: string;
@@ -150,7 +159,7 @@ export interface EndReason {
 const end = (
   code: number,
   name: string,
-  state: EndReason["state"],
+  state: EndState,
   retry: boolean,
   charged: boolean,
   text: string,
@@ -240,17 +249,8 @@ export interface StoredPayload {
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────
 
-export type JobState = "open" | "waiting" | "running" | "succeeded" | "failed" | "cancelled";
-
-export interface TaskCounts {
-  readonly waiting: number;
-  readonly ready: number;
-  readonly backoff: number;
-  readonly assigned: number;
-  readonly succeeded: number;
-  readonly failed: number;
-  readonly cancelled: number;
-}
+export const jobStates = ["open", "waiting", "running", ...endStates] as const;
+export type JobState = (typeof jobStates)[number];
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
 
@@ -311,5 +311,3 @@ export interface QueueSettings {
   /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
 }
-
-export type TaskRef = { readonly job: JobId; readonly task: TaskNumber };

@@ -1,16 +1,7 @@
-// What a byte of a picture says. Read by pages too, and so without a schema library.
+// The states shown in charts. The dashboard imports this file, so it must not depend on a schema library.
 
-/** States of bars and cells, by their number. */
-export const pictureStates = [
-  "waiting",
-  "ready",
-  "backoff",
-  "assigned",
-  "running",
-  "succeeded",
-  "failed",
-  "cancelled",
-  "lost",
-  "given_back",
-] as const;
+import { shownTaskStates } from "./model.ts";
+
+/** Bars and cells are sent as indexes into this list, so its order is part of the API. */
+export const pictureStates = [...shownTaskStates, "lost", "given_back"] as const;
 export type PictureState = (typeof pictureStates)[number];

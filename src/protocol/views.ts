@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { eventKinds, eventLevels } from "./event.ts";
-import { workerStates } from "./model.ts";
+import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -17,7 +17,7 @@ export const counts = z.object({
 export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
-  state: z.enum(["open", "waiting", "running", "succeeded", "failed", "cancelled"]),
+  state: z.enum(jobStates),
   /** The reason that the job was stopped early, or null. */
   reason: z.string().nullable(),
   task: z.string(),
@@ -59,7 +59,7 @@ export type JobView = z.infer<typeof jobSchema>;
 export const attemptSchema = z.object({
   attempt: z.int(),
   worker: z.string(),
-  state: z.enum(["assigned", "running", "succeeded", "failed", "cancelled", "lost", "given_back"]),
+  state: z.enum(attemptStates),
   reason: z.string().nullable(),
   charged: z.boolean(),
   started: z.string().nullable(),
@@ -84,16 +84,7 @@ export const taskSchema = z.object({
   job: z.string(),
   task: z.int(),
   name: z.string(),
-  state: z.enum([
-    "waiting",
-    "ready",
-    "backoff",
-    "assigned",
-    "running",
-    "succeeded",
-    "failed",
-    "cancelled",
-  ]),
+  state: z.enum(shownTaskStates),
   reason: z.string().nullable(),
   attempt: z.int(),
   /** The worker that is running the task or that produced its outcome. */

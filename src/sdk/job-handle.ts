@@ -5,6 +5,7 @@ import type { Client } from "../client/index.ts";
 import type { JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
 import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { isEndState } from "../protocol/model.ts";
 import { collectResults } from "./collect.ts";
 import { lineageOf } from "./lineage.ts";
 import { OutcomeBlock, taskFailed } from "./outcomes.ts";
@@ -138,7 +139,7 @@ export class JobHandle<out Output> {
     const unlink = signal && onAbort(signal, () => over.abort(signal.reason));
     try {
       const job = await this.#untilEnded(ms, { signal: over.signal });
-      if (hasEnded(job)) return job;
+      if (isEndState(job.state)) return job;
       throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);
     } finally {
       clearTimeout(timer);
@@ -154,7 +155,7 @@ export class JobHandle<out Output> {
       const waitMs = Math.min(waitMsMax, leftMs);
       const retries = ms === Infinity ? {} : { retryMs: leftMs };
       const job = await this.#job({ waitMs, signal, ...retries });
-      if (hasEnded(job) || performance.now() >= endAt) return job;
+      if (isEndState(job.state) || performance.now() >= endAt) return job;
     }
   }
 
@@ -178,7 +179,7 @@ export class JobHandle<out Output> {
       const now = JSON.stringify([state, tasks, counts]);
       const done = counts.succeeded + counts.failed + counts.cancelled;
       if (now !== before) yield { state, tasks, counts, done };
-      if (hasEnded(job)) return;
+      if (isEndState(job.state)) return;
       before = now;
     }
   }
@@ -217,7 +218,7 @@ export class JobHandle<out Output> {
 
   async #job(options: Parameters<Client["job"]>[1]): Promise<JobView> {
     const job = await this.#client.job(this.id, options);
-    if (hasEnded(job)) this.#onEnd();
+    if (isEndState(job.state)) this.#onEnd();
     return job;
   }
 
@@ -279,8 +280,4 @@ export class TaskHandle<out Output> {
   logs(options: LogOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
     return this.job.logs(0, options);
   }
-}
-
-function hasEnded({ state }: JobView): boolean {
-  return state === "succeeded" || state === "failed" || state === "cancelled";
 }

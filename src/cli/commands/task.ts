@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { TaskDetailView, TaskView } from "../../client/index.ts";
-import { taskStateWords } from "../../protocol/filter-fields.ts";
+import { shownTaskStates } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { between, duration, shortId } from "../text/format.ts";
@@ -49,7 +49,7 @@ function defineList(list: Command, cli: Cli): void {
     filterOption(
       jsonOption(list)
         .argument("<job>", "id, or the first digits of one", jobArgument)
-        .option("--state <state>", taskStateWords.join(", "), someOf(...taskStateWords))
+        .option("--state <state>", shownTaskStates.join(", "), someOf(...shownTaskStates))
         .option("--worker <id>", "tasks that are with this worker, or ended there"),
     ).option("--limit <n>", "at most so many", wholeNumber(1), 50),
   ).action(async (id: string, options: ListOptions) => {
