@@ -19,10 +19,10 @@ import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
 import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
-import { positionHeader, seenHeader } from "../protocol/position-text.ts";
+import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
-import { Vigil } from "./vigil.ts";
-import type { Watch } from "./vigil.ts";
+import { Vigil } from "./liveness.ts";
+import type { Watch } from "./liveness.ts";
 import { backoffMs, onAbort, pause, reasonOf } from "./wait.ts";
 
 export interface CallOptions {

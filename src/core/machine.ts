@@ -27,8 +27,8 @@ import type {
   TrimRequest,
 } from "./commands/lead.ts";
 import { unreachable } from "./invariants.ts";
-import { settleHeld } from "./reconcile.ts";
-import type { SettleHeldRequest } from "./reconcile.ts";
+import { settleHeld } from "./commands/reconcile.ts";
+import type { SettleHeldRequest } from "./commands/reconcile.ts";
 import type { Answer } from "./refusal.ts";
 import { apply } from "./apply.ts";
 import type { State } from "./state.ts";

@@ -7,7 +7,7 @@ import { taskState } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
 import { attemptOf, stateOf, workerOf } from "./columns.ts";
 import type { ReportedBlock } from "./commands/report.ts";
-import type { HeldRange } from "./reconcile.ts";
+import type { HeldRange } from "./commands/reconcile.ts";
 import type { State } from "./state.ts";
 
 /** The relevant fields of a registration. */

@@ -38,9 +38,9 @@ export type {
   TaskHandle,
   WaitOptions,
 } from "./job-handle.ts";
-export type { Outcome } from "./outcomes.ts";
+export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
-export { loadTasks } from "./load-tasks.ts";
+export { loadTasks } from "./bundling/load-tasks.ts";
 export { parseDuration, parseSize } from "./units.ts";
 export type { Duration, Size } from "./units.ts";
 export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-schema.ts";

@@ -6,15 +6,15 @@ import type { JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.
 import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
-import { collectResults } from "./collect.ts";
-import { lineageOf } from "./lineage.ts";
-import { OutcomeBlock, taskFailed } from "./outcomes.ts";
-import type { Outcome } from "./outcomes.ts";
+import { collectResults } from "./results/collect.ts";
+import { lineageOf } from "./results/lineage.ts";
+import { OutcomeBlock, taskFailed } from "./results/outcomes.ts";
+import type { Outcome } from "./results/outcomes.ts";
 import { allOutputs, oneOutput } from "./refs.ts";
 import type { OutputsRef, Ref } from "./refs.ts";
 import { parseDuration } from "./units.ts";
 import type { Duration } from "./units.ts";
-import { resultsFrom, wholeOutcomes } from "./whole.ts";
+import { resultsFrom, wholeOutcomes } from "./results/whole.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;

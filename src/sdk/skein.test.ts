@@ -6,8 +6,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { z } from "zod";
 import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
-import { bundleFile } from "./bundle.ts";
-import { withoutClassNames } from "./class-names.ts";
+import { bundleFile } from "./bundling/bundle.ts";
+import { withoutClassNames } from "./bundling/class-names.ts";
 import { connect, defineCommand, defineTask, SkeinError } from "./index.ts";
 import type { Skein, Task } from "./index.ts";
 

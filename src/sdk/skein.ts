@@ -4,23 +4,23 @@ import type { CallOptions, Client, JobSpecInput } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { RecordReader } from "../protocol/outcome-stream.ts";
-import { bundleTask } from "./bundle.ts";
-import { Cancels } from "./cancels.ts";
+import { bundleTask } from "./bundling/bundle.ts";
+import { Cancels } from "./submit/cancels.ts";
 import type { Task } from "./define-task.ts";
-import { feed } from "./feed.ts";
-import { PartBuilder } from "./inputs.ts";
+import { feed } from "./submit/feed.ts";
+import { PartBuilder } from "./submit/inputs.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
-import { JobWriter } from "./job-writer.ts";
-import type { JobPlan } from "./job-writer.ts";
-import { OutcomeBlock, taskFailed } from "./outcomes.ts";
-import { whenThereIsRoom } from "./patience.ts";
+import { JobWriter } from "./submit/job-writer.ts";
+import type { JobPlan } from "./submit/job-writer.ts";
+import { OutcomeBlock, taskFailed } from "./results/outcomes.ts";
+import { whenThereIsRoom } from "./submit/patience.ts";
 import { isOutputs, oneOutput } from "./refs.ts";
 import type { OutputsRef, WithRefs } from "./refs.ts";
 import { toSpec } from "./spec.ts";
-import { traced } from "./trace-submit.ts";
+import { traced } from "./submit/trace-submit.ts";
 import type { SubmitOptions } from "./spec.ts";
-import { Uploads } from "./uploads.ts";
-import type { Payloads } from "./uploads.ts";
+import { Uploads } from "./submit/uploads.ts";
+import type { Payloads } from "./submit/uploads.ts";
 
 /** The inputs of a map, one per task. With a job's `outputs`, input i is that job's result i. */
 export type MapInputs<Input> =

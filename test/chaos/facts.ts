@@ -12,7 +12,7 @@ import {
   storedBit,
 } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import { clientKeyText } from "../../src/protocol/request-key.ts";
+import { clientKeyText } from "../../src/protocol/headers/request-key.ts";
 import { now, storedValue } from "./history.ts";
 import type { BatchRecord, Fact, Input } from "./history.ts";
 

@@ -3,8 +3,8 @@
 
 import { crc32 } from "node:zlib";
 import type { RequestKey } from "../../src/core/entry.ts";
-import { reconcile } from "../../src/core/reconcile.ts";
-import type { HeldRange } from "../../src/core/reconcile.ts";
+import { reconcile } from "../../src/core/commands/reconcile.ts";
+import type { HeldRange } from "../../src/core/commands/reconcile.ts";
 import type { Answer } from "../../src/core/refusal.ts";
 import type { StartedAttempt } from "../../src/core/commands/worker.ts";
 import type { PartInput } from "../../src/core/commands/submit.ts";

@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a registration is answered with new attempt numbers",
-    "src/core/reconcile.ts",
+    "src/core/commands/reconcile.ts",
     "const attempt = run.attempt[task] ?? 0;",
     "const attempt = (run.attempt[task] ?? 0) + 1;",
     2,
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "attempts that should have ended go on after a registration",
-    "src/core/reconcile.ts",
+    "src/core/commands/reconcile.ts",
     "else kill.push({ job: range.job, first: task, count: 1, attempt: range.attempt });",
     "",
     87,

@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import type { Task } from "../../sdk/define-task.ts";
-import { loadTasks } from "../../sdk/load-tasks.ts";
+import { loadTasks } from "../../sdk/bundling/load-tasks.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { TaskError } from "../../protocol/model.ts";
 import type { TaskHandle } from "../../sdk/job-handle.ts";
-import type { Outcome } from "../../sdk/outcomes.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";

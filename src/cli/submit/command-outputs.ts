@@ -2,7 +2,7 @@
 
 import type { Client } from "../../client/index.ts";
 import type { CommandResult } from "../../protocol/model.ts";
-import type { Outcome } from "../../sdk/outcomes.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
 

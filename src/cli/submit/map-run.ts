@@ -4,7 +4,7 @@ import { delay } from "../../lib/abort.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/define-task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
-import type { Outcome } from "../../sdk/outcomes.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { shownOutput } from "./command-outputs.ts";

@@ -1,7 +1,7 @@
 // Prints a map's results in input order as they arrive, along with progress and the first failure.
 
 import type { JobHandle } from "../../sdk/job-handle.ts";
-import type { Outcome } from "../../sdk/outcomes.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../text/format.ts";

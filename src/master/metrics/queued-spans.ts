@@ -5,7 +5,7 @@
 import { partOf } from "../../core/tasks.ts";
 import type { State } from "../../core/state.ts";
 import { remoteContext, startSpan, tracing } from "../../lib/tracing.ts";
-import { parseTraceparent } from "../../protocol/traceparent.ts";
+import { parseTraceparent } from "../../protocol/headers/traceparent.ts";
 import type { Durable } from "../loop/loop-ports.ts";
 
 export function traceQueued(state: State, { effects, wall }: Durable): void {

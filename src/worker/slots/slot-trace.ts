@@ -6,7 +6,7 @@
 
 import { remoteContext, startSpan, parentOf, tracing } from "../../lib/tracing.ts";
 import { endReason } from "../../protocol/model.ts";
-import { formatTraceparent, parseTraceparent } from "../../protocol/traceparent.ts";
+import { formatTraceparent, parseTraceparent } from "../../protocol/headers/traceparent.ts";
 import type { SlotJob } from "./wire.ts";
 
 export interface AttemptTrace {

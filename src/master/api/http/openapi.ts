@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
-import { clientKeyPrefix } from "../../../protocol/request-key.ts";
+import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
 import { readQuery, routes } from "../../../protocol/routes.ts";
 import type { Route } from "../../../protocol/route.ts";
 import type { RouteName } from "../../../protocol/routes.ts";

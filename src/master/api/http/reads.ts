@@ -18,7 +18,7 @@ import {
   positionHeader,
   positionText,
   seenHeader,
-} from "../../../protocol/position-text.ts";
+} from "../../../protocol/headers/position-text.ts";
 import type { ReadQuery } from "../../../protocol/routes.ts";
 import type { Master } from "../../context.ts";
 import { notLeading } from "../../leading/not-leading.ts";

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type { FastifyRequest } from "fastify";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { clientKeyPrefix, parseClientKey } from "../../../protocol/request-key.ts";
+import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/request-key.ts";
 
 const keyCharsMax = 255;
 const reserved = `An Idempotency-Key of your own may not begin with "${clientKeyPrefix}".`;

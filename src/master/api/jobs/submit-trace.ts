@@ -4,7 +4,7 @@
 import type { Span } from "@opentelemetry/api";
 import { parentOf, remoteContext, startSpan, tracing } from "../../../lib/tracing.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
-import { formatTraceparent, parseTraceparent } from "../../../protocol/traceparent.ts";
+import { formatTraceparent, parseTraceparent } from "../../../protocol/headers/traceparent.ts";
 
 /** The raw `traceparent` header. */
 export type TraceHeader = string | readonly string[] | undefined;

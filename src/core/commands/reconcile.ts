@@ -2,14 +2,14 @@
 // again, and unexpected ones are killed. If the worker no longer holds the attempt of an ended task, its
 // amounts are released.
 
-import { attemptOf, isHeld } from "./columns.ts";
-import { present } from "./invariants.ts";
-import { tasksOn } from "./on-worker.ts";
-import type { Answer } from "./refusal.ts";
-import { isCurrent } from "./tasks.ts";
-import type { Job, State, TaskRange, Worker } from "./state.ts";
-import { emit } from "./turn.ts";
-import type { Turn } from "./turn.ts";
+import { attemptOf, isHeld } from "../columns.ts";
+import { present } from "../invariants.ts";
+import { tasksOn } from "../on-worker.ts";
+import type { Answer } from "../refusal.ts";
+import { isCurrent } from "../tasks.ts";
+import type { Job, State, TaskRange, Worker } from "../state.ts";
+import { emit } from "../turn.ts";
+import type { Turn } from "../turn.ts";
 
 export interface HeldRange {
   readonly job: number;

@@ -1,6 +1,6 @@
 // Feeds an iterable into a job, reading inputs only as fast as the cluster accepts parts.
 
-import { onAbort } from "../client/wait.ts";
+import { onAbort } from "../../client/wait.ts";
 import { setImmediate } from "node:timers/promises";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";

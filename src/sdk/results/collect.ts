@@ -1,7 +1,7 @@
 // Collects a job's results into an array. This is a hot path, so each value costs one slice and one parse.
 
-import type { OutcomeEvent } from "../client/index.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import type { OutcomeEvent } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { OutcomeBlock, taskFailed } from "./outcomes.ts";
 import type { Fetch, Outcome } from "./outcomes.ts";
 

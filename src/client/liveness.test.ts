@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Vigil } from "./vigil.ts";
+import { Vigil } from "./liveness.ts";
 
 test("who waits for a master that answers nothing is told, all of them, once", async () => {
   const told: string[] = [];

@@ -2,8 +2,8 @@
 // differently, because its own part of the bundle or its handling of class names changed. A program that is
 // rerun with its old key must still find its job, so it submits with the hash of the existing bundle.
 
-import type { CallOptions, Client } from "../client/index.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import type { CallOptions, Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { withoutClassNames } from "./class-names.ts";
 
 /** After `key_reused`, returns the existing job's bundle hash if that has the same user code as `bundle`. */

@@ -1,10 +1,10 @@
 // Turns outcome blocks into outcomes. Each value is parsed on demand.
 
-import { SkeinError } from "../protocol/errors.ts";
-import { endReason } from "../protocol/model.ts";
-import type { TaskError } from "../protocol/model.ts";
-import { decodeOutcomes, decodeStored, storedBit } from "../protocol/outcome-block.ts";
-import type { OutcomeColumns } from "../protocol/outcome-block.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { endReason } from "../../protocol/model.ts";
+import type { TaskError } from "../../protocol/model.ts";
+import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
+import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 
 interface Ended {
   /** The task's number within its job, from 0. */

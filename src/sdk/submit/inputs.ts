@@ -6,14 +6,14 @@
 // - A part never exceeds `partBytesMax`.
 
 import { createHash } from "node:crypto";
-import { validateJson } from "../lib/validate-json.ts";
-import { SkeinError } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
-import type { OutputRef, ReferenceLine } from "../protocol/lines.ts";
-import type { Task } from "./define-task.ts";
-import { stringifyWithRefs } from "./refs.ts";
-import { issuePointer } from "./standard-schema.ts";
-import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-schema.ts";
+import { validateJson } from "../../lib/validate-json.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { OutputRef, ReferenceLine } from "../../protocol/lines.ts";
+import type { Task } from "../define-task.ts";
+import { stringifyWithRefs } from "../refs.ts";
+import { issuePointer } from "../standard-schema.ts";
+import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
 
 /** One request's worth of inputs. */
 export interface Part {

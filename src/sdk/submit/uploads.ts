@@ -3,8 +3,8 @@
 // A bundle is usually stored already, so it is uploaded only after a master reports it missing. The master
 // checks the hash on every submit anyway, so the client needs no cache that could go stale.
 
-import type { Client } from "../client/index.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import type { Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 
 export type Payloads = ReadonlyMap<string, Uint8Array>;
 

@@ -5,8 +5,8 @@ import {
   SimpleSpanProcessor,
 } from "@opentelemetry/sdk-trace-node";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { FakeMaster } from "../client/fake-master.fixture.ts";
-import { connect, defineCommand } from "./index.ts";
+import { FakeMaster } from "../../client/fake-master.fixture.ts";
+import { connect, defineCommand } from "../index.ts";
 import { traced } from "./trace-submit.ts";
 
 const echo = defineCommand({ name: "echo", argv: ["cat"], stdin: "input" });

@@ -9,18 +9,18 @@
 // - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
 //   detects a cancellation without waiting for the next input.
 
-import type { Client } from "../client/index.ts";
-import type { JobSpecInput, JobView, SubmittedView } from "../client/index.ts";
-import { systemClock } from "../lib/clock.ts";
-import type { Clock } from "../lib/clock.ts";
-import { SkeinError } from "../protocol/errors.ts";
-import type { ErrorCode } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
+import type { Client } from "../../client/index.ts";
+import type { JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
+import { systemClock } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { ErrorCode } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { Part } from "./inputs.ts";
 import { whenThereIsRoom } from "./patience.ts";
-import { packedBefore } from "./same-code.ts";
-import { allDependencies } from "./spec.ts";
-import type { Dependency, SubmitOptions } from "./spec.ts";
+import { packedBefore } from "../bundling/same-code.ts";
+import { allDependencies } from "../spec.ts";
+import type { Dependency, SubmitOptions } from "../spec.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 
 export interface JobPlan {

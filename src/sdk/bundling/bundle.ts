@@ -11,11 +11,11 @@ import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
-import { SkeinError } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import { withClassNames } from "./class-names.ts";
-import { moduleOf } from "./define-task.ts";
-import type { Task } from "./define-task.ts";
+import { moduleOf } from "../define-task.ts";
+import type { Task } from "../define-task.ts";
 
 export interface Bundle {
   /** SHA-256 of the bytes, 64 hex digits. */
@@ -178,7 +178,7 @@ function installed(names: readonly string[]): Plugin {
 /** The path of an SDK module, whether it runs from source or compiled. */
 function ours(name: string): string {
   const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
-  return fileURLToPath(new URL(`./${name}${extension}`, import.meta.url));
+  return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url));
 }
 
 /** Resolves the package root to in-task.ts, whether it is imported by name or (in this repository) by path. */

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
-import { createClient } from "../client/index.ts";
-import { FakeMaster } from "../client/fake-master.fixture.ts";
-import { HandClock } from "../lib/hand-clock.fixture.ts";
+import { createClient } from "../../client/index.ts";
+import { FakeMaster } from "../../client/fake-master.fixture.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { feed } from "./feed.ts";
 import { PartBuilder } from "./inputs.ts";
 import { JobWriter, lookMs } from "./job-writer.ts";

@@ -6,10 +6,10 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { bundleFile, bundleTask } from "./bundle.ts";
-import { defineTask, moduleOf, withModule } from "./define-task.ts";
+import { defineTask, moduleOf, withModule } from "../define-task.ts";
 import { loadTasks } from "./load-tasks.ts";
-import * as inTask from "./in-task.ts";
-import * as root from "./index.ts";
+import * as inTask from "../in-task.ts";
+import * as root from "../index.ts";
 
 let folder: string;
 beforeAll(async () => {
@@ -152,7 +152,7 @@ describe("a bundle", () => {
   });
 
   it("replaces the package root also when it is imported by its path", async () => {
-    const index = JSON.stringify(join(import.meta.dirname, "index.ts"));
+    const index = JSON.stringify(join(import.meta.dirname, "../index.ts"));
     const file = await source("by-path.ts", square.replace('"skein"', index));
     const { bytes } = await bundleFile(file);
     expect(Buffer.from(bytes).toString()).not.toContain("undici");

@@ -1,8 +1,8 @@
 // Traces submits. If the program uses tracing, a submit is a child of the active span, and its context is
 // sent with the job. Otherwise the context in TRACEPARENT is sent, if Skein or a CI system has set one.
 
-import { parentOf, startSpan, tracing } from "../lib/tracing.ts";
-import { formatTraceparent, parseTraceparent } from "../protocol/traceparent.ts";
+import { parentOf, startSpan, tracing } from "../../lib/tracing.ts";
+import { formatTraceparent, parseTraceparent } from "../../protocol/headers/traceparent.ts";
 
 /** Runs `submit` with the `traceparent` that it should send. */
 export function traced<T>(

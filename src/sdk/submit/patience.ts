@@ -2,7 +2,7 @@
 // a minute, which is right for a call that somebody waits for, and too soon for a million inputs.
 
 import { setTimeout } from "node:timers/promises";
-import { SkeinError } from "../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 
 /** Sends until there is room, or the signal is aborted. */
 export async function whenThereIsRoom<T>(

@@ -1,7 +1,7 @@
 // Finds a job's chain of retries. Together, the jobs in a chain hold one result for each original input.
 
-import type { CallOptions, Client } from "../client/index.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import type { CallOptions, Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 
 /**
  * The ids in the retry chain, from the original job to `job`.

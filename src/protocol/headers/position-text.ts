@@ -1,6 +1,6 @@
 // Journal positions in HTTP headers: Skein-Position in responses and Skein-Seen in requests.
 
-import type { JournalPosition } from "./model.ts";
+import type { JournalPosition } from "../model.ts";
 
 /** The newest batch that the response may be based on. */
 export const positionHeader = "skein-position";

@@ -4,10 +4,10 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { isErrorCode, SkeinError } from "../protocol/errors.ts";
+import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { bundleFile } from "./bundle.ts";
-import { isTask, withModule } from "./define-task.ts";
-import type { Task } from "./define-task.ts";
+import { isTask, withModule } from "../define-task.ts";
+import type { Task } from "../define-task.ts";
 
 /**
  * The tasks that a file exports, by export name. Runs the module's top level in this process.
