@@ -117,12 +117,10 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const kept = await openKept(options, dir, opening);
   const stopped = oneReason();
   const halt = (why: Error) => {
-    options.log.error("this master stops", { error: why });
-    const todo =
-      "Mount it to be written again (`dmesg` says what happened), then start this master";
-    stopped.say(
-      isReadOnly(dir.own) ? `the disk of ${dir.own} is read-only. ${todo}.` : why.message,
-    );
+    const todo = "Repair and remount it (`dmesg` shows what happened), then start this master";
+    const disk = isReadOnly(dir.own) ? `the disk of ${dir.own} is read-only. ${todo}.` : undefined;
+    options.log.error("this master stops", { error: why, ...(disk && { disk }) });
+    stopped.say(disk ?? why.message);
   };
   const master = await createMaster(options, dir, kept, halt, opening);
   await onceEngineAnswers(() => checkNobodyElse(elsewhere(options, dir, master)), options);

@@ -18,7 +18,7 @@ import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 
 export interface OwnFolderOptions {
   readonly dir: string;
-  readonly archive: Pick<Archive, "copyTo">;
+  readonly archive: Pick<Archive, "copyTo" | "trouble">;
   readonly snapshots: Pick<SnapshotKeeper, "lost">;
   readonly log: Log;
   /** Publishes this master's address again. */
@@ -42,6 +42,9 @@ export class OwnFolder {
   }
 
   look(): void {
+    // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
+    const { trouble } = this.#options.archive;
+    if (trouble && isReadOnly(this.#options.dir)) return this.#options.halt(trouble);
     const { dir, log } = this.#options;
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#mending || existsSync(join(dir, "lock.db"))) return;
