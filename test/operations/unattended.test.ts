@@ -4,11 +4,13 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "skein";
 import { expect, test } from "vitest";
 import { Said } from "../faults/tools.ts";
 import { isAlive, processesIn, until } from "../processes/tools.ts";
 import { LoopDisk, mayPlugIn } from "../tools/loop-disk.ts";
 import { Machine, mayBoot } from "../tools/machine.ts";
+import { startLoad } from "./load.ts";
 
 interface ReadyLine {
   readonly url: string;
@@ -60,6 +62,24 @@ test("a closed terminal does not end what nohup started, and what is killed is s
   const run = new Said(["run", "--url", url, "--data", data, "--", "echo", "hi"]);
   expect([await run.ended(), run.stdout]).toEqual([0, "hi\n"]);
   await cluster.end();
+});
+
+test("kill -9 of a slot, the worker, the master or `skein up` under load loses and doubles no outcome", async () => {
+  const data = mkdtempSync(join(tmpdir(), "skein-unattended-"));
+  await using first = await up(data);
+  const { url, pids } = first.ready;
+  const token = readFileSync(join(data, "token"), "utf8").trim();
+  await using skein = await connect({ url, token });
+  for (const victim of ["slot", ...pids.workers.map(({ pid }) => pid), pids.master] as const) {
+    const load = await startLoad(skein);
+    process.kill(victim === "slot" ? load.slot : victim, "SIGKILL");
+    await load.finish(skein);
+  }
+  const load = await startLoad(skein);
+  first.said.child.kill("SIGKILL");
+  await using second = await up(data, new URL(url).port);
+  await load.finish(skein);
+  await second.end();
 });
 
 test("a cluster that npx started ends with npx", async () => {

@@ -43,6 +43,8 @@ export interface ProcessClusterOptions {
   readonly cpus?: number;
   /** The Node that runs the master or worker of this name, at this start; the one that runs the tests unless set. */
   readonly node?: (name: string) => string;
+  /** The CLI that the next process starts from. The default is this checkout's. */
+  readonly cli?: () => string;
   /** Added to the processes' environment. */
   readonly env?: (dir: string) => Readonly<Record<string, string>>;
 }
@@ -232,7 +234,7 @@ export class ProcessCluster implements AsyncDisposable {
   spawn(args: readonly string[], given?: string): ChildProcess {
     const name = args[args.indexOf("--id") + 1];
     const node = given ?? this.#options.node?.(name ?? "") ?? process.execPath;
-    const child = spawn(node, [cli, ...args], {
+    const child = spawn(node, [this.#options.cli?.() ?? cli, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         ...process.env,

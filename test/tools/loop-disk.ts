@@ -43,9 +43,19 @@ export class LoopDisk implements AsyncDisposable {
     const file = join(this.path, ".power");
     writeFileSync(file, "");
     execFileSync("perl", ["-e", shutDown, file], { stdio: "pipe" });
+    await this.unplug();
+  }
+
+  /** Makes the file system read-only under its users, as ext4 does after a disk error. */
+  abort(): void {
+    execFileSync("mount", ["-o", "remount,abort", this.path], { stdio: "pipe" });
+  }
+
+  /** Unmounts the disk, and waits until the kernel has forgotten its file system. */
+  async unplug(): Promise<void> {
     await this.unmount();
     // The mounts of a machine that was switched off go a moment later. Until then a new mount gets the dead file system again.
-    await until(() => execFileSync("losetup", ["-j", this.#image]).length === 0, 30_000);
+    await until(() => execFileSync("losetup", ["-j", this.#image]).length === 0, 180_000);
   }
 
   /** Waits for whoever still lets go of it. */
