@@ -6,8 +6,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createLog } from "../src/lib/log.ts";
-import type { SlotAttempt } from "../src/worker/executor.ts";
-import { createExecutor } from "../src/worker/slots/executor.ts";
+import type { SlotAttempt } from "../src/worker/slots/executor.ts";
+import { createExecutor } from "../src/worker/slots/parent/process-executor.ts";
 
 const count = Number(process.argv[2] ?? 1_000_000);
 const kind = process.argv[3] === "async" ? "async " : "";

@@ -7,9 +7,9 @@ import { systemClock } from "../../src/lib/clock.ts";
 import { silentLog } from "../../src/lib/log.ts";
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { WorkerInfo } from "../../src/protocol/model.ts";
-import { Agent } from "../../src/worker/agent.ts";
-import type { ResultKeeper } from "../../src/worker/results.ts";
-import { Sessions } from "../../src/worker/sessions.ts";
+import { Agent } from "../../src/worker/agent/agent.ts";
+import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
+import { Sessions } from "../../src/worker/sessions/sessions.ts";
 import { fakeExecutor } from "./fake-slot.ts";
 
 const [url = "", count = "1", seed = "1"] = process.argv.slice(2);

@@ -3,8 +3,8 @@
  * batches, like no-ops. A job's `pace` label makes them take about that many milliseconds, which keeps the
  * cluster busy without using CPU.
  */
-import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/executor.ts";
-import type { ReusableSlot } from "../../src/worker/lane.ts";
+import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
+import type { ReusableSlot } from "../../src/worker/agent/lane.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { HandClock } from "../lib/hand-clock.fixture.ts";
 import { silentLog } from "../lib/log.ts";
-import { jobOf } from "./agent.fixture.ts";
-import type { Slot, SlotHandlers } from "./executor.ts";
+import { jobOf } from "./agent/agent.fixture.ts";
+import type { Slot, SlotHandlers } from "./slots/executor.ts";
 import { Health } from "./health.ts";
 
 let clock: HandClock;

@@ -8,7 +8,7 @@ import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { JobDescriptor } from "../protocol/messages.ts";
 import { ailmentOf } from "./ailment.ts";
-import type { Executor, Slot, SlotHandlers } from "./executor.ts";
+import type { Executor, Slot, SlotHandlers } from "./slots/executor.ts";
 
 export interface HealthOptions {
   readonly clock: Clock;

@@ -13,8 +13,8 @@ import { takeFileLock, waitForFileLock } from "../lib/files/file-lock.ts";
 import type { Log } from "../lib/log.ts";
 import { namePattern } from "../protocol/ids.ts";
 import type { RunningWorker } from "./lives.ts";
-import { defaultRetention } from "./slots/log-retention.ts";
-import { loadSpool } from "./spool.ts";
+import { defaultRetention } from "./logs/log-retention.ts";
+import { loadSpool } from "./reports/spool.ts";
 
 export interface LeftBehindOptions {
   /** The directory that contains one folder per worker. */

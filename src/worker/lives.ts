@@ -7,7 +7,7 @@ import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Log } from "../lib/log.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
-import type { Agent } from "./agent.ts";
+import type { Agent } from "./agent/agent.ts";
 
 export interface WorkerExit {
   /** 0 if the worker was drained or stopped, otherwise the exit code from the error table. */

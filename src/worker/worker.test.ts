@@ -10,8 +10,8 @@ import { silentLog } from "../lib/log.ts";
 import { networkId } from "../lib/network-id.ts";
 import type { JobDescriptor, MasterMessage, WorkerReport } from "../protocol/messages.ts";
 import { endReasons } from "../protocol/model.ts";
-import { FakeMaster } from "./master.fixture.ts";
-import { endsIn, jobOf, namesIn, rangeOf } from "./agent.fixture.ts";
+import { FakeMaster } from "./sessions/master.fixture.ts";
+import { endsIn, jobOf, namesIn, rangeOf } from "./agent/agent.fixture.ts";
 import type { RunningWorker } from "./lives.ts";
 import { startWorker, type WorkerOptions } from "./worker.ts";
 

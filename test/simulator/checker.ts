@@ -20,7 +20,7 @@ import { decodeEntries } from "../../src/master/replica/codec.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReason, endReasons, taskState } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
-import type { SlotAttempt } from "../../src/worker/executor.ts";
+import type { SlotAttempt } from "../../src/worker/slots/executor.ts";
 import { assertState } from "./check-state.ts";
 import { resultOf } from "./executor.ts";
 import type { SimInput } from "./executor.ts";

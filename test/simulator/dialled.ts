@@ -4,7 +4,7 @@
 import { limits } from "../../src/protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages.ts";
 import type { MasterMessage, WorkerHello, WorkerMessage } from "../../src/protocol/messages.ts";
-import { decodeFrame, encodeFrame } from "../../src/worker/frames.ts";
+import { decodeFrame, encodeFrame } from "../../src/worker/sessions/frames.ts";
 import type { SimMaster } from "./master.ts";
 import { checkMs, dial, dialMs, pingMs } from "./network.ts";
 import type { Link, Place } from "./network.ts";

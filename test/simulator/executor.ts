@@ -4,8 +4,8 @@
 import { endReasons } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/executor.ts";
-import type { ReusableSlot } from "../../src/worker/lane.ts";
+import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
+import type { ReusableSlot } from "../../src/worker/agent/lane.ts";
 import type { Process } from "./process.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";

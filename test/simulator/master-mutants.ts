@@ -82,14 +82,14 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "a worker takes orders from whoever gives them",
-    "src/worker/agent.ts",
+    "src/worker/agent/agent.ts",
     "if (session === this.#leader && message.term === this.#term) return this.#obey(message);",
     "return this.#obey(message);",
     523,
   ),
   one(
     "a worker follows a lower term",
-    "src/worker/agent.ts",
+    "src/worker/agent/agent.ts",
     "    if (term < this.#term) return;\n",
     "",
     3,

@@ -163,14 +163,14 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a worker takes an attempt that it knows",
-    "src/worker/jobs.ts",
+    "src/worker/agent/jobs.ts",
     "    if (tasks.has(task)) return false;\n",
     "",
     7,
   ),
   one(
     "a worker forgets one report too many",
-    "src/worker/reports.ts",
+    "src/worker/reports/reports.ts",
     "if (kept.report.n > n) break;",
     "if (kept.report.n > n + 1) break;",
     4,

@@ -3,10 +3,10 @@
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { MasterMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
-import { Agent } from "../../src/worker/agent.ts";
-import type { Spool } from "../../src/worker/reports.ts";
-import type { ResultKeeper } from "../../src/worker/results.ts";
-import { Seen } from "../../src/worker/seen.ts";
+import { Agent } from "../../src/worker/agent/agent.ts";
+import type { Spool } from "../../src/worker/reports/reports.ts";
+import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
+import { Seen } from "../../src/worker/sessions/seen.ts";
 import { SimExecutor } from "./executor.ts";
 import { Dialled } from "./dialled.ts";
 import type { SimMaster } from "./master.ts";

@@ -11,7 +11,16 @@ import { findNode, nodeMajors } from "../tools/find-node.ts";
 
 const stepMs = 15 * 60_000;
 /** What stands between Skein and Node. */
-const layers = ["lib", "journal", "payloads", "client", "sdk", "testing", "worker/slots"];
+const layers = [
+  "lib",
+  "journal",
+  "payloads",
+  "client",
+  "sdk",
+  "testing",
+  "worker/slots",
+  "worker/logs",
+];
 
 interface Step {
   readonly name: string;

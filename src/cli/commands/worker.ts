@@ -43,7 +43,7 @@ import {
 import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
-import { passEnvName } from "../../worker/slots/kept-environment.ts";
+import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
 /** How long running tasks may take to finish after a stop signal. */

@@ -1,222 +1,55 @@
-// Starts slot processes and owns what they share: code, logs, the memory watch, and folders.
+// The contract between the agent, which decides what runs when, and the slots, which run it.
+//
+// A slot is a child process that runs attempts one at a time. The agent queues attempts on it, and the slot
+// reports outcomes in batches. The contract uses callbacks instead of promises, so the simulator can drive
+// the agent with fake slots.
+//
+// - Every attempt given to a slot ends in exactly one outcome or one drop.
+// - A slot that dies reports an outcome for the running attempt, drops the rest, and then calls `onExit`
+//   once. It is given nothing after that.
+// - No process outlives its slot. The process group is killed when the slot exits or the worker dies (W7).
 
-import { copyFile, link, mkdir, rename } from "node:fs/promises";
-import { extname, join } from "node:path";
-import { systemClock, type Clock } from "../../lib/clock.ts";
-import type { Log } from "../../lib/log.ts";
-import type { JobId, PayloadHash, TaskNumber } from "../../protocol/ids.ts";
+import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import type { StdinPiece } from "../../protocol/model.ts";
-import type { Executor, Slot, SlotHandlers } from "../executor.ts";
-import { AttemptLogs } from "./attempt-logs.ts";
-import { readLog, type LogPart, type LogQuery } from "./log-reader.ts";
-import { BelievedClock, removeOldLogs } from "./log-retention.ts";
-import { MemoryWatch } from "./memory-watch.ts";
-import { ProcessSlot } from "./process-slot.ts";
-import { RealPipes } from "./real-pipes.ts";
-import { killLeftovers } from "./slot-folder.ts";
-import type { ForgetResults, OnUnstored, SlotSupport, StoreResult } from "./slot-support.ts";
-import type { SlotCode } from "./wire.ts";
 
-const recycleAfterDefault = 100_000;
-const retentionMs = 3_600_000;
-const closeMs = 10_000;
-const noPipes =
-  "no pipes could be made: tasks print into sockets and cannot open /dev/stdout; is `mkfifo` there?";
-
-export interface ExecutorOptions {
-  readonly dataDir: string;
-  readonly workerId: string;
-  /** Returns a bundle's file, fetching it if needed. Rejects if it is unavailable. */
-  readonly bundlePath: (hash: PayloadHash) => Promise<string>;
-  /** Concatenates stored payloads into a file. Rejects if one is unavailable. */
-  readonly fetchPieces?: (pieces: readonly StdinPiece[], file: string) => Promise<void>;
-  readonly storeResult: StoreResult;
-  readonly forgetResults?: ForgetResults;
-  readonly onUnstored?: OnUnstored;
-  readonly log: Log;
-  readonly clock?: Clock;
-  /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
-  readonly isLeaving?: () => boolean;
-  /** Attempts after which a slot is replaced. */
-  readonly recycleAfter?: number;
+/** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
+export interface SlotAttempt {
+  readonly task: number;
+  readonly attempt: number;
+  readonly fence: number;
+  readonly input: Uint8Array;
 }
 
-type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
+export interface SlotHandlers {
+  /** The slot can take attempts. `setup(ctx)` runs with the first one. */
+  readonly onReady: () => void;
+  /** Outcomes, in order of completion. A value is JSON, or a stored payload if `storedBit` is set. */
+  readonly onOutcomes: (items: readonly OutcomeItem[]) => void;
+  /** Attempts that the slot gives back without starting them. */
+  readonly onDropped: (attempts: readonly { task: number; attempt: number }[]) => void;
+  /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
+  readonly onStarted: (task: number, attempt: number) => void;
+  readonly onProgress: (task: number, attempt: number, percent: number, message?: string) => void;
+  readonly onExit: (reason: string) => void;
+}
 
-export interface SlotExecutor extends Executor {
-  readonly logs: AttemptLogs;
-  /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
-  killLeftovers(): number;
+export interface Slot {
+  readonly id: number;
+  readonly pid: number | undefined;
+  /** Queues attempts behind those already given. */
+  give(attempts: readonly SlotAttempt[]): void;
+  /** Drops up to `count` unstarted attempts, newest first. The response comes through `onDropped`. */
+  drop(count: number): void;
   /**
-   * Streams a log to `onPart`, awaiting each call, and returns a cancel function. `waits` returns whether an
-   * attempt is still waiting for a slot.
+   * Cancels one attempt. A waiting attempt ends with `code`. For a running attempt, `ctx.signal` is aborted
+   * (a command gets SIGTERM), and the process group is killed after `graceMs`.
    */
-  readLog(
-    query: LogQuery,
-    onPart: (part: LogPart) => void | Promise<void>,
-    waits?: Waits,
-  ): () => void;
-  /** Stops all slots by force and waits until they are gone and their output is written. */
-  close(): Promise<void>;
+  cancel(task: number, attempt: number, code: number, graceMs: number): void;
+  /** Exits once idle, or immediately with `force`, which kills the running attempt. `onExit` follows. */
+  stop(force: boolean): void;
 }
 
-export function createExecutor(options: ExecutorOptions): SlotExecutor {
-  return new ProcessExecutor(options);
-}
-
-class ProcessExecutor implements SlotExecutor {
-  readonly #options: ExecutorOptions;
-  readonly #support: SlotSupport;
-  readonly #slots = new Set<ProcessSlot>();
-  readonly #files = new Map<PayloadHash, Promise<string>>();
-  readonly #retention: NodeJS.Timeout;
-  readonly #believed = new BelievedClock();
-  #onEmpty: (() => void) | undefined;
-
-  constructor(options: ExecutorOptions) {
-    const { dataDir, workerId, log, storeResult } = options;
-    const { forgetResults = () => {}, onUnstored = () => {} } = options;
-    const clock = options.clock ?? systemClock;
-    this.#options = options;
-    this.#support = {
-      dataDir,
-      workerId,
-      clock,
-      log,
-      storeResult,
-      forgetResults,
-      onUnstored,
-      logs: new AttemptLogs({ dataDir, log }),
-      memory: new MemoryWatch(clock),
-      pipes: new RealPipes((error) => log.warn(noPipes, { error })),
-      recycleAfter: options.recycleAfter ?? recycleAfterDefault,
-      isLeaving: options.isLeaving ?? (() => false),
-      codeOf: (job, folder) => this.#codeOf(job, folder),
-    };
-    this.#retention = setInterval(() => void this.#removeOldLogs(), retentionMs);
-    this.#retention.unref();
-    void this.#removeOldLogs();
-  }
-
-  get logs(): AttemptLogs {
-    return this.#support.logs;
-  }
-
-  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    let slot: ProcessSlot | undefined;
-    const onExit = (reason: string) => {
-      if (slot) this.#slots.delete(slot);
-      handlers.onExit(reason);
-      if (this.#slots.size === 0) this.#onEmpty?.();
-    };
-    try {
-      slot = new ProcessSlot(job, id, { ...handlers, onExit }, this.#support);
-      this.#slots.add(slot);
-      return slot;
-    } catch (error) {
-      // No process is running. The agent learns of the failure through the usual `onExit`.
-      const reason = `the slot could not be started: ${(error as Error).message}`;
-      this.#options.log.error("a slot could not be started; look at the data directory", { error });
-      return deadSlot(id, handlers, reason);
-    }
-  }
-
-  killLeftovers(): number {
-    return killLeftovers(this.#options.dataDir, this.#options.log);
-  }
-
-  readLog(
-    query: LogQuery,
-    onPart: (part: LogPart) => void | Promise<void>,
-    waits: Waits = () => false,
-  ): () => void {
-    const isHeld: Waits = (job, task, attempt) => {
-      for (const slot of this.#slots) if (slot.has(job, task, attempt)) return true;
-      return waits(job, task, attempt);
-    };
-    return readLog(query, onPart, { logs: this.#support.logs, isHeld });
-  }
-
-  async close(): Promise<void> {
-    clearInterval(this.#retention);
-    const empty = new Promise<void>((resolve) => {
-      this.#onEmpty = resolve;
-      setTimeout(resolve, closeMs).unref();
-    });
-    for (const slot of this.#slots) slot.stop(true);
-    if (this.#slots.size > 0) await empty;
-    this.#support.pipes.close();
-    await this.#support.logs.flushed();
-  }
-
-  async #codeOf({ code }: JobDescriptor, folder: string): Promise<SlotCode> {
-    if (code.kind === "command") {
-      const { pieces, ...command } = code;
-      if (!pieces) return command;
-      const stdinFile = join(folder, "stdin");
-      await this.#options.fetchPieces?.(pieces, stdinFile);
-      return { ...command, stdinFile };
-    }
-    const { bundle } = code;
-    let file = this.#files.get(bundle);
-    if (!file) {
-      file = this.#moduleFile(bundle);
-      this.#files.set(bundle, file);
-      // Share only the pending lookup. A failure must be retried, and the file may be evicted later.
-      file.then(
-        () => this.#files.delete(bundle),
-        () => this.#files.delete(bundle),
-      );
-    }
-    return { kind: "function", file: await file };
-  }
-
-  /** Node picks the module format by file extension, and a payload file has none. */
-  async #moduleFile(bundle: PayloadHash): Promise<string> {
-    const file = await this.#options.bundlePath(bundle);
-    if ([".js", ".mjs", ".cjs"].includes(extname(file))) return file;
-    const folder = join(this.#options.dataDir, "modules");
-    const module = join(folder, `${bundle}.mjs`);
-    await mkdir(folder, { recursive: true });
-    try {
-      await link(file, module);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "EEXIST") return module;
-      // The file is on another file system, so copy it atomically.
-      const draft = `${module}.${process.pid}`;
-      await copyFile(file, draft);
-      await rename(draft, module);
-    }
-    return module;
-  }
-
-  async #removeOldLogs(): Promise<void> {
-    const { logs, clock } = this.#support;
-    const now = clock.wall();
-    const believed = this.#believed.look(now, clock.now());
-    try {
-      const removed = await removeOldLogs({
-        folder: logs.folder,
-        now,
-        believed,
-        spare: logs.openJobs(),
-      });
-      if (removed.length > 0) this.#options.log.info("removed old logs", { jobs: removed.length });
-    } catch (error) {
-      this.#options.log.warn("old logs could not be removed; trying again in an hour", { error });
-    }
-  }
-}
-
-function deadSlot(id: number, handlers: SlotHandlers, reason: string): Slot {
-  queueMicrotask(() => handlers.onExit(reason));
-  return {
-    id,
-    pid: undefined,
-    give: (attempts) => queueMicrotask(() => handlers.onDropped(attempts)),
-    drop: () => {},
-    cancel: () => {},
-    stop: () => {},
-  };
+/** Starts slots. One slot serves one job descriptor's code; slots are kept warm by the agent. */
+export interface Executor {
+  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot;
 }

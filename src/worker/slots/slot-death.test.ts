@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { startTime } from "../../lib/proc.ts";
-import { killLeftovers } from "./slot-folder.ts";
+import { killLeftovers } from "./parent/slot-folder.ts";
 import { isAlive } from "./slot-trial.fixture.ts";
 
 // A worker in a separate process that the test can kill. It gives one attempt to a slot.
 const worker = (code: object, dataDir: string) => `
-  import { createExecutor } from ${JSON.stringify(new URL("./executor.ts", import.meta.url).href)};
+  import { createExecutor } from ${JSON.stringify(new URL("./parent/process-executor.ts", import.meta.url).href)};
   import { silentLog } from ${JSON.stringify(new URL("../../lib/log.ts", import.meta.url).href)};
   const executor = createExecutor({ dataDir: ${JSON.stringify(dataDir)}, workerId: "w",
     bundlePath: async () => ${JSON.stringify(join(dataDir, "bundle.mjs"))},

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { groupUsage } from "./memory-watch.ts";
+import { groupUsage } from "./parent/memory-watch.ts";
 import { Trial } from "./slot-trial.fixture.ts";
 
 const timeouts = (more: { runMs?: number; silenceMs?: number }) => ({

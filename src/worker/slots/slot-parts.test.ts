@@ -1,11 +1,16 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import { AttemptQueue } from "./attempt-queue.ts";
-import { parseProgress, ProgressScanner, Tail, type ProgressLine } from "./command-output.ts";
-import { encodeFrame, FrameReader } from "./frames.ts";
-import { readRows, RowBuffer } from "./rows.ts";
-import { errorText } from "./task-errors.ts";
+import { AttemptQueue } from "./parent/attempt-queue.ts";
+import {
+  parseProgress,
+  ProgressScanner,
+  Tail,
+  type ProgressLine,
+} from "./shared/command-output.ts";
+import { encodeFrame, FrameReader } from "./shared/frames.ts";
+import { readRows, RowBuffer } from "./shared/rows.ts";
+import { errorText } from "./shared/task-errors.ts";
 
 describe("frames", () => {
   test("arrive whole however they are cut", () => {

@@ -10,10 +10,10 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { encodeFrame } from "./frames.ts";
-import { killSlot } from "./kill-slot.ts";
-import { cell, cellBytes } from "./rows.ts";
-import type { FromSlot } from "./wire.ts";
+import { encodeFrame } from "./shared/frames.ts";
+import { killSlot } from "./child/kill-slot.ts";
+import { cell, cellBytes } from "./shared/rows.ts";
+import type { FromSlot } from "./shared/wire.ts";
 
 const lookMs = 10;
 const idleLooksMax = 50;

@@ -8,9 +8,13 @@ import { silentLog } from "../../lib/log.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, type Code } from "../../protocol/model.ts";
 import { decodeStored, storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
-import { createExecutor, type ExecutorOptions, type SlotExecutor } from "./executor.ts";
-import type { ProcessSlot } from "./process-slot.ts";
-import type { StoreSource } from "./slot-support.ts";
+import {
+  createExecutor,
+  type ExecutorOptions,
+  type SlotExecutor,
+} from "./parent/process-executor.ts";
+import type { ProcessSlot } from "./parent/process-slot.ts";
+import type { StoreSource } from "./parent/slot-support.ts";
 
 /** Shorter than the test timeout, so that a failed wait can report what happened instead. */
 const waitMs = 240_000;

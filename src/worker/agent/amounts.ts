@@ -1,0 +1,90 @@
+// Tracks this worker's resources and how much of them is in use, in thousandths.
+//
+// `used` counts slots that have attempts and never exceeds the capacity. `warm` counts idle slots and
+// reserves nothing. An idle process still holds memory, so idle slots are stopped before used + warm exceeds
+// the capacity.
+
+import type { Amounts } from "../../protocol/model.ts";
+
+export type NeedList = readonly (readonly [name: string, amount: number])[];
+
+export function needList(amounts: Amounts): NeedList {
+  return Object.entries(amounts).filter(([, amount]) => amount > 0);
+}
+
+export class Room {
+  readonly #capacity: ReadonlyMap<string, number>;
+  readonly #used = new Map<string, number>();
+  readonly #warm = new Map<string, number>();
+
+  constructor(capacity: Amounts) {
+    this.#capacity = new Map(Object.entries(capacity));
+  }
+
+  /** Why these needs can never be met here; undefined when they can. */
+  lacks(needs: NeedList): string | undefined {
+    for (const [name, amount] of needs) {
+      const capacity = this.#capacity.get(name);
+      if (capacity === undefined) return `this worker has no ${name}`;
+      if (amount > capacity) return `this worker has ${capacity} of ${name}, ${amount} are needed`;
+    }
+    return undefined;
+  }
+
+  /** How many attempts with these needs fit on an empty worker, at most `max`. */
+  copies(needs: NeedList, max: number): number {
+    let copies = max;
+    for (const [name, amount] of needs) {
+      copies = Math.min(copies, Math.floor((this.#capacity.get(name) ?? 0) / amount));
+    }
+    return Math.max(1, copies);
+  }
+
+  fits(needs: NeedList): boolean {
+    return needs.every(
+      ([name, amount]) => (this.#used.get(name) ?? 0) + amount <= (this.#capacity.get(name) ?? 0),
+    );
+  }
+
+  /** Whether the needs fit without stopping an idle slot. */
+  fitsBesideWarm(needs: NeedList): boolean {
+    return needs.every(
+      ([name, amount]) =>
+        (this.#used.get(name) ?? 0) + (this.#warm.get(name) ?? 0) + amount <=
+        (this.#capacity.get(name) ?? 0),
+    );
+  }
+
+  take(needs: NeedList): void {
+    if (!this.fits(needs)) throw new Error("amounts were taken that are not free");
+    add(this.#used, needs, 1);
+  }
+
+  release(needs: NeedList): void {
+    add(this.#used, needs, -1);
+  }
+
+  warm(needs: NeedList): void {
+    add(this.#warm, needs, 1);
+  }
+
+  cool(needs: NeedList): void {
+    add(this.#warm, needs, -1);
+  }
+
+  get used(): ReadonlyMap<string, number> {
+    return this.#used;
+  }
+
+  get capacity(): ReadonlyMap<string, number> {
+    return this.#capacity;
+  }
+}
+
+function add(counters: Map<string, number>, needs: NeedList, sign: 1 | -1): void {
+  for (const [name, amount] of needs) {
+    const sum = (counters.get(name) ?? 0) + sign * amount;
+    if (sum < 0) throw new Error(`more ${name} was released than taken`);
+    counters.set(name, sum);
+  }
+}

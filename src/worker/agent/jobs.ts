@@ -1,0 +1,159 @@
+// The worker's view of each job: its descriptor, its known attempts, and its measured run time.
+//
+// An attempt is known while it is held here or is in an unrecorded report. That is enough to start it at most
+// once (W3), because an attempt with a recorded outcome cannot arrive again:
+// - The leader applies the outcome before it sends "recorded", and its stream is ordered. Any earlier start
+//   order therefore arrived while the attempt was still known.
+// - A later leader applies every durable batch, including this outcome, before it leads.
+// - The agent ignores leaders of lower terms and replaced connections.
+// Memory use is therefore bounded by the attempts that the leader has sent but not recorded.
+
+import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { needList, type NeedList } from "./amounts.ts";
+import { Profile } from "./profile.ts";
+
+/** How many idle descriptors to keep. A leader describes a job once per session, then sends its number. */
+const idleJobsMax = 20_000;
+const profilesMax = 4_096;
+
+/** The known attempts of one job. */
+export class KnownAttempts {
+  readonly #byAttempt = new Map<number, Set<number>>();
+  #count = 0;
+
+  has(attempt: number, task: number): boolean {
+    return this.#byAttempt.get(attempt)?.has(task) ?? false;
+  }
+
+  /** Returns false if the attempt was already known. */
+  add(attempt: number, task: number): boolean {
+    let tasks = this.#byAttempt.get(attempt);
+    if (!tasks) this.#byAttempt.set(attempt, (tasks = new Set()));
+    if (tasks.has(task)) return false;
+    tasks.add(task);
+    this.#count++;
+    return true;
+  }
+
+  delete(attempt: number, task: number): void {
+    const tasks = this.#byAttempt.get(attempt);
+    if (!tasks?.delete(task)) return;
+    this.#count--;
+    if (tasks.size === 0) this.#byAttempt.delete(attempt);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+}
+
+export class Job {
+  readonly number: JobNumber;
+  descriptor: JobDescriptor;
+  readonly needs: NeedList;
+  /** Slots with the same key can serve each other's jobs. */
+  readonly slotKey: string;
+  readonly profile: Profile;
+  /** Attempts that wait in the agent's queue. */
+  queued = 0;
+
+  constructor(descriptor: JobDescriptor, slotKey: string, profile: Profile) {
+    this.number = descriptor.number;
+    this.descriptor = descriptor;
+    this.needs = needList(descriptor.needs.amounts);
+    this.slotKey = slotKey;
+    this.profile = profile;
+  }
+}
+
+export class Jobs {
+  readonly #jobs = new Map<JobNumber, Job>();
+  /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
+  readonly #known = new Map<JobNumber, KnownAttempts>();
+  /** Described jobs without a known attempt, the longest idle first. */
+  readonly #idle = new Set<JobNumber>();
+  readonly #profiles = new Map<string, Profile>();
+
+  get(number: JobNumber): Job | undefined {
+    return this.#jobs.get(number);
+  }
+
+  describe(descriptor: JobDescriptor): void {
+    const { number } = descriptor;
+    const described = this.#jobs.get(number);
+    if (described) {
+      described.descriptor = descriptor;
+      return;
+    }
+    const slotKey = slotKeyOf(descriptor);
+    const profile = this.#profile(`${slotKey} ${descriptor.task}`);
+    this.#jobs.set(number, new Job(descriptor, slotKey, profile));
+    this.settle(number);
+  }
+
+  /** The known attempts of a job; call `settle` after a change. */
+  known(number: JobNumber): KnownAttempts {
+    let known = this.#known.get(number);
+    if (!known) this.#known.set(number, (known = new KnownAttempts()));
+    return known;
+  }
+
+  /** Marks a job without known attempts as idle, and evicts the oldest idle job above the limit. */
+  settle(number: JobNumber): void {
+    const known = this.#known.get(number);
+    if (known && known.count > 0) {
+      this.#idle.delete(number);
+      return;
+    }
+    this.#known.delete(number);
+    if (!this.#jobs.has(number)) return;
+    this.#idle.add(number);
+    if (this.#idle.size <= idleJobsMax) return;
+    for (const oldest of this.#idle) {
+      this.#idle.delete(oldest);
+      this.#jobs.delete(oldest);
+      break;
+    }
+  }
+
+  /** Attempts known here, over all jobs. */
+  get count(): number {
+    let count = 0;
+    for (const known of this.#known.values()) count += known.count;
+    return count;
+  }
+
+  /** Bundles of jobs with known attempts. */
+  bundles(): Set<PayloadHash> {
+    const bundles = new Set<PayloadHash>();
+    for (const number of this.#known.keys()) {
+      const code = this.#jobs.get(number)?.descriptor.code;
+      if (code?.kind === "function") bundles.add(code.bundle);
+    }
+    return bundles;
+  }
+
+  /** Jobs of the same bundle and task share measurements, so a new job starts at the right depth. */
+  #profile(key: string): Profile {
+    const measured = this.#profiles.get(key);
+    if (measured) return measured;
+    const profile = new Profile();
+    this.#profiles.set(key, profile);
+    if (this.#profiles.size > profilesMax) {
+      for (const oldest of this.#profiles.keys()) {
+        this.#profiles.delete(oldest);
+        break;
+      }
+    }
+    return profile;
+  }
+}
+
+/** The key includes the amounts, because a slot's process limits are fixed when it starts. */
+function slotKeyOf({ id, code, needs }: JobDescriptor): string {
+  const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
+  const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
+  return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
+}

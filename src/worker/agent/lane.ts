@@ -1,0 +1,119 @@
+// A lane is one slot plus the unfinished attempts assigned to it.
+//
+// `waiting` attempts have not reached the slot, because it is starting or an input is being fetched. `given`
+// attempts are with the slot, and the first of them is probably running.
+
+import type { Assigned } from "./assigned.ts";
+import type { Slot } from "../slots/executor.ts";
+import type { NeedList } from "./amounts.ts";
+import type { Job } from "./jobs.ts";
+
+export type LaneState = "starting" | "ready" | "stopping" | "gone";
+
+/** A slot with `serve` can switch to another job with the same code. Other slots serve one job. */
+export interface ReusableSlot extends Slot {
+  /** Switches the slot to this job. Called only while the slot is idle. */
+  serve?(job: Job["descriptor"]): void;
+}
+
+export class Lane {
+  readonly id: number;
+  job: Job;
+  state: LaneState = "starting";
+  slot: ReusableSlot | undefined;
+  waiting: Assigned[] = [];
+  /** Aborts the input fetch of the waiting attempt. */
+  cancelInput: (() => void) | undefined;
+  /** A drop request is unanswered. The slot gets no more attempts until it responds. */
+  dropping = false;
+  /** Drops are expected. One request may get several responses. */
+  askedToDrop = false;
+  /** When the slot last got work while idle, or last ended an attempt. */
+  movedAt = 0;
+  /** The slot dropped attempts without being asked. */
+  gaveUp = false;
+  /** The slot has finished an attempt, so it is known to work. */
+  proven = false;
+  /** The amounts that the lane holds, or undefined while it has no attempts. */
+  holds: NeedList | undefined;
+  #given: Assigned[] = [];
+  #head = 0;
+
+  constructor(id: number, job: Job) {
+    this.id = id;
+    this.job = job;
+  }
+
+  get busy(): boolean {
+    return this.waiting.length > 0 || this.givenCount > 0;
+  }
+
+  get givenCount(): number {
+    return this.#given.length - this.#head;
+  }
+
+  /** The attempts with the slot, oldest first. */
+  get given(): readonly Assigned[] {
+    if (this.#head > 0) {
+      this.#given = this.#given.slice(this.#head);
+      this.#head = 0;
+    }
+    return this.#given;
+  }
+
+  /** Asks the slot for the last `count` attempts, if they have not started. */
+  drop(count: number): void {
+    this.dropping = true;
+    this.askedToDrop = true;
+    this.slot?.drop(count);
+  }
+
+  /** Hands the waiting attempts to the slot. */
+  pass(): void {
+    const attempts = this.waiting;
+    this.waiting = [];
+    if (this.#head > 1_024) void this.given;
+    this.askedToDrop = false;
+    for (const attempt of attempts) this.#given.push(attempt);
+    this.slot?.give(attempts);
+  }
+
+  find(task: number, attempt: number): Assigned | undefined {
+    const first = this.#given[this.#head];
+    if (first?.task === task && first.attempt === attempt) return first;
+    return this.given.find((given) => given.task === task && given.attempt === attempt);
+  }
+
+  /** Takes an attempt that ended or was dropped; undefined when the slot does not have it. */
+  end(task: number, attempt: number): Assigned | undefined {
+    const first = this.#given[this.#head];
+    if (first?.task === task && first.attempt === attempt) {
+      this.#head++;
+      if (this.#head === this.#given.length) {
+        this.#given = [];
+        this.#head = 0;
+        this.dropping = false;
+      }
+      return first;
+    }
+    const found = this.find(task, attempt);
+    if (found) this.#given.splice(this.#given.indexOf(found), 1);
+    if (this.#given.length === 0) this.dropping = false;
+    return found;
+  }
+
+  /** Takes everything the slot has. */
+  takeGiven(): Assigned[] {
+    const given = [...this.given];
+    this.#given = [];
+    return given;
+  }
+
+  takeWaiting(): Assigned[] {
+    this.cancelInput?.();
+    this.cancelInput = undefined;
+    const waiting = this.waiting;
+    this.waiting = [];
+    return waiting;
+  }
+}

@@ -1,0 +1,141 @@
+// Drains the worker and decides when it may exit.
+//
+// A drain returns unstarted attempts and lets the rest finish. The leader can start a drain and cancel it. A
+// drain that the worker starts itself (on a signal) cannot be cancelled. An ailing worker also returns
+// unstarted attempts until it recovers, but it does not exit.
+
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+
+/** The unfinished work that delays an exit. */
+export interface Leftovers {
+  /** Attempts that have not ended. */
+  readonly held: number;
+  /** Some outcomes are not in a numbered report yet. */
+  readonly pending: boolean;
+  /** Reports that no leader has recorded. */
+  readonly unrecorded: number;
+  /** Some unrecorded reports refer to stored results that may exist only here. */
+  readonly keepsResults: boolean;
+  readonly hasLeader: boolean;
+}
+
+export interface LeavingOptions {
+  readonly clock: Clock;
+  readonly leftovers: () => Leftovers;
+  /** Starts or stops returning unstarted attempts. */
+  readonly giveBack: (on: boolean) => void;
+  /** Cancels the running attempts. */
+  readonly kill: () => void;
+  readonly end: (reason: string) => void;
+}
+
+export interface DrainWish {
+  readonly exit: boolean;
+  /** The worker started this drain, not the leader. */
+  readonly own: boolean;
+  /** Running attempts are killed after this time. 0 means never. */
+  readonly deadlineMs: number;
+  readonly reason: string;
+}
+
+/** How long a leaving worker waits for a leader to record its last reports. */
+const leaveMs = 5_000;
+/** How many times it waits that long while a leader is connected. */
+const waitsMax = 6;
+
+export class Leaving {
+  readonly #o: LeavingOptions;
+  #wish: DrainWish | undefined;
+  #deadline: CancelTimer | undefined;
+  #until = 0;
+  #waiting: CancelTimer | undefined;
+  #waits = 0;
+  #ended = false;
+  #ails = false;
+
+  constructor(options: LeavingOptions) {
+    this.#o = options;
+  }
+
+  get draining(): boolean {
+    return this.#wish !== undefined;
+  }
+
+  /** Whether the worker has stopped accepting and starting attempts. */
+  get rests(): boolean {
+    return this.draining || this.#ails;
+  }
+
+  /** Sets whether the worker is unable to start slots. */
+  ails(on: boolean): void {
+    this.#ails = on;
+    this.#o.giveBack(this.rests);
+  }
+
+  /** The worker's own drain with its remaining time, as reported to the leader. */
+  get own(): { readonly deadlineMs: number } | undefined {
+    if (this.#wish?.own !== true) return undefined;
+    const left = Math.ceil(this.#until - this.#o.clock.now());
+    return { deadlineMs: this.#deadline ? Math.max(1, left) : 0 };
+  }
+
+  begin(wish: DrainWish): void {
+    const own = this.#wish?.own === true ? this.#wish : undefined;
+    this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
+    this.#deadline?.();
+    const { clock, kill } = this.#o;
+    this.#until = clock.now() + wish.deadlineMs;
+    this.#deadline = wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, kill) : undefined;
+    this.#o.giveBack(true);
+  }
+
+  /** Cancels a drain that the leader started. */
+  off(): void {
+    if (this.#wish?.own === true) return;
+    this.#wish = undefined;
+    this.#deadline?.();
+    this.#o.giveBack(this.#ails);
+  }
+
+  /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
+  check(): void {
+    if (!this.#done) return;
+    if (this.#o.leftovers().unrecorded === 0) return this.end();
+    this.#waiting ??= this.#o.clock.after(leaveMs, () => {
+      this.#waiting = undefined;
+      if (!this.#done) return;
+      if (this.#mayWait) this.check();
+      else this.end();
+    });
+  }
+
+  /** A connected leader will record the reports. Without one, the spool keeps them. */
+  get #mayWait(): boolean {
+    const { hasLeader, keepsResults } = this.#o.leftovers();
+    // If this machine is removed, its stored results are lost and the tasks must run again. So wait for them
+    // until the drain's deadline, as for running attempts.
+    if (keepsResults && this.#isInTime) return true;
+    return hasLeader && ++this.#waits < waitsMax;
+  }
+
+  get #isInTime(): boolean {
+    return this.#deadline === undefined || this.#o.clock.now() < this.#until;
+  }
+
+  get #done(): boolean {
+    if (this.#wish?.exit !== true || this.#ended) return false;
+    const { held, pending } = this.#o.leftovers();
+    return held === 0 && !pending;
+  }
+
+  /** Exits now, even if work is left. */
+  end(): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#deadline?.();
+    this.#waiting?.();
+    const { unrecorded } = this.#o.leftovers();
+    const left = unrecorded === 0 ? "" : `; ${unrecorded} reports stay in the spool`;
+    this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);
+  }
+}

@@ -1,0 +1,295 @@
+// Resolves reference inputs (protocol/lines.ts): a stored payload, or a value that embeds results of other
+// jobs. Results are spliced in as bytes. Only the slot parses them.
+//
+// A slot reads an input as one string, and V8 limits string length. An oversized input would crash the slot
+// and be retried forever, so inputs above `inputBytesMax` are rejected here, if possible before the fetch.
+//
+// Many tasks share an upstream job, so fetches are deduplicated and cached.
+
+import { createHash } from "node:crypto";
+import type { Dispatcher } from "undici";
+import { limits } from "../../protocol/limits.ts";
+import { isReferenceLine, type OutputRef, type ReferenceLine } from "../../protocol/lines.ts";
+import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { linkAbortController } from "../../lib/abort.ts";
+import type { Log } from "../../lib/log.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { ResolvedInput, ResolveInput } from "../agent/lanes.ts";
+import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
+
+const cacheBytesMax = 64 * 1024 * 1024;
+const newline = 10;
+
+type Body = Dispatcher.ResponseData["body"];
+type Read = (body: Body) => Promise<Uint8Array>;
+
+/** Counts bytes towards the limit of one input; throws past it. */
+type Count = (bytes: number) => void;
+
+interface Cached {
+  readonly bytes: Promise<Uint8Array>;
+  /** 0 until the fetch completes. */
+  size: number;
+  /** The number of waiting attempts. The fetch is aborted when none is left. */
+  waiting: number;
+  readonly stop: AbortController;
+}
+
+export class Inputs {
+  readonly #http: MasterHttp;
+  readonly #log: Log;
+  /** Keyed by path, least recently used first. */
+  readonly #cache = new Map<string, Cached>();
+  #cacheBytes = 0;
+
+  constructor(http: MasterHttp, log: Log) {
+    this.#http = http;
+    this.#log = log;
+  }
+
+  readonly resolve: ResolveInput = (job, line, done) => {
+    const stop = new AbortController();
+    void this.#answer(job, line, stop.signal, done);
+    return () => stop.abort(new Error("the attempt was taken back"));
+  };
+
+  /** Never rejects. An input that cannot be resolved ends the attempt. */
+  async #answer(
+    job: JobDescriptor,
+    line: Uint8Array,
+    signal: AbortSignal,
+    done: (resolved: ResolvedInput) => void,
+  ): Promise<void> {
+    let resolved: ResolvedInput;
+    // If one part fails, abort the other fetches.
+    const fetching = linkAbortController(signal);
+    try {
+      resolved = { kind: "input", input: await this.#bytesOf(referenceIn(line), fetching.signal) };
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#log.warn("an input cannot be resolved", { job: job.id, error });
+      const kind = error instanceof SkeinError ? "too large" : "gone";
+      resolved = { kind, message: error instanceof Error ? error.message : String(error) };
+    }
+    fetching.abort(new Error("the input is resolved, or cannot be"));
+    if (!signal.aborted) done(resolved);
+  }
+
+  async #bytesOf(reference: ReferenceLine, signal: AbortSignal): Promise<Uint8Array> {
+    const count = inputCount();
+    if ("stored" in reference) {
+      count(reference.stored.size);
+      return withoutLineEnd(await this.#payload(reference.stored.hash, signal));
+    }
+    const parts = reference.refs.map((ref) => this.#results(ref, signal, count));
+    return spliced(reference.value, await Promise.all(parts));
+  }
+
+  #payload(hash: string, signal: AbortSignal): Promise<Uint8Array> {
+    if (!hashPattern.test(hash)) throw new GoneError(`${hash} is no hash`);
+    return this.#cached({ path: `/v1/payloads/${hash}`, method: "GET" }, signal, async (body) => {
+      const bytes = await bytesIn(body);
+      const found = createHash("sha256").update(bytes).digest("hex");
+      if (found !== hash) throw new Error(`payload ${hash} came with hash ${found}`);
+      return bytes;
+    });
+  }
+
+  /** A JSON array of all results of a job, or the one result of a task. */
+  async #results({ job, task }: OutputRef, signal: AbortSignal, count: Count): Promise<Uint8Array> {
+    if (!jobIdPattern.test(job)) throw new GoneError(`${job} is no job`);
+    const from = task === undefined ? "" : `?from=${task}`;
+    const path = `/v1/jobs/${job}/results${from}`;
+    const request = { path, method: "GET", leaderOnly: true } as const;
+    if (task === undefined) {
+      const lines = linesOf(await this.#cached(request, signal, bytesIn));
+      for (const line of lines) count(sizeOf(line));
+      return joined(await Promise.all(lines.map((line) => this.#line(line, signal))));
+    }
+    const line = await this.#cached(request, signal, firstLineIn);
+    if (line.length === 0) throw new GoneError(`${job}/${task} has no result`);
+    count(sizeOf(line));
+    return this.#line(line, signal);
+  }
+
+  /** A result may itself be stored. */
+  async #line(line: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (!isReferenceLine(line)) return line;
+    const reference = referenceIn(line);
+    if ("stored" in reference) return this.#bytesOf(reference, signal);
+    throw new GoneError("a result refers to another job");
+  }
+
+  async #cached(request: MasterRequest, signal: AbortSignal, read: Read): Promise<Uint8Array> {
+    signal.throwIfAborted();
+    const { path } = request;
+    const known = this.#cache.get(path) ?? this.#fetch(request, read);
+    this.#cache.delete(path);
+    this.#cache.set(path, known);
+    known.waiting++;
+    const leave = (): void => {
+      if (--known.waiting > 0 || known.size > 0) return;
+      this.#cache.delete(path);
+      known.stop.abort(signal.reason);
+    };
+    signal.addEventListener("abort", leave, { once: true });
+    try {
+      return await known.bytes;
+    } finally {
+      signal.removeEventListener("abort", leave);
+      if (!signal.aborted) known.waiting--;
+    }
+  }
+
+  #fetch(request: MasterRequest, read: Read): Cached {
+    const { path } = request;
+    const stop = new AbortController();
+    const bytes = this.#http.request({ ...request, signal: stop.signal }, read).then((answer) => {
+      if (answer.kind !== "ok") throw new GoneError(answer.message);
+      return answer.value;
+    });
+    const cached: Cached = { bytes, size: 0, waiting: 0, stop };
+    bytes.then(
+      ({ length }) => {
+        if (this.#cache.get(path) !== cached) return;
+        cached.size = Math.max(1, length);
+        this.#cacheBytes += cached.size;
+        this.#evict();
+      },
+      () => {
+        if (this.#cache.get(path) === cached) this.#cache.delete(path);
+      },
+    );
+    return cached;
+  }
+
+  #evict(): void {
+    for (const [path, cached] of this.#cache) {
+      if (this.#cacheBytes <= cacheBytesMax) return;
+      if (cached.size === 0) continue;
+      this.#cache.delete(path);
+      this.#cacheBytes -= cached.size;
+    }
+  }
+}
+
+/** The size of the result that a line contains or refers to. */
+function sizeOf(line: Uint8Array): number {
+  if (!isReferenceLine(line)) return line.length;
+  const reference = referenceIn(line);
+  return "stored" in reference ? reference.stored.size : line.length;
+}
+
+function inputCount(): Count {
+  let all = 0;
+  return (bytes) => {
+    all += bytes;
+    if (all > limits.inputBytesMax) throw tooLarge();
+  };
+}
+
+function tooLarge(): SkeinError {
+  const most = limits.inputBytesMax / 2 ** 20;
+  return new SkeinError(
+    "too_large",
+    `the input has more than ${most} MiB, with the results that are put into it: ` +
+      "split it over several tasks",
+  );
+}
+
+function referenceIn(line: Uint8Array): ReferenceLine {
+  try {
+    return JSON.parse(new TextDecoder().decode(line.subarray(1))) as ReferenceLine;
+  } catch (error) {
+    throw new GoneError("a reference is not JSON", { cause: error });
+  }
+}
+
+/** The value as JSON, with `parts[n]` wherever it holds {"$skein": n}. */
+export function spliced(value: unknown, parts: readonly Uint8Array[]): Uint8Array {
+  const chunks: Uint8Array[] = [];
+  const count = inputCount();
+  let text = "";
+  const part = (n: number): void => {
+    const bytes = parts[n];
+    if (!bytes) throw new GoneError(`the input names reference ${n} of ${parts.length}`);
+    count(text.length + bytes.length);
+    chunks.push(new TextEncoder().encode(text), bytes);
+    text = "";
+  };
+  const write = (item: unknown): void => {
+    if (typeof item !== "object" || item === null) {
+      text += JSON.stringify(item) ?? "null";
+    } else if (Array.isArray(item)) {
+      text += "[";
+      item.forEach((element, i) => {
+        if (i > 0) text += ",";
+        write(element);
+      });
+      text += "]";
+    } else {
+      const entries = Object.entries(item);
+      const [only] = entries;
+      if (entries.length === 1 && only?.[0] === "$skein" && typeof only[1] === "number") {
+        return part(only[1]);
+      }
+      text += "{";
+      entries.forEach(([name, element], i) => {
+        text += `${i > 0 ? "," : ""}${JSON.stringify(name)}:`;
+        write(element);
+      });
+      text += "}";
+    }
+  };
+  write(value);
+  chunks.push(new TextEncoder().encode(text));
+  return Buffer.concat(chunks);
+}
+
+function joined(values: readonly Uint8Array[]): Uint8Array {
+  const chunks: Uint8Array[] = [Buffer.from("[")];
+  values.forEach((value, i) => {
+    if (i > 0) chunks.push(Buffer.from(","));
+    chunks.push(value);
+  });
+  chunks.push(Buffer.from("]"));
+  return Buffer.concat(chunks);
+}
+
+async function bytesIn(body: Body): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    size += chunk.length;
+    if (size > limits.inputBytesMax) throw tooLarge();
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Reads only the first line, because millions may follow. */
+async function firstLineIn(body: Body): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    const end = chunk.indexOf(newline);
+    chunks.push(end < 0 ? chunk : chunk.subarray(0, end));
+    if (end >= 0) break;
+  }
+  return Buffer.concat(chunks);
+}
+
+function linesOf(bytes: Uint8Array): Uint8Array[] {
+  const lines: Uint8Array[] = [];
+  let from = 0;
+  for (let end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, from)) {
+    lines.push(bytes.subarray(from, end));
+    from = end + 1;
+  }
+  if (from < bytes.length) lines.push(bytes.subarray(from));
+  return lines;
+}
+
+function withoutLineEnd(bytes: Uint8Array): Uint8Array {
+  return bytes.at(-1) === newline ? bytes.subarray(0, -1) : bytes;
+}

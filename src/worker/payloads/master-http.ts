@@ -1,0 +1,161 @@
+// Sends the worker's HTTP requests to masters. Requests retry indefinitely, because masters may be
+// unreachable for hours.
+//
+// The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
+// are retried: connection errors, 5xx, 429, and 401 during a token change.
+
+import { Agent as HttpAgent, type Dispatcher } from "undici";
+import { delay } from "../../lib/abort.ts";
+import { backoffMs } from "../../lib/backoff.ts";
+import type { Log } from "../../lib/log.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+
+export interface MasterUrls {
+  /** Where the leader is reached, if one is known. */
+  leader(): string | undefined;
+  /** All masters worth asking, the leader first. */
+  all(): readonly string[];
+}
+
+export interface MasterHttpOptions {
+  readonly urls: MasterUrls;
+  readonly token: string | undefined;
+  readonly log: Log;
+}
+
+export interface MasterRequest {
+  readonly method: "GET" | "HEAD" | "PUT" | "POST";
+  readonly path: string;
+  readonly signal?: AbortSignal | undefined;
+  readonly contentType?: string;
+  readonly bytes?: number;
+  /** Called again for each retry. */
+  readonly body?: () => Dispatcher.DispatchOptions["body"];
+  /** Skips standbys, because the request changes state or needs the latest data. */
+  readonly leaderOnly?: boolean;
+  /** Called for each 5xx response from the leader. It may throw a SkeinError to stop retrying. */
+  readonly onFailed?: (failure: LeaderFailure) => void;
+}
+
+/** A 5xx response from the leader. */
+export interface LeaderFailure {
+  readonly status: number;
+  /** The error code, if the response had one. */
+  readonly code: string | undefined;
+  readonly detail: string;
+}
+
+export type Answer<T> =
+  | { readonly kind: "ok"; readonly value: T }
+  /** A 404 or 410 from the leader. */
+  | { readonly kind: "gone"; readonly message: string }
+  /** Any other permanent 4xx. */
+  | { readonly kind: "refused"; readonly status: number; readonly message: string };
+
+/** The data is permanently unavailable. A body reader throws this, or a SkeinError, to stop retrying. */
+export class GoneError extends Error {
+  override readonly name = "GoneError";
+}
+
+const retry = { firstMs: 200, maxMs: 5_000 };
+/** A request that transfers nothing for this long is aborted and retried. */
+const silenceMs = 30_000;
+const passing = new Set([401, 403, 408, 421, 425, 429]);
+
+export class MasterHttp implements AsyncDisposable {
+  readonly #o: MasterHttpOptions;
+  readonly #http = new HttpAgent({
+    connections: 8,
+    headersTimeout: silenceMs,
+    bodyTimeout: silenceMs,
+    connect: { timeout: 5_000 },
+  });
+
+  constructor(options: MasterHttpOptions) {
+    this.#o = options;
+  }
+
+  /** Retries until a response is final. Rejects on abort, or if a callback stops the retries. */
+  async request<T>(
+    request: MasterRequest,
+    read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
+  ): Promise<Answer<T>> {
+    for (let tries = 0; ; tries++) {
+      request.signal?.throwIfAborted();
+      const leader = this.#o.urls.leader();
+      const urls = request.leaderOnly === true ? [leader] : this.#o.urls.all();
+      for (const url of urls) {
+        if (url === undefined) continue;
+        const answer = await this.#ask(url, request, read, url === leader);
+        if (answer) return answer;
+      }
+      await delay(backoffMs(tries, retry), request.signal);
+    }
+  }
+
+  /** Tries one master once. Returns undefined if the request should be retried. */
+  async #ask<T>(
+    url: string,
+    { method, path, signal, contentType, bytes, body, onFailed }: MasterRequest,
+    read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
+    leads: boolean,
+  ): Promise<Answer<T> | undefined> {
+    const { token, log } = this.#o;
+    const headers = {
+      ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+      ...(contentType === undefined ? {} : { "content-type": contentType }),
+      ...(bytes === undefined ? {} : { "content-length": String(bytes) }),
+    };
+    try {
+      const response = await this.#http.request({
+        origin: url,
+        path,
+        method,
+        headers,
+        ...(signal === undefined ? {} : { signal }),
+        ...(body === undefined ? {} : { body: body() ?? null }),
+      });
+      const status = response.statusCode;
+      if (status < 300) return { kind: "ok", value: await read(response.body) };
+      const said = await briefly(response.body);
+      const message = `${url} answered ${status}: ${said}`;
+      if (status >= 500 || passing.has(status) || status < 400) {
+        if (leads && status >= 500) onFailed?.({ status, ...problemIn(said) });
+        log.warn("a master did not answer a request", { path, status, message });
+        return undefined;
+      }
+      if (status !== 404 && status !== 410) return { kind: "refused", status, message };
+      return leads ? { kind: "gone", message } : undefined;
+    } catch (error) {
+      const isFinal = error instanceof GoneError || error instanceof SkeinError;
+      if (signal?.aborted || isFinal) throw error;
+      log.debug("a request to a master failed", { url, path, error });
+      return undefined;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#http.destroy();
+  }
+}
+
+function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {
+  try {
+    const { code, detail } = JSON.parse(said) as { code?: unknown; detail?: unknown };
+    return {
+      code: typeof code === "string" ? code : undefined,
+      detail: typeof detail === "string" ? detail : said,
+    };
+  } catch {
+    return { code: undefined, detail: said }; // not from a master, perhaps from a proxy
+  }
+}
+
+async function briefly(body: Dispatcher.ResponseData["body"]): Promise<string> {
+  let text = "";
+  for await (const chunk of body) {
+    text += String(chunk);
+    if (text.length > 2_000) break;
+  }
+  return text.slice(0, 2_000).trim();
+}

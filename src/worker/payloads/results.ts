@@ -1,0 +1,346 @@
+// Uploads large results and keeps them in results/, one file per hash, until their outcomes are recorded
+// (A1). A master may lose a result before then, and only this copy saves the task from running again.
+//
+// - Files are reference-counted by outcome and removed once all those outcomes are recorded.
+// - Knowing that the leader has a result is valid for one session only. A response to a request from an
+//   earlier session does not count.
+// - If the leader cannot store a result, the upload is retried for a limited time. Meanwhile the result does
+//   not block other work.
+// - A result that is lost here too does not block its report. The leader decides what happens to the outcome.
+
+import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { systemClock, type Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
+import { busyController } from "./busy-signal.ts";
+import type { MasterHttp } from "./master-http.ts";
+import { Patience } from "./store-failures.ts";
+import type { SessionNumber } from "../sessions/session.ts";
+import { Turns } from "./turns.ts";
+import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
+
+/** The agent's view of stored results. All calls return immediately. */
+export interface ResultKeeper {
+  /** The bytes on local disk that count toward the limit for starting new work. */
+  readonly bytes: number;
+  /** Starts over with a new leader session. */
+  begin(session: SessionNumber): void;
+  end(): void;
+  /** Whether each payload is with this session's leader or is lost, so a report need not wait. */
+  areHad(hashes: readonly string[]): boolean;
+  /** Uploads the payloads that the leader lacks, then calls `done` if the session is still current. */
+  bring(hashes: readonly string[], done: () => void): void;
+  /** Releases one reference per hash, for outcomes that are recorded or will never be reported. */
+  forget(hashes: readonly string[]): void;
+}
+
+export interface ResultsOptions {
+  readonly folder: string;
+  readonly http: MasterHttp;
+  readonly log: Log;
+  /** Aborted when the worker shuts down. */
+  readonly signal: AbortSignal;
+  readonly found: readonly FoundResult[];
+  readonly clock?: Clock;
+}
+
+/** Options for storing one result. */
+export interface StoreWishes {
+  /** Aborted when the outcome is no longer needed. */
+  readonly signal?: AbortSignal;
+  /** How long to retry while the leader responds that it cannot store the result. */
+  readonly patienceMs?: number;
+  /** Called with the reason for each such response. */
+  readonly onWaits?: (why: string) => void;
+}
+
+export interface FoundResult extends StoredResult {
+  /** The number of outcomes that refer to the result. */
+  readonly claims: number;
+}
+
+/**
+ * Lists the results that an earlier incarnation kept, and creates the folder if needed. `named` has one hash
+ * per reference in the spool. Unreferenced files are removed.
+ */
+export async function findResults(
+  folder: string,
+  named: readonly string[],
+): Promise<readonly FoundResult[]> {
+  const claims = new Map<string, number>();
+  for (const hash of named) claims.set(hash, (claims.get(hash) ?? 0) + 1);
+  await mkdir(folder, { recursive: true });
+  const found: FoundResult[] = [];
+  for (const name of await readdir(folder)) {
+    const file = join(folder, name);
+    const count = claims.get(name);
+    if (count === undefined) await rm(file, { recursive: true, force: true });
+    else found.push({ hash: name, claims: count, size: (await stat(file)).size });
+  }
+  return found;
+}
+
+/** Concurrency limits for existence checks and for repeated uploads. */
+const asksMax = 8;
+const uploadsMax = 2;
+
+interface Kept {
+  claims: number;
+  size: number;
+  /** Undefined if no local copy could be kept. */
+  source: ResultSource | undefined;
+  /** Resolves when the local copy is written or has failed. */
+  keeping: Promise<void>;
+  /** Aborts a running upload. */
+  readonly ended: AbortController;
+  /** The leader responded that it cannot store the result. */
+  isUnstored: boolean;
+}
+
+export class Results implements ResultKeeper {
+  readonly #o: ResultsOptions;
+  readonly #kept = new Map<string, Kept>();
+  /** Removals in progress. */
+  readonly #removing = new Map<string, Promise<void>>();
+  readonly #had = new Set<string>();
+  /** Results that neither this session's leader nor this worker has. */
+  readonly #lost = new Set<string>();
+  readonly #bringing = new Map<string, Promise<void>>();
+  readonly #asks = new Turns(asksMax);
+  readonly #uploads = new Turns(uploadsMax);
+  #session: SessionNumber | undefined;
+  #sessionEnds = busyController();
+  #bytes = 0;
+  #unstoredBytes = 0;
+
+  constructor(options: ResultsOptions) {
+    this.#o = options;
+    for (const { hash, claims, size } of options.found) {
+      const source = { file: this.#file(hash) };
+      const keeping = Promise.resolve();
+      const ended = new AbortController();
+      this.#kept.set(hash, { claims, size, source, keeping, ended, isUnstored: false });
+      this.#bytes += size;
+    }
+  }
+
+  get bytes(): number {
+    return this.#bytes - Math.min(this.#unstoredBytes, limits.unstoredBytesMax);
+  }
+
+  // ── called by slots ────────────────────────────────────────────────────────────────────
+
+  /**
+   * Keeps a local copy of one outcome's result and uploads it, waiting indefinitely for a leader. The caller
+   * still owns a source file. If the result cannot be stored, rejects and keeps nothing.
+   */
+  async store(source: ResultSource, wishes: StoreWishes = {}): Promise<StoredResult> {
+    const stored = await identify(source);
+    const kept = this.#claim(stored, source);
+    const signal = AbortSignal.any([this.#o.signal, ...(wishes.signal ? [wishes.signal] : [])]);
+    try {
+      await kept.keeping;
+      const session = this.#session;
+      if (session === undefined || !this.#had.has(stored.hash)) {
+        await this.#upload(stored, kept, source, { ...wishes, signal });
+        // If the session changed during the upload, it is unknown which master received the result.
+        if (session !== undefined && session === this.#session) this.#had.add(stored.hash);
+      }
+      return stored;
+    } catch (error) {
+      this.forget([stored.hash]);
+      throw error;
+    }
+  }
+
+  async #upload(
+    stored: StoredResult,
+    kept: Kept,
+    source: ResultSource,
+    { signal, patienceMs, onWaits }: StoreWishes & { readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { http, clock = systemClock } = this.#o;
+    const patience = new Patience({
+      clock,
+      size: stored.size,
+      ...(patienceMs === undefined ? {} : { forMs: patienceMs }),
+      onWaits: (why) => {
+        this.#setUnstored(kept, true);
+        onWaits?.(why);
+      },
+    });
+    await upload(http, stored, source, { signal, onFailed: (failure) => patience.failed(failure) });
+    this.#setUnstored(kept, false);
+  }
+
+  #setUnstored(kept: Kept, is: boolean): void {
+    const isForgotten = kept.claims === 0;
+    if (kept.isUnstored === is || (is && isForgotten)) return;
+    kept.isUnstored = is;
+    this.#unstoredBytes += is ? kept.size : -kept.size;
+  }
+
+  #claim({ hash, size }: StoredResult, source: ResultSource): Kept {
+    const known = this.#kept.get(hash);
+    if (known) {
+      known.claims++;
+      // The earlier claim may have failed to write a local copy.
+      known.keeping = known.keeping.then(() => this.#keep(hash, known, source));
+      return known;
+    }
+    const ended = new AbortController();
+    const kept: Kept = {
+      claims: 1,
+      size,
+      source: undefined,
+      keeping: Promise.resolve(),
+      ended,
+      isUnstored: false,
+    };
+    this.#kept.set(hash, kept);
+    this.#bytes += size;
+    kept.keeping = this.#keep(hash, kept, source);
+    return kept;
+  }
+
+  /** Never rejects. A result is uploaded even if no local copy can be kept. */
+  async #keep(hash: string, kept: Kept, source: ResultSource): Promise<void> {
+    if (kept.source) return;
+    await this.#removing.get(hash);
+    const file = this.#file(hash);
+    try {
+      if ("bytes" in source) await writeFile(file, source.bytes);
+      else await linkOrCopy(source.file, file);
+      kept.source = { file };
+    } catch (error) {
+      this.#o.log.warn("a result could not be kept until it is recorded", { file, error });
+      await rm(file, { force: true }).catch(() => {});
+      if ("bytes" in source) kept.source = source;
+    }
+  }
+
+  #file(hash: string): string {
+    return join(this.#o.folder, hash);
+  }
+
+  // ── called by the agent ────────────────────────────────────────────────────────────────
+
+  begin(session: SessionNumber): void {
+    this.end();
+    this.#session = session;
+    this.#sessionEnds = busyController(this.#o.signal);
+  }
+
+  end(): void {
+    this.#session = undefined;
+    this.#sessionEnds.abort(new Error("the session has ended"));
+    this.#had.clear();
+    this.#lost.clear();
+    this.#bringing.clear();
+  }
+
+  areHad(hashes: readonly string[]): boolean {
+    return hashes.every((hash) => this.#had.has(hash) || this.#lost.has(hash));
+  }
+
+  bring(hashes: readonly string[], done: () => void): void {
+    const session = this.#session;
+    if (session === undefined) return;
+    const wanted = [...new Set(hashes)].filter((hash) => !this.areHad([hash]));
+    const all = wanted.map((hash) => this.#bringing.get(hash) ?? this.#bringOne(hash));
+    void Promise.allSettled(all).then(() => {
+      if (this.#listensTo(session)) done();
+    });
+  }
+
+  #bringOne(hash: string): Promise<void> {
+    const session = this.#session;
+    const kept = this.#kept.get(hash);
+    const bringing = this.#make(hash, this.#sessionEnds).then(
+      () => {
+        if (!this.#listensTo(session)) return;
+        this.#had.add(hash);
+        this.#bringing.delete(hash);
+      },
+      (error: unknown) => {
+        if (!this.#listensTo(session)) return;
+        this.#bringing.delete(hash);
+        if (kept && this.#kept.get(hash) !== kept) return; // recorded meanwhile
+        this.#lost.add(hash);
+        const said = "a result is not with the leader and cannot be stored again";
+        this.#o.log.error(said, { hash, error });
+      },
+    );
+    this.#bringing.set(hash, bringing);
+    return bringing;
+  }
+
+  #listensTo(session: SessionNumber | undefined): boolean {
+    return session === this.#session && !this.#o.signal.aborted;
+  }
+
+  /** Makes sure that the leader has the result. Rejects if that is impossible. */
+  async #make(hash: string, { signal }: AbortController): Promise<void> {
+    const { http, log } = this.#o;
+    if (await this.#asks.run(() => isStored(http, hash, signal))) return;
+    const kept = this.#kept.get(hash);
+    await kept?.keeping;
+    if (!kept?.source) throw new Error("its bytes are not here any more");
+    const { source, size } = kept;
+    await this.#uploads.run(async () => {
+      // Stop when the session ends or all outcomes with this result are recorded.
+      const ends = AbortSignal.any([signal, kept.ended.signal]);
+      const here = await identify(source).catch(() => undefined);
+      if (here?.hash !== hash) {
+        kept.source = undefined;
+        await rm(this.#file(hash), { force: true });
+        throw new Error("its bytes are gone or damaged here");
+      }
+      log.info("a leader lacks a result that is not recorded: it is stored again", { hash, size });
+      await this.#upload(here, kept, source, { signal: ends });
+    });
+  }
+
+  forget(hashes: readonly string[]): void {
+    for (const hash of hashes) {
+      const kept = this.#kept.get(hash);
+      if (!kept || --kept.claims > 0) continue;
+      this.#kept.delete(hash);
+      this.#had.delete(hash);
+      this.#bytes -= kept.size;
+      this.#setUnstored(kept, false);
+      kept.ended.abort(new Error("the result is recorded"));
+      const removing = kept.keeping
+        .then(() => rm(this.#file(hash), { force: true }))
+        .catch((error: unknown) =>
+          this.#o.log.warn("a recorded result could not be removed", { hash, error }),
+        )
+        .finally(() => {
+          if (this.#removing.get(hash) === removing) this.#removing.delete(hash);
+        });
+      this.#removing.set(hash, removing);
+    }
+  }
+
+  /** Waits for pending removals. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#removing.values());
+  }
+}
+
+/** Uses a hard link if the file system supports it. */
+async function linkOrCopy(from: string, to: string): Promise<void> {
+  try {
+    await link(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
+    const draft = `${to}.draft`;
+    try {
+      await copyFile(from, draft);
+      await rename(draft, to);
+    } finally {
+      await rm(draft, { force: true });
+    }
+  }
+}

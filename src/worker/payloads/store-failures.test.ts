@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { limits } from "../../protocol/limits.ts";
+import { Patience } from "./store-failures.ts";
+
+const full = { status: 507, code: "journal_full", detail: "The disk is full" };
+
+function patient(size = 400_000_000) {
+  const clock = new HandClock();
+  const said: string[] = [];
+  const patience = new Patience({ clock, size, onWaits: (why) => said.push(why) });
+  return { clock, said, patience };
+}
+
+test("a full disk is waited for, with words, and then no more", () => {
+  const { clock, said, patience } = patient();
+  const why = "the master's disk has no room for its 400 MB";
+  for (let ms = 0; ms < limits.storePatienceMs; ms += 5_000) {
+    patience.failed(full);
+    clock.pass(5_000);
+  }
+  expect(new Set(said)).toEqual(new Set([why]));
+  expect(() => patience.failed(full)).toThrow(why);
+});
+
+test("hours without a master cost no patience", () => {
+  const { clock, said, patience } = patient();
+  patience.failed(full);
+  clock.pass(3_600_000);
+  patience.failed(full);
+  clock.pass(5_000);
+  patience.failed(full);
+  expect(said).toHaveLength(3);
+});
+
+test("a master that stops leading is no trouble of the result", () => {
+  const { clock, said, patience } = patient();
+  for (let i = 0; i < 100; i++) {
+    patience.failed({ status: 503, code: "not_leading", detail: "" });
+    clock.pass(5_000);
+  }
+  expect(said).toEqual([]);
+});
+
+test("any other trouble that a master has with it is told in its words", () => {
+  const { said, patience } = patient(20_000);
+  patience.failed({ status: 500, code: "internal", detail: "EIO: i/o error, write." });
+  expect(said).toEqual(["the master cannot store its 20 kB: EIO: i/o error, write"]);
+});

@@ -1,0 +1,56 @@
+// Limits how long a leader may fail to store a result before the task fails.
+//
+// Only error responses count. While no leader responds, the worker waits indefinitely, because an outage of
+// the masters is not the task's fault.
+
+import type { Clock } from "../../lib/clock.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { LeaderFailure } from "./master-http.ts";
+
+export interface PatienceOptions {
+  readonly clock: Clock;
+  /** The result's size in bytes. */
+  readonly size: number;
+  readonly forMs?: number;
+  /** Called on each failure with a phrase such as "the master's disk has no room for its 400 MB". */
+  readonly onWaits: (why: string) => void;
+}
+
+/** A longer gap between failures means that no leader responded meanwhile, so the timer restarts. */
+const apartMs = 60_000;
+
+export class Patience {
+  readonly #o: PatienceOptions;
+  #since = 0;
+  #last = Number.NEGATIVE_INFINITY;
+
+  constructor(options: PatienceOptions) {
+    this.#o = options;
+  }
+
+  /** Records a failure. Throws once failures have lasted too long. */
+  failed(failure: LeaderFailure): void {
+    const { clock, size, forMs = limits.storePatienceMs, onWaits } = this.#o;
+    const why = whyOf(failure, size);
+    if (why === undefined) return;
+    const now = clock.now();
+    if (now - this.#last > apartMs) this.#since = now;
+    this.#last = now;
+    if (now - this.#since >= forMs) throw new SkeinError("journal_full", why);
+    onWaits(why);
+  }
+}
+
+/** Returns undefined for failures that should pass soon or with the next leader. */
+function whyOf({ status, code, detail }: LeaderFailure, size: number): string | undefined {
+  if (status === 507) return `the master's disk has no room for its ${sizeText(size)}`;
+  if (code !== "internal" && code !== "stalled") return undefined;
+  return `the master cannot store its ${sizeText(size)}: ${detail.replace(/\.$/, "")}`;
+}
+
+/** Formats a size in decimal units, such as "400 MB". */
+function sizeText(bytes: number): string {
+  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
+  return bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+}

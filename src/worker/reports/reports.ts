@@ -1,0 +1,281 @@
+// Packs outcomes into numbered reports and keeps them until a leader records them (W6).
+//
+// - Reports are numbered from 1 without gaps. A numbered report never changes.
+// - A report that is still unrecorded after a second is written to the spool.
+// - Reports inherited from an earlier incarnation come first and are renumbered. Their outcomes remain valid,
+//   because attempt numbers are never reused.
+
+import type { Clock, CancelTimer } from "../../lib/clock.ts";
+import type { JobNumber } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { AttemptRange, OutcomeBlock, WorkerReport } from "../../protocol/messages.ts";
+import { encodeOutcomes, type OutcomeItem, storedHashes } from "../../protocol/outcome-block.ts";
+import { RangeList } from "./ranges.ts";
+
+/** Durable storage for unrecorded reports. Calls return immediately and write in the background. */
+export interface Spool {
+  /** Set while writes fail. No attempt starts while reports are waiting for a failing spool. */
+  readonly problem: string | undefined;
+  append(reports: readonly WorkerReport[]): void;
+  /** Reports up to this number are recorded. */
+  recorded(n: number): void;
+}
+
+/** A block is one journal entry, and a report fits into one batch beside others. */
+const blockBytesMax = limits.partBytesMax;
+const reportBytesMax = limits.batchBytesMax / 2;
+const spoolAfterMs = 1_000;
+
+/** A report that is not recorded. */
+export type Unrecorded = Pick<Kept, "report" | "hashes" | "inherited" | "endsAt">;
+
+/** Called for each recorded attempt, which the worker may now forget. */
+export type Forget = (job: JobNumber, attempt: number, task: number) => void;
+
+interface Kept {
+  readonly report: WorkerReport;
+  readonly bytes: number;
+  /** The total size of all reports up to this one, including recorded ones. */
+  readonly endsAt: number;
+  readonly madeAt: number;
+  /** The attempts to pass to `forget`. Empty for inherited reports. */
+  readonly ends: readonly BlockEnds[];
+  /** The stored payloads that the report refers to, once per reference. */
+  readonly hashes: readonly string[];
+  readonly inherited: boolean;
+  spooled: boolean;
+}
+
+interface BlockEnds {
+  readonly job: JobNumber;
+  readonly tasks: readonly number[];
+  readonly attempts: readonly number[];
+}
+
+interface Draft {
+  readonly block: OutcomeBlock;
+  readonly ends: BlockEnds;
+}
+
+export class Reports {
+  readonly #clock: Clock;
+  readonly #spool: Spool;
+  readonly #pending = new Map<JobNumber, OutcomeItem[]>();
+  readonly #returned = new RangeList();
+  #kept: Kept[] = [];
+  #bytes = 0;
+  #recordedBytes = 0;
+  #n = 0;
+  #timer: CancelTimer | undefined;
+
+  constructor(clock: Clock, spool: Spool, predecessor: readonly WorkerReport[]) {
+    this.#clock = clock;
+    this.#spool = spool;
+    for (const { blocks, returned } of predecessor) this.#keep(blocks, returned, [], true);
+  }
+
+  ended(job: JobNumber, items: readonly OutcomeItem[]): void {
+    const pending = this.#pending.get(job);
+    if (!pending) this.#pending.set(job, [...items]);
+    else for (const item of items) pending.push(item);
+  }
+
+  /** Attempts that never started and never will here. */
+  get returned(): RangeList {
+    return this.#returned;
+  }
+
+  get pending(): boolean {
+    return this.#pending.size > 0 || !this.#returned.empty;
+  }
+
+  /** Bytes of all reports that are not recorded. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** True at 80% of the spool limit, or if the spool fails while reports wait. No attempt starts then. */
+  get full(): boolean {
+    if (this.#bytes > 0.8 * limits.spoolBytesMax) return true;
+    return this.#spool.problem !== undefined && this.#kept.some((kept) => kept.spooled);
+  }
+
+  /** Bytes of all reports that are recorded. */
+  get recordedBytes(): number {
+    return this.#recordedBytes;
+  }
+
+  /** Reports up to this number are recorded. */
+  get recordedMax(): number {
+    return (this.#kept[0]?.report.n ?? this.#n + 1) - 1;
+  }
+
+  get unrecorded(): number {
+    return this.#kept.length;
+  }
+
+  /** Whether any unrecorded report refers to a stored payload. */
+  get namesPayloads(): boolean {
+    return this.#kept.some(({ hashes }) => hashes.length > 0);
+  }
+
+  /** Packs the attempts that ended since the last call into numbered reports. */
+  flush(): void {
+    if (!this.pending) return;
+    let drafts: Draft[] = [];
+    let bytes = 0;
+    for (const [job, items] of this.#pending) {
+      for (const draft of blocksOf(job, items)) {
+        const size = blockBytes(draft.block);
+        if (drafts.length > 0 && bytes + size > reportBytesMax) {
+          this.#keepDrafts(drafts, []);
+          drafts = [];
+          bytes = 0;
+        }
+        drafts.push(draft);
+        bytes += size;
+      }
+    }
+    this.#pending.clear();
+    this.#keepDrafts(drafts, this.#returned.take());
+    this.#watch();
+  }
+
+  /** All reports that are not recorded, in order. */
+  all(): WorkerReport[] {
+    return this.#kept.map((kept) => kept.report);
+  }
+
+  /** The unrecorded reports after number `n`, in order. */
+  after(n: number): readonly Unrecorded[] {
+    return this.#kept.slice(Math.max(0, n - this.recordedMax));
+  }
+
+  /** Lists the attempts of report `n`. */
+  endsOf(n: number, into: RangeList): void {
+    const kept = this.#kept[n - (this.#kept[0]?.report.n ?? 0)];
+    for (const { job, tasks, attempts } of kept?.ends ?? []) {
+      tasks.forEach((task, i) => into.add(job, attempts[i] ?? 0, task));
+    }
+  }
+
+  /**
+   * Drops the reports up to `n`, which a leader has recorded, and returns the payloads they refer to. Late or
+   * repeated calls change nothing.
+   */
+  recorded(n: number, forget: Forget): string[] {
+    const hashes: string[] = [];
+    let count = 0;
+    for (const kept of this.#kept) {
+      if (kept.report.n > n) break;
+      count++;
+      this.#bytes -= kept.bytes;
+      this.#recordedBytes = kept.endsAt;
+      hashes.push(...kept.hashes);
+      for (const { job, tasks, attempts } of kept.ends) {
+        for (let i = 0; i < tasks.length; i++) forget(job, attempts[i] ?? 0, tasks[i] ?? 0);
+      }
+    }
+    if (count === 0) return hashes;
+    this.#kept = this.#kept.slice(count);
+    this.#spool.recorded(n);
+    return hashes;
+  }
+
+  /** Spools all remaining reports before the worker exits. */
+  spoolAll(): void {
+    this.#spoolOlderThan(0);
+  }
+
+  #keepDrafts(drafts: readonly Draft[], returned: readonly AttemptRange[]): void {
+    if (drafts.length === 0 && returned.length === 0) return;
+    const ends = drafts.map((draft) => draft.ends);
+    for (const { job, first, count, attempt } of returned) {
+      const tasks = Array.from({ length: count }, (_, i) => first + i);
+      ends.push({ job, tasks, attempts: tasks.map(() => attempt) });
+    }
+    this.#keep(
+      drafts.map((draft) => draft.block),
+      returned,
+      ends,
+    );
+  }
+
+  #keep(
+    blocks: readonly OutcomeBlock[],
+    returned: readonly AttemptRange[],
+    ends: readonly BlockEnds[],
+    inherited = false,
+  ): void {
+    const report: WorkerReport = { kind: "report", n: ++this.#n, blocks, returned };
+    const bytes = reportBytes(report);
+    this.#bytes += bytes;
+    this.#kept.push({
+      report,
+      bytes,
+      endsAt: this.#recordedBytes + this.#bytes,
+      madeAt: this.#clock.now(),
+      ends,
+      hashes: hashesIn(report),
+      inherited,
+      spooled: inherited,
+    });
+  }
+
+  #watch(): void {
+    if (this.#timer) return;
+    this.#timer = this.#clock.after(spoolAfterMs, () => {
+      this.#timer = undefined;
+      this.#spoolOlderThan(spoolAfterMs);
+      if (this.#kept.some((kept) => !kept.spooled)) this.#watch();
+    });
+  }
+
+  #spoolOlderThan(ageMs: number): void {
+    const before = this.#clock.now() - ageMs;
+    const old = this.#kept.filter((kept) => !kept.spooled && kept.madeAt <= before);
+    if (old.length === 0) return;
+    for (const kept of old) kept.spooled = true;
+    this.#spool.append(old.map((kept) => kept.report));
+  }
+}
+
+/** The approximate size of a report in a frame or on disk. */
+export function reportBytes(report: WorkerReport): number {
+  let bytes = 64 + report.returned.length * 24;
+  for (const block of report.blocks) bytes += blockBytes(block);
+  return bytes;
+}
+
+function blockBytes({ bytes, payloads = [] }: OutcomeBlock): number {
+  return 24 + bytes.length + 66 * payloads.length;
+}
+
+/** The stored payloads that a report refers to, once per reference. */
+export function hashesIn({ blocks }: WorkerReport): string[] {
+  return blocks.flatMap(({ bytes, payloads = [] }) => [...storedHashes(bytes), ...payloads]);
+}
+
+function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Draft> {
+  let from = 0;
+  let bytes = 0;
+  for (let i = 0; i <= items.length; i++) {
+    const size = 24 + (items[i]?.value.length ?? 0);
+    const full = i - from >= limits.blockTasksMax || bytes + size > blockBytesMax;
+    if (i > from && (full || i === items.length)) {
+      const part = items.slice(from, i);
+      const payloads = part.flatMap((item) => item.payloads ?? []);
+      yield {
+        block: { job, bytes: encodeOutcomes(part), ...(payloads.length > 0 && { payloads }) },
+        ends: {
+          job,
+          tasks: part.map((item) => item.task),
+          attempts: part.map((item) => item.attempt),
+        },
+      };
+      from = i;
+      bytes = 0;
+    }
+    bytes += size;
+  }
+}

@@ -1,0 +1,271 @@
+// Keeps one session open with every master, and reconnects for as long as the worker runs (W1).
+//
+// The list starts with the operator's addresses and grows with those that masters announce. One master may
+// have two addresses, such as localhost and a host name. The duplicate is recognized by the master's id and
+// stays unused until the first connection is lost.
+//
+// Even a master that refuses the worker is retried. It may be fixed later and become the leader.
+
+import { backoffMs } from "../../lib/backoff.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import type { MasterMessage, MasterWelcome, WorkerMessage } from "../../protocol/messages.ts";
+import {
+  Connection,
+  type ConnectionOutcome,
+  type SessionNumber,
+  type WorkerIdentity,
+} from "./session.ts";
+
+export interface SessionsOptions {
+  /** http://host:port */
+  readonly masters: readonly string[];
+  readonly token: string | undefined;
+  readonly identity: WorkerIdentity;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
+  readonly onClosed: (session: SessionNumber) => void;
+  /** Called if every master refuses this worker and none ever accepted it, or if its id is in use. */
+  readonly onRefused: (refusal: Refusal) => void;
+  /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
+  readonly onOlderCopy: (message: string) => boolean;
+}
+
+export interface Refusal {
+  readonly code: string;
+  readonly message: string;
+}
+
+type State = "waiting" | "dialling" | "open" | "kept back";
+
+interface Master {
+  readonly url: string;
+  state: State;
+  /** The last connection ended in a refusal. */
+  refused: boolean;
+  session: SessionNumber;
+  connection: Connection | undefined;
+  welcome: MasterWelcome | undefined;
+  openedAt: number;
+  tries: number;
+}
+
+const dialBackoff = { firstMs: 100, maxMs: 2_000 };
+/** The delay before reconnecting to a master that refused the worker. */
+const refusedMs = 30_000;
+/** A connection that lasts this long resets the backoff. */
+const steadyMs = 1_000;
+/** The maximum number of addresses. A longer list must be the sender's mistake. */
+const mastersMax = 64;
+
+export class Sessions {
+  readonly #o: SessionsOptions;
+  readonly #masters = new Map<string, Master>();
+  readonly #open = new Map<SessionNumber, Master>();
+  #lastSession = 0;
+  #wasWelcomed = false;
+  #stopped = false;
+
+  constructor(options: SessionsOptions) {
+    this.#o = options;
+  }
+
+  start(): void {
+    this.#follow(this.#o.masters);
+  }
+
+  send(session: SessionNumber, messages: readonly WorkerMessage[]): void {
+    this.#open.get(session)?.connection?.send(messages);
+  }
+
+  /** Ends one session and dials that master again. */
+  close(session: SessionNumber, reason: string): void {
+    this.#open.get(session)?.connection?.close({ kind: "lost", reason });
+  }
+
+  bufferedBytes(session: SessionNumber): number {
+    return this.#open.get(session)?.connection?.bufferedBytes ?? 0;
+  }
+
+  /** The masters' addresses: `first`, then the other connected masters, then the rest. */
+  urls(first: SessionNumber | undefined): string[] {
+    const rank = ({ session, state }: Master): number => {
+      if (state === "open") return session === first ? 0 : 1;
+      return 2;
+    };
+    return [...this.#masters.values()]
+      .filter((master) => !master.refused && master.state !== "kept back")
+      .toSorted((a, b) => rank(a) - rank(b))
+      .map((master) => master.url);
+  }
+
+  /** The addresses of connected masters, starting with `first`. */
+  openUrls(first: SessionNumber | undefined): string[] {
+    const others = [...this.#open].filter(([session]) => session !== first);
+    const leader = this.urlOf(first);
+    const urls = others.map(([, { url }]) => url);
+    return leader === undefined ? urls : [leader, ...urls];
+  }
+
+  urlOf(session: SessionNumber | undefined): string | undefined {
+    return session === undefined ? undefined : this.#open.get(session)?.url;
+  }
+
+  /** Stops reconnecting but leaves open sessions alone. */
+  dialNoMore(): void {
+    this.#stopped = true;
+  }
+
+  /** Closes all sessions and stops reconnecting. */
+  stop(reason: string): void {
+    this.#stopped = true;
+    for (const { connection } of this.#masters.values())
+      connection?.close({ kind: "closed", reason });
+  }
+
+  #follow(masters: readonly string[]): void {
+    for (const address of masters) this.#add(address, masters);
+  }
+
+  #add(address: string, newest: readonly string[]): void {
+    const url = originOf(address);
+    if (url === undefined) {
+      this.#o.log.warn("ignored a master's address that is no URL", { address });
+      return;
+    }
+    if (this.#masters.has(url)) return;
+    if (this.#masters.size >= mastersMax) this.#forgetOld(newest);
+    if (this.#masters.size >= mastersMax) return;
+    const master: Master = {
+      url,
+      state: "waiting",
+      refused: false,
+      session: 0,
+      connection: undefined,
+      welcome: undefined,
+      openedAt: 0,
+      tries: 0,
+    };
+    this.#masters.set(url, master);
+    this.#dial(master);
+  }
+
+  /** Drops unconnected addresses that are neither configured nor in the newest list. */
+  #forgetOld(newest: readonly string[]): void {
+    const kept = new Set([...this.#o.masters, ...newest].map(originOf));
+    for (const { url, state, connection } of this.#masters.values()) {
+      if (state === "open" || kept.has(url)) continue;
+      this.#masters.delete(url);
+      connection?.close({ kind: "closed", reason: "the masters do not name it any more" });
+    }
+  }
+
+  #dial(master: Master): void {
+    if (this.#stopped || this.#masters.get(master.url) !== master) return;
+    const session = ++this.#lastSession;
+    const { token, identity, clock } = this.#o;
+    master.state = "dialling";
+    master.session = session;
+    master.tries++;
+    master.connection = new Connection({
+      url: master.url,
+      token,
+      identity,
+      clock,
+      onWelcome: (welcome) => this.#welcomed(master, welcome),
+      onMessages: (messages) => {
+        for (const message of messages) {
+          if (message.kind === "masters") this.#follow(message.masters);
+        }
+        this.#o.onMessages(session, messages);
+      },
+      onEnd: (outcome) => this.#ended(master, session, outcome),
+    });
+  }
+
+  #welcomed(master: Master, welcome: MasterWelcome): ConnectionOutcome | undefined {
+    for (const other of this.#open.values()) {
+      if (other.welcome?.master.id !== welcome.master.id) continue;
+      if (other.welcome.master.incarnation === welcome.master.incarnation) {
+        return { kind: "closed", reason: `the same master as ${other.url}` };
+      }
+      // The master has restarted, so the old connection is stale.
+      other.connection?.close({ kind: "lost", reason: "the master has started anew" });
+    }
+    this.#wasWelcomed = true;
+    master.refused = false;
+    master.state = "open";
+    master.openedAt = this.#o.clock.now();
+    master.welcome = welcome;
+    this.#open.set(master.session, master);
+    this.#o.log.info("connected to a master", { url: master.url, master: welcome.master.id });
+    this.#follow(welcome.masters);
+    return undefined;
+  }
+
+  #ended(master: Master, session: SessionNumber, outcome: ConnectionOutcome): void {
+    const wasOpen = this.#open.delete(session);
+    master.connection = undefined;
+    if (wasOpen) this.#o.onClosed(session);
+    if (this.#stopped) return;
+    // Keep backing off from a master that closes each connection right away.
+    if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) master.tries = 0;
+    if (outcome.kind === "refused") this.#refused(master, outcome);
+    else master.refused = false;
+    if (outcome.kind === "lost") this.#tellLost(master, outcome.reason, wasOpen);
+    if (outcome.kind === "closed") master.state = "kept back";
+    else this.#dialLater(master);
+    if (wasOpen) this.#release();
+  }
+
+  /** Also logs failed dials, less and less often, so an operator can see why the worker is idle. */
+  #tellLost({ url, tries }: Master, reason: string, wasOpen: boolean): void {
+    const { log } = this.#o;
+    const tell = tries > 1 && isToldAgain(tries);
+    if (wasOpen) log.warn("lost a master", { url, reason });
+    else log[tell ? "warn" : "debug"]("a master does not answer", { url, reason, tries });
+  }
+
+  #dialLater(master: Master): void {
+    master.state = "waiting";
+    const waitMs = master.refused ? refusedMs : backoffMs(master.tries, dialBackoff);
+    this.#o.clock.after(waitMs, () => this.#dial(master));
+  }
+
+  /** Retries duplicate addresses, which may now be the only way to reach their master. */
+  #release(): void {
+    for (const master of this.#masters.values()) {
+      if (master.state === "kept back") this.#dialLater(master);
+    }
+  }
+
+  #refused(master: Master, { code, message }: Refusal): void {
+    const { log, onRefused, onOlderCopy } = this.#o;
+    if (code === "older_copy" && onOlderCopy(message)) return;
+    const tell = !master.refused || isToldAgain(master.tries);
+    master.refused = true;
+    const { url } = master;
+    log[tell ? "error" : "debug"]("a master refused this worker", { url, code, reason: message });
+    // Every master would report the same id conflict.
+    const isFinal = code === "worker_id_in_use";
+    const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);
+    if (isFinal || isAlone) onRefused({ code, message });
+  }
+}
+
+/** A repeated failure is logged only when its count is a power of two. */
+function isToldAgain(tries: number): boolean {
+  return Number.isInteger(Math.log2(tries));
+}
+
+/** Normalizes a master's address to http://host:port. Returns undefined if it is invalid. */
+export function originOf(address: string): string | undefined {
+  try {
+    const { protocol, origin } = new URL(address);
+    return protocol === "http:" || protocol === "https:" ? origin : undefined;
+  } catch {
+    // The caller reports the invalid URL.
+    return undefined;
+  }
+}

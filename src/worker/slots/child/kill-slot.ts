@@ -1,0 +1,14 @@
+// Kills a slot from the inside when its worker is gone. Either of its threads may notice first.
+
+import { cookieName, killGroup, killStrays } from "../shared/process-tree.ts";
+import { cell } from "../shared/rows.ts";
+
+/** Kills the running command's group, any strays, and then this process and its group. Never returns. */
+export function killSlot(cells: Int32Array): void {
+  killGroup(Atomics.load(cells, cell.group));
+  // This process must kill daemons itself, because no later worker may ever run here to do it.
+  const cookie = process.env[cookieName];
+  if (cookie !== undefined && cookie !== "") killStrays(cookie);
+  killGroup(process.pid);
+  process.kill(process.pid, "SIGKILL");
+}

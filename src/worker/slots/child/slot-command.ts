@@ -1,0 +1,236 @@
+// Runs a command for each attempt, with a fresh folder, a clean environment, and its own process group (K11).
+// None of its processes outlive the attempt.
+//
+//   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
+//   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
+
+import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import type { Readable } from "node:stream";
+import { commandArguments } from "../../../protocol/command-line.ts";
+import { endReasons, type CommandResult, type EndReason } from "../../../protocol/model.ts";
+import { commandEnvironment } from "./command-environment.ts";
+import { ProgressScanner, Tail } from "../shared/command-output.ts";
+import { cookieName, killGroup, killStrays, listPids } from "../shared/process-tree.ts";
+import { onceAllRead, type Piped, type RealPipes } from "../shared/real-pipes.ts";
+import { removeTree } from "../shared/remove-tree.ts";
+import { startFailure } from "./start-failure.ts";
+import { sendProgress } from "./slot-context.ts";
+import type { Print } from "./slot-print.ts";
+import { endWithText, slotFolder } from "./slot-result.ts";
+import type { Attempt, Performer, Runner } from "./slot-runner.ts";
+import { traceAttempt } from "./slot-trace.ts";
+import { errorText } from "../shared/task-errors.ts";
+import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
+
+const tailBytes = 4 * 1_024;
+const backlogMax = 1_024 * 1_024;
+const outputsMax = 10_000;
+/** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
+const signalMs = 20;
+
+type Command = Extract<SlotCode, { kind: "command" }>;
+
+export interface CommandOptions {
+  readonly print: Print;
+  readonly pipes: RealPipes;
+  /** Tells the slot's other thread and the worker which group runs; 0 for none. */
+  readonly onGroup: (group: number) => void;
+  /** Called if the slot cannot run anything more. Its attempts are dropped, not failed. */
+  readonly onBroken: (reason: string) => void;
+}
+
+export class CommandPerformer implements Performer {
+  readonly #job: SlotJob;
+  readonly #code: Command;
+  readonly #runner: Runner;
+  readonly #options: CommandOptions;
+
+  constructor(job: SlotJob, code: Command, runner: Runner, options: CommandOptions) {
+    this.#job = job;
+    this.#code = code;
+    this.#runner = runner;
+    this.#options = options;
+  }
+
+  perform(attempt: Attempt): void {
+    const folder = join(slotFolder, `a${attempt.seq}`);
+    attempt.trace = traceAttempt(this.#job, attempt);
+    const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
+    try {
+      for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
+      writeFileSync(inputFile(folder), `${attempt.input}\n`);
+    } catch (error) {
+      // A full disk is the worker's problem. The command may succeed elsewhere or later.
+      return this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
+    }
+    run.start(this.#job, this.#code);
+  }
+}
+
+class CommandRun {
+  readonly #runner: Runner;
+  readonly #attempt: Attempt;
+  readonly #folder: string;
+  readonly #options: CommandOptions;
+  readonly #before = new Set(listPids());
+  readonly #tail = new Tail(tailBytes);
+  readonly #stdout = new Tail(tailBytes);
+  #killTimer: NodeJS.Timeout | undefined;
+  #percent = 0;
+  /** The job's working directory. If undefined, the command starts in an empty folder. */
+  #cwd: string | undefined;
+  #ended = false;
+
+  constructor(runner: Runner, attempt: Attempt, options: CommandOptions & { folder: string }) {
+    this.#runner = runner;
+    this.#attempt = attempt;
+    this.#folder = options.folder;
+    this.#options = options;
+  }
+
+  start(job: SlotJob, code: Command): void {
+    const [program = "", ...args] = commandArguments(code, this.#attempt.input);
+    this.#cwd = code.cwd;
+    // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
+    const input = code.stdin === "input" ? inputFile(this.#folder) : undefined;
+    const file = code.stdinFile ?? input;
+    let stdin: number | "ignore" = "ignore";
+    let piped: Piped;
+    try {
+      if (file !== undefined) stdin = openSync(file, "r");
+      piped = this.#options.pipes.spawn(program, args, {
+        folder: this.#folder,
+        cwd: code.cwd ?? join(this.#folder, "work"),
+        env: commandEnvironment(job.job, code.env, this.#attempt, this.#folder),
+        detached: true,
+        stdin,
+      });
+    } catch (error) {
+      return this.#cannotStart(program, error as NodeJS.ErrnoException);
+    } finally {
+      if (stdin !== "ignore") closeSync(stdin);
+    }
+    const { child } = piped;
+    child.on("error", (error) => {
+      if (child.pid === undefined) this.#cannotStart(program, error);
+    });
+    if (child.pid !== undefined) this.#watch(piped, child.pid);
+  }
+
+  #watch({ child, stdout, stderr }: Piped, pid: number): void {
+    this.#options.onGroup(pid);
+    this.#attempt.onAbort = (abort) => this.#abort(pid, abort);
+    const scanner = new ProgressScanner((line) => {
+      this.#percent = line.percent ?? this.#percent;
+      sendProgress(this.#runner, this.#percent, line.message);
+    });
+    stdout.on("data", (chunk: Buffer) => {
+      this.#printed(stdout, "stdout", chunk);
+      this.#stdout.push(chunk);
+      scanner.push(chunk);
+    });
+    stderr.on("data", (chunk: Buffer) => this.#printed(stderr, "stderr", chunk));
+    child.on("exit", (exitCode, signal) => {
+      this.#killRest(pid);
+      const closed = () => this.#closed(exitCode, signal);
+      const told = signal === "SIGTERM" && !this.#attempt.abort;
+      onceAllRead([stdout, stderr], () => (told ? setTimeout(closed, signalMs) : closed()));
+    });
+  }
+
+  #printed(from: Readable, stream: "stdout" | "stderr", chunk: Uint8Array): void {
+    this.#options.print(stream, chunk);
+    this.#tail.push(chunk);
+    if (this.#runner.outbox.backlog < backlogMax) return;
+    from.pause();
+    this.#runner.outbox.onceDrained(() => from.resume());
+  }
+
+  #abort(pid: number, { graceMs }: SlotAbort): void {
+    killGroup(pid, "SIGTERM");
+    this.#killTimer = setTimeout(() => killGroup(pid), graceMs);
+  }
+
+  /** Kills the attempt's remaining processes, including daemons that left the group. */
+  #killRest(pid: number): void {
+    killGroup(pid);
+    const cookie = process.env[cookieName];
+    if (cookie !== undefined) killStrays(cookie, this.#before);
+  }
+
+  #closed(exitCode: number | null, signal: NodeJS.Signals | null): void {
+    clearTimeout(this.#killTimer);
+    this.#options.onGroup(0);
+    if (this.#ended) return;
+    if (exitCode === 0) return this.#succeed();
+    const end = exitCode === null ? { signal: signal ?? "unknown" } : { exitCode };
+    const message = exitCode === null ? `killed by ${signal}` : `exit code ${exitCode}`;
+    this.fail(endReasons.exit, message, { ...end, tail: this.#tail.toString() });
+  }
+
+  #succeed(): void {
+    const stdout = this.#stdout.toString();
+    let files: { name: string; file: string }[];
+    try {
+      files = outputFiles(join(this.#folder, "out"));
+    } catch (error) {
+      return this.fail(endReasons.badResult, (error as Error).message);
+    }
+    this.#ended = true;
+    if (files.length > 0) {
+      return this.#runner.endWithOutputs(this.#attempt, { stdout, folder: this.#folder, files });
+    }
+    this.#removeFolder();
+    const result: CommandResult = { exitCode: 0, stdout, outputs: {} };
+    endWithText(this.#runner, this.#attempt, JSON.stringify(result));
+  }
+
+  #cannotStart(program: string, error: NodeJS.ErrnoException): void {
+    if (error.code === "E2BIG" || error.code === "ERR_INVALID_ARG_VALUE") {
+      const hint = "Let the command read $SKEIN_INPUT or stdin instead of {}";
+      return this.fail(
+        endReasons.badInput,
+        `the input cannot be an argument: ${error.message}. ${hint}`,
+      );
+    }
+    if (["EAGAIN", "ENOMEM", "EMFILE", "ENFILE"].includes(error.code ?? "")) {
+      // The command is not at fault. It may succeed elsewhere or later.
+      this.#ended = true;
+      return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
+    }
+    const { message, exitCode } = startFailure(program, error, this.#cwd);
+    this.fail(endReasons.load, message, { exitCode });
+  }
+
+  fail(reason: EndReason, message: string, more: object = {}): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#removeFolder();
+    const text = errorText({ name: "CommandFailed", message, ...more });
+    this.#runner.end(this.#attempt, reason.code, text);
+  }
+
+  #removeFolder(): void {
+    // Anything left over is removed with the slot's folder.
+    removeTree(this.#folder).catch(() => {});
+  }
+}
+
+function inputFile(folder: string): string {
+  return join(folder, "input.json");
+}
+
+/** Regular files only: a link could name anything on the machine. */
+function outputFiles(folder: string): { name: string; file: string }[] {
+  const files = readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name))
+    .map((file) => ({ name: relative(folder, file), file }));
+  if (files.length > outputsMax) {
+    throw new RangeError(
+      `it left ${files.length} files in $SKEIN_OUT, at most ${outputsMax} are taken: pack them`,
+    );
+  }
+  return files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}

@@ -1,0 +1,67 @@
+// Sends the messages of a slot's main thread. Rows are batched for up to 256 rows or 2 ms. Any other message
+// flushes the rows and is sent immediately. Writes are synchronous while the pipe has room, so they work even
+// while a task blocks the thread.
+
+import type { Socket } from "node:net";
+import { encodeFrame } from "../shared/frames.ts";
+import type { RowBuffer } from "../shared/rows.ts";
+import type { FromSlot } from "../shared/wire.ts";
+
+const rowsMax = 256;
+const rowsMs = 2;
+
+export class Outbox {
+  readonly #socket: Socket;
+  readonly #rows: RowBuffer;
+  #firstAt = 0;
+
+  constructor(socket: Socket, rows: RowBuffer) {
+    this.#socket = socket;
+    this.#rows = rows;
+  }
+
+  row(seq: number, code: number, micros: number, value: string, now: number): void {
+    const rows = this.#rows;
+    if (!rows.fits(value.length)) this.flush();
+    if (rows.count === 0) this.#firstAt = now;
+    rows.add(seq, code, micros, value);
+    if (rows.count >= rowsMax || now - this.#firstAt >= rowsMs) this.flush();
+  }
+
+  get waiting(): boolean {
+    return this.#rows.count > 0;
+  }
+
+  flush(): void {
+    if (this.#rows.count > 0) this.#write([{ kind: "rows", bytes: this.#rows.take() }]);
+  }
+
+  send(message: FromSlot): void {
+    const messages = [message];
+    if (this.#rows.count > 0) messages.unshift({ kind: "rows", bytes: this.#rows.take() });
+    this.#write(messages);
+  }
+
+  /** The bytes that the worker has not read yet. A command's output is paused while this is large. */
+  get backlog(): number {
+    return this.#socket.writableLength;
+  }
+
+  onceDrained(go: () => void): void {
+    this.#socket.once("drain", go);
+  }
+
+  /** Calls `done` once everything is sent, or after a second if the worker is not reading. */
+  end(done: () => void): void {
+    this.flush();
+    const timer = setTimeout(done, 1_000);
+    this.#socket.end(() => {
+      clearTimeout(timer);
+      done();
+    });
+  }
+
+  #write(messages: readonly FromSlot[]): void {
+    if (this.#socket.writable) this.#socket.write(encodeFrame(messages));
+  }
+}

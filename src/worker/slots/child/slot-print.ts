@@ -1,0 +1,62 @@
+// Captures task output and sends it to the worker. Output from console.log and process.stdout.write shares a
+// message stream with the outcomes, so it is attributed to the right attempt. Native code and a function's
+// child processes write directly to fd 1 or 2. The worker attributes that output to the attempt it believes
+// is running.
+
+import { limits } from "../../../protocol/limits.ts";
+import type { Runner } from "./slot-runner.ts";
+
+export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
+
+type WriteDone = (error?: Error | null) => void;
+
+const aliveMs = 100;
+const nothing = new Uint8Array(0);
+
+/** Sends output up to the per-attempt limit. After that, occasional empty messages show activity. */
+export function createPrint(runner: Runner): Print {
+  let seq = -1;
+  let left = 0;
+  let saidAt = 0;
+  return (stream, bytes) => {
+    if (runner.printing !== seq) {
+      seq = runner.printing;
+      left = limits.logBytesMax;
+    }
+    if (left >= 0) {
+      // Send one byte over the limit, so the worker can tell that the output was truncated.
+      const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;
+      left -= kept.length;
+      runner.outbox.send({ kind: "log", seq, stream, bytes: kept });
+      return;
+    }
+    const now = performance.now();
+    if (now - saidAt < aliveMs) return;
+    saidAt = now;
+    runner.outbox.send({ kind: "log", seq, stream, bytes: nothing });
+  };
+}
+
+/** From now on console.log and process.stdout.write print through `print`. */
+export function captureOutput(print: Print): void {
+  patch(process.stdout, (bytes) => print("stdout", bytes));
+  patch(process.stderr, (bytes) => print("stderr", bytes));
+}
+
+function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): void {
+  const write = (
+    chunk: string | Uint8Array,
+    encodingOrDone?: BufferEncoding | WriteDone,
+    done?: WriteDone,
+  ): boolean => {
+    const encoding = typeof encodingOrDone === "string" ? encodingOrDone : "utf8";
+    print(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk);
+    const told = typeof encodingOrDone === "function" ? encodingOrDone : done;
+    if (told) process.nextTick(told);
+    return true;
+  };
+  stream.write = write as typeof stream.write;
+  // Make direct writes to the descriptor block while the pipe is full. Node has no public API for this.
+  const { _handle } = stream as { _handle?: { setBlocking?: (on: boolean) => void } };
+  _handle?.setBlocking?.(true);
+}

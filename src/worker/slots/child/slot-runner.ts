@@ -1,0 +1,279 @@
+// The main loop of a slot. It runs attempts one at a time, in the order given.
+//
+// - Every attempt leaves as a row, a value, outputs, or in `dropped`.
+// - A synchronous attempt needs no promise, timer, or message of its own.
+// - The loop yields at least every 5 ms unless user code blocks it, so drops and cancels are seen between
+//   short tasks.
+
+import { endReasons } from "../../../protocol/model.ts";
+import type { Outbox } from "./slot-outbox.ts";
+import { cell, phase, type RowBuffer } from "../shared/rows.ts";
+import { errorText } from "../shared/task-errors.ts";
+import type { AttemptTrace } from "./slot-trace.ts";
+import type { SlotAbort, SlotGive, SlotJob } from "../shared/wire.ts";
+
+const turnMs = 5;
+/** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
+const betweenMs = 20;
+
+export interface Attempt {
+  readonly seq: number;
+  readonly task: number;
+  readonly attempt: number;
+  readonly fence: number;
+  readonly input: string;
+  /** When the task's own code began, by performance.now(). */
+  startedAt: number;
+  /** Set once the worker has asked to abort the attempt. */
+  abort: SlotAbort | undefined;
+  /** Called when that request arrives. */
+  onAbort: ((abort: SlotAbort) => void) | undefined;
+  /** The attempt's span, if the job is traced. */
+  trace: AttemptTrace | undefined;
+}
+
+/** Runs one attempt and calls one of the runner's `end…` exactly once, now or later. */
+export interface Performer {
+  perform(attempt: Attempt): void;
+}
+
+export interface RunnerOptions {
+  /** Wakes the watchdog thread when an attempt starts after an idle period. */
+  readonly wake: () => void;
+  readonly performerOf: (job: SlotJob, runner: Runner) => Performer;
+  /** Called periodically between attempts. It may close the runner. */
+  readonly between: () => void;
+}
+
+export class Runner {
+  readonly outbox: Outbox;
+  readonly #cells: Int32Array;
+  readonly #wake: () => void;
+  readonly #performerOf: (job: SlotJob, runner: Runner) => Performer;
+  readonly #between: () => void;
+  #performer: Performer | undefined;
+  #queue: Attempt[] = [];
+  #head = 0;
+  #running: Attempt | undefined;
+  #lastSeq = 0;
+  #now = 0;
+  #turnEndsAt = 0;
+  #betweenAt = 0;
+  #pumping = false;
+  #pumpComes = false;
+  #flushComes = false;
+  #closed = false;
+
+  constructor(outbox: Outbox, rows: RowBuffer, options: RunnerOptions) {
+    this.outbox = outbox;
+    this.#cells = rows.cells;
+    this.#wake = options.wake;
+    this.#performerOf = options.performerOf;
+    this.#between = options.between;
+  }
+
+  /** The attempt that output is attributed to: the running one, or otherwise the last one. */
+  get printing(): number {
+    return this.#running?.seq ?? this.#lastSeq;
+  }
+
+  get running(): Attempt | undefined {
+    return this.#running;
+  }
+
+  serve(job: SlotJob): void {
+    this.#performer = this.#performerOf(job, this);
+  }
+
+  give(message: SlotGive): void {
+    const lines = Buffer.from(
+      message.inputs.buffer,
+      message.inputs.byteOffset,
+      message.inputs.length,
+    )
+      .toString("utf8")
+      .split("\n");
+    for (let i = 0; i < message.tasks.length; i++) {
+      this.#queue.push({
+        seq: message.first + i,
+        task: message.tasks[i] ?? 0,
+        attempt: message.attempts[i] ?? 0,
+        fence: message.fences[i] ?? 0,
+        input: lines[i] ?? "",
+        startedAt: 0,
+        abort: undefined,
+        onAbort: undefined,
+        trace: undefined,
+      });
+    }
+    this.#turn();
+  }
+
+  drop(count: number): void {
+    const keep = Math.max(this.#head, this.#queue.length - count);
+    const dropped = this.#queue.splice(keep);
+    this.outbox.send({ kind: "dropped", seqs: dropped.map((attempt) => attempt.seq) });
+  }
+
+  abort(message: SlotAbort): void {
+    const running = this.#running;
+    if (running?.seq === message.seq) {
+      if (running.abort) return;
+      running.abort = message;
+      running.onAbort?.(message);
+      return;
+    }
+    const at = this.#queue.findIndex(
+      (attempt, i) => i >= this.#head && attempt.seq === message.seq,
+    );
+    if (at < 0) return;
+    this.#queue.splice(at, 1);
+    this.#sayUnstarted(message, performance.now());
+    this.#flushSoon();
+  }
+
+  /** Ends an attempt that was aborted during loading, setup, or validation. Returns whether it was aborted. */
+  endsUnstarted(attempt: Attempt): boolean {
+    if (!attempt.abort) return false;
+    if (this.#running !== attempt) return true;
+    const now = performance.now();
+    this.#sayUnstarted(attempt.abort, now);
+    this.#ended(now, attempt.abort.code);
+    return true;
+  }
+
+  #sayUnstarted({ seq, code, reason }: SlotAbort, now: number): void {
+    const message = `${reason}; it had not started`;
+    this.outbox.row(seq, code, 0, errorText({ name: "Cancelled", message }), now);
+  }
+
+  /** Sets the running attempt's phase. */
+  enter(value: number): void {
+    Atomics.store(this.#cells, cell.phase, value);
+  }
+
+  /** Starts the run phase. Loading and setup do not count as run time. */
+  begin(attempt: Attempt): void {
+    this.enter(phase.run);
+    attempt.startedAt = performance.now();
+  }
+
+  end(attempt: Attempt, code: number, value: string): void {
+    if (this.#running !== attempt) return;
+    const now = performance.now();
+    this.outbox.row(attempt.seq, code, (now - attempt.startedAt) * 1_000, value, now);
+    this.#ended(now, code);
+  }
+
+  endWithValue(attempt: Attempt, value: { bytes: Uint8Array } | { file: string }): void {
+    if (this.#running !== attempt) return;
+    const now = performance.now();
+    const micros = (now - attempt.startedAt) * 1_000;
+    this.outbox.send({ kind: "value", seq: attempt.seq, micros, value });
+    this.#ended(now, endReasons.succeeded.code);
+  }
+
+  endWithOutputs(
+    attempt: Attempt,
+    outputs: { stdout: string; folder: string; files: { name: string; file: string }[] },
+  ): void {
+    if (this.#running !== attempt) return;
+    const now = performance.now();
+    const micros = (now - attempt.startedAt) * 1_000;
+    this.outbox.send({ kind: "outputs", seq: attempt.seq, micros, ...outputs });
+    this.#ended(now, endReasons.succeeded.code);
+  }
+
+  /** Stops starting attempts. The worker drops the remaining ones after this process exits. */
+  close(): void {
+    this.#closed = true;
+  }
+
+  #ended(now: number, code: number): void {
+    this.#running?.trace?.end(code);
+    this.#lastSeq = this.#running?.seq ?? 0;
+    this.#running = undefined;
+    this.#now = now;
+    if (this.#pumping) return;
+    // The attempt ended in a promise callback. A long chain of those must not starve the event loop.
+    if (now < this.#turnEndsAt) this.#pump();
+    else this.#pumpSoon();
+  }
+
+  #turn(): void {
+    this.#now = performance.now();
+    this.#turnEndsAt = this.#now + turnMs;
+    if (!this.#pumpComes) this.#pump();
+  }
+
+  #pump(): void {
+    if (this.#pumping || this.#running || this.#closed) return;
+    this.#pumping = true;
+    while (this.#running === undefined) {
+      if (this.#now >= this.#betweenAt && this.#lastSeq > 0) this.#pause();
+      if (this.#closed) break;
+      const attempt = this.#queue[this.#head];
+      if (!attempt) break;
+      if (this.#now >= this.#turnEndsAt) {
+        this.#pumpSoon();
+        break;
+      }
+      this.#head++;
+      this.#start(attempt);
+    }
+    this.#pumping = false;
+    if (this.#head > 1_024 || this.#head === this.#queue.length) {
+      this.#queue = this.#queue.slice(this.#head);
+      this.#head = 0;
+    }
+    this.#rest();
+  }
+
+  #pause(): void {
+    // Flush first so that the check does not delay any outcome.
+    this.outbox.flush();
+    this.#between();
+    this.#now = performance.now();
+    this.#betweenAt = this.#now + betweenMs;
+  }
+
+  #start(attempt: Attempt): void {
+    this.#running = attempt;
+    attempt.startedAt = this.#now;
+    // Reset the phase, in case the previous attempt ended during setup.
+    this.enter(phase.run);
+    Atomics.store(this.#cells, cell.seq, attempt.seq);
+    if (Atomics.load(this.#cells, cell.awake) === 0) {
+      Atomics.store(this.#cells, cell.awake, 1);
+      this.#wake();
+    }
+    this.#performer?.perform(attempt);
+  }
+
+  /** Flushes rows so that they do not wait for a slow attempt or for more work. */
+  #rest(): void {
+    if (this.#running) this.#flushSoon();
+    else if (this.#queue.length === 0) {
+      Atomics.store(this.#cells, cell.seq, 0);
+      this.outbox.flush();
+    }
+  }
+
+  #pumpSoon(): void {
+    if (this.#pumpComes) return;
+    this.#pumpComes = true;
+    setImmediate(() => {
+      this.#pumpComes = false;
+      this.#turn();
+    });
+  }
+
+  #flushSoon(): void {
+    if (this.#flushComes || !this.outbox.waiting) return;
+    this.#flushComes = true;
+    setImmediate(() => {
+      this.#flushComes = false;
+      this.outbox.flush();
+    });
+  }
+}

@@ -1,0 +1,101 @@
+// The timeouts of a slot's running attempt. The worker keeps them, so a busy loop in the slot cannot delay
+// them (T2). Loading the module and setup() do not count as run time and have separate limits.
+
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { Entry, Verdict } from "./attempt-queue.ts";
+import { phase } from "../shared/rows.ts";
+
+const loadMs = 120_000;
+const setupMs = 600_000;
+
+export interface TimersOptions {
+  readonly clock: Clock;
+  /** Called when the attempt times out. */
+  readonly onExpired: (entry: Entry, verdict: Verdict) => void;
+}
+
+export class AttemptTimers {
+  readonly #options: TimersOptions;
+  #entry: Entry | undefined;
+  #phase: number = phase.run;
+  #since = 0;
+  #movedAt = 0;
+  #cancel: CancelTimer | undefined;
+
+  constructor(options: TimersOptions) {
+    this.#options = options;
+  }
+
+  /** Records that the attempt has been in phase `at` for `forMs`. */
+  running(entry: Entry, at: number, forMs: number): void {
+    const now = this.#options.clock.now();
+    if (this.#entry !== entry) this.#movedAt = now - forMs;
+    this.#entry = entry;
+    this.#phase = at;
+    this.#since = now - forMs;
+    this.#arm();
+  }
+
+  /** Something was printed, or progress was reported. */
+  moved(): void {
+    this.#movedAt = this.#options.clock.now();
+  }
+
+  ended(entry: Entry): void {
+    if (this.#entry === entry) this.stop();
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    this.#entry = undefined;
+  }
+
+  #arm(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    const entry = this.#entry;
+    // An attempt with a verdict is already being ended.
+    if (!entry || entry.verdict) return;
+    const clock = this.#options.clock;
+    const due = this.#due(entry.job);
+    if (due === undefined) return;
+    this.#cancel = clock.after(Math.max(1, due.at - clock.now()), () => {
+      // New output may have extended the silence deadline.
+      const now = this.#due(entry.job);
+      if (now && now.at > clock.now()) this.#arm();
+      else if (now && !entry.done && !entry.verdict) this.#options.onExpired(entry, now.verdict);
+    });
+  }
+
+  /** The earliest deadline. */
+  #due(job: JobDescriptor): { at: number; verdict: Verdict } | undefined {
+    const { runMs, silenceMs } = job.timeouts;
+    const due = (at: number, reason: { code: number }, text: string) => ({
+      at,
+      verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: true },
+    });
+    if (this.#phase === phase.load) {
+      const text = `the module did not finish loading within ${loadMs / 1_000} s`;
+      return due(this.#since + loadMs, endReasons.load, text);
+    }
+    if (this.#phase === phase.setup) {
+      const text = `setup() took longer than ${setupMs / 1_000} s`;
+      return due(this.#since + setupMs, endReasons.runTimeout, text);
+    }
+    const run = due(
+      this.#since + runMs,
+      endReasons.runTimeout,
+      `it ran longer than its run timeout of ${runMs} ms`,
+    );
+    const silence = due(
+      Math.max(this.#movedAt, this.#since) + silenceMs,
+      endReasons.silenceTimeout,
+      `it printed nothing and reported no progress for ${silenceMs} ms`,
+    );
+    if (runMs === 0) return silenceMs === 0 ? undefined : silence;
+    return silenceMs === 0 || run.at <= silence.at ? run : silence;
+  }
+}

@@ -1,0 +1,83 @@
+// Enforces the memory limits of slots. V8 limits its own heap with --max-old-space-size, but buffers, native
+// code, and child processes must be measured from outside. This works only on Linux. Elsewhere, only the heap
+// is limited.
+
+import { readFileSync } from "node:fs";
+import type { Clock } from "../../../lib/clock.ts";
+import { pageBytes, statFields } from "../../../lib/proc.ts";
+import { listPids, sliceSize } from "../shared/process-tree.ts";
+
+const lookMs = 500;
+const page = pageBytes();
+const mib = 1_048_576;
+
+export interface Watched {
+  readonly limitMiB: number;
+  /** Process groups whose memory counts. */
+  groups(): readonly number[];
+  onExceeded(usedMiB: number): void;
+}
+
+export class MemoryWatch {
+  readonly #clock: Clock;
+  readonly #watched = new Set<Watched>();
+  #looking = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(watched: Watched): void {
+    if (process.platform !== "linux") return;
+    this.#watched.add(watched);
+    this.#lookLater();
+  }
+
+  remove(watched: Watched): void {
+    this.#watched.delete(watched);
+  }
+
+  #lookLater(): void {
+    if (this.#looking || this.#watched.size === 0) return;
+    this.#looking = true;
+    this.#clock.after(lookMs, () => {
+      void this.#look().then(() => {
+        this.#looking = false;
+        this.#lookLater();
+      });
+    });
+  }
+
+  async #look(): Promise<void> {
+    const usage = await groupUsage();
+    for (const watched of this.#watched) {
+      let bytes = 0;
+      for (const group of watched.groups()) bytes += usage.get(group) ?? 0;
+      if (bytes > watched.limitMiB * mib) watched.onExceeded(Math.ceil(bytes / mib));
+    }
+  }
+}
+
+/** Bytes of memory by process group. Pages shared within a group are counted once, roughly. */
+export async function groupUsage(): Promise<Map<number, number>> {
+  const own = new Map<number, number>();
+  const shared = new Map<number, number>();
+  const pids = listPids();
+  for (const [i, pid] of pids.entries()) {
+    if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
+    try {
+      const group = Number(statFields(pid)?.[2]);
+      // This process entered the container from outside and is not in a slot's group.
+      if (group === 0) continue;
+      const [, resident = 0, sharedPages = 0] = readFileSync(`/proc/${pid}/statm`, "latin1")
+        .split(" ")
+        .map(Number);
+      own.set(group, (own.get(group) ?? 0) + (resident - sharedPages) * page);
+      shared.set(group, Math.max(shared.get(group) ?? 0, sharedPages * page));
+    } catch {
+      // The process has exited.
+    }
+  }
+  for (const [group, bytes] of shared) own.set(group, (own.get(group) ?? 0) + bytes);
+  return own;
+}

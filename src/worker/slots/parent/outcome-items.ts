@@ -1,0 +1,179 @@
+// Turns a slot's messages into outcomes. Applies verdicts and stores results too large to send inline.
+
+import { delay } from "../../../lib/abort.ts";
+import { backoffMs } from "../../../lib/backoff.ts";
+import type { Log } from "../../../lib/log.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import {
+  endReason,
+  endReasons,
+  type CommandResult,
+  type StoredPayload,
+  type TaskError,
+} from "../../../protocol/model.ts";
+import { encodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { Entry } from "./attempt-queue.ts";
+import type { Row } from "../shared/rows.ts";
+import { removeFiles } from "./slot-folder.ts";
+import type { ForgetResults, StoreResult, StoreSource, StoreWishes } from "./slot-support.ts";
+import { errorBytes, toTaskError } from "../shared/task-errors.ts";
+import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
+
+const storeTriesMax = 5;
+const notStoredName = "result_not_stored";
+
+export function outcomeItem(
+  { given, logBytes }: Entry,
+  code: number,
+  micros: number,
+  value: Uint8Array,
+): OutcomeItem {
+  return { task: given.task, attempt: given.attempt, code, micros, logBytes, value };
+}
+
+export function errorItem(entry: Entry, code: number, error: TaskError, micros = 0): OutcomeItem {
+  return outcomeItem(entry, code, micros, errorBytes(error));
+}
+
+/** A verdict overrides the process's outcome, except that a success beats a late cancel. */
+export function rowItem(entry: Entry, row: Row): OutcomeItem {
+  const { verdict } = entry;
+  if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
+    return outcomeItem(entry, row.code, row.micros, row.value);
+  }
+  return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
+}
+
+/** The verdict as an error. A command's exit status and last output are preserved. */
+function verdictError({ verdict }: Entry, row: Row): TaskError {
+  const said = row.code === 0 ? {} : readError(row.value);
+  return {
+    name: endReason(verdict?.code ?? 0).name,
+    message: verdict?.reason ?? "",
+    ...(said.tail === undefined ? {} : { tail: said.tail }),
+    ...(said.signal === undefined ? {} : { signal: said.signal }),
+    ...(said.exitCode === undefined ? {} : { exitCode: said.exitCode }),
+  };
+}
+
+function readError(value: Uint8Array): Partial<TaskError> {
+  return JSON.parse(Buffer.from(value).toString("utf8")) as Partial<TaskError>;
+}
+
+export interface StoreContext {
+  readonly storeResult: StoreResult;
+  readonly forgetResults: ForgetResults;
+  readonly log: Log;
+  readonly wishes: StoreWishes;
+  /** The end reason's code if the attempt was cancelled, otherwise undefined. */
+  readonly cancelled: () => number | undefined;
+  /** Whether the worker is being stopped. An attempt whose result is not stored then reruns elsewhere. */
+  readonly isForced: () => boolean;
+}
+
+/** Stores a large result. Never rejects: a storage failure becomes a failed outcome. */
+export async function storedItem(
+  entry: Entry,
+  said: SlotValue,
+  context: StoreContext,
+): Promise<OutcomeItem> {
+  const { value, micros } = said;
+  try {
+    const stored = await store(value, "json", context);
+    return outcomeItem(entry, storedBit, micros, encodeStored(stored));
+  } catch (error) {
+    return notStored(entry, error, micros, context);
+  } finally {
+    await removeResult(said, context.log);
+  }
+}
+
+/** Stores what a command left in $SKEIN_OUT. Never rejects. */
+export async function outputsItem(
+  entry: Entry,
+  said: SlotOutputs,
+  context: StoreContext,
+): Promise<OutcomeItem> {
+  const { files, stdout, micros } = said;
+  const payloads: string[] = [];
+  try {
+    const outputs: Record<string, StoredPayload> = Object.create(null) as typeof outputs;
+    for (const { name, file } of files) {
+      const output = await store({ file }, "bytes", context);
+      outputs[name] = output;
+      payloads.push(output.hash);
+    }
+    const result: CommandResult = { exitCode: 0, stdout, outputs };
+    const bytes = Buffer.from(JSON.stringify(result));
+    if (bytes.length <= limits.inlineBytesMax) {
+      return { ...outcomeItem(entry, 0, micros, bytes), payloads };
+    }
+    const stored = await store({ bytes }, "json", context);
+    return { ...outcomeItem(entry, storedBit, micros, encodeStored(stored)), payloads };
+  } catch (error) {
+    context.forgetResults(payloads);
+    return notStored(entry, error, micros, context);
+  } finally {
+    await removeResult(said, context.log);
+  }
+}
+
+/** Removes the files that came with a result, once it is stored or not wanted. Never rejects. */
+export async function removeResult(said: SlotValue | SlotOutputs, log: Log): Promise<void> {
+  if (said.kind === "outputs") await removeFiles(said.folder, log);
+  else if ("file" in said.value) await removeFiles(said.value.file, log);
+}
+
+async function store(
+  source: StoreSource,
+  encoding: "json" | "bytes",
+  { storeResult, log, isForced, wishes }: StoreContext,
+): Promise<StoredPayload> {
+  for (let tries = 0; ; tries++) {
+    try {
+      const { hash, size } = await storeResult(source, encoding, wishes);
+      return { hash, size, encoding };
+    } catch (error) {
+      // Retry, so that a briefly full disk does not cost hours of work.
+      const isFinal = isTooLarge(error) || isRefused(error) || isForced();
+      if (tries + 1 >= storeTriesMax || isFinal || wishes.signal?.aborted) throw error;
+      log.warn("a result could not be stored; trying again", { error });
+      await delay(backoffMs(tries, { firstMs: 500, maxMs: 10_000 }), wishes.signal);
+    }
+  }
+}
+
+function isTooLarge(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "too_large";
+}
+
+/** Whether the leader kept failing to store the result until the time limit. */
+function isRefused(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "journal_full";
+}
+
+function notStored(
+  entry: Entry,
+  error: unknown,
+  micros: number,
+  { isForced, cancelled }: StoreContext,
+): OutcomeItem {
+  const code = cancelled();
+  if (code !== undefined) {
+    const { name, text } = endReason(code);
+    return errorItem(entry, code, { name, message: text }, micros);
+  }
+  const why = toTaskError(error);
+  if (isTooLarge(error)) return errorItem(entry, endReasons.tooLarge.code, why, micros);
+  if (isForced()) {
+    const message = "the worker was stopped before the result was stored";
+    return errorItem(entry, endReasons.drained.code, { name: "drained", message }, micros);
+  }
+  if (isRefused(error)) {
+    const message = `its result could not be stored: ${why.message}`;
+    return errorItem(entry, endReasons.error.code, { name: notStoredName, message }, micros);
+  }
+  const message = `the result could not be stored: ${why.message}. Look at the worker's disk and log`;
+  return errorItem(entry, endReasons.error.code, { ...why, message }, micros);
+}

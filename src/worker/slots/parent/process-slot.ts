@@ -1,0 +1,493 @@
+// The life of a slot, seen from the worker.
+//
+// - An attempt is held, sent to the process, or ended. It leaves exactly once, through `onOutcomes` or
+//   `onDropped`.
+// - When the process dies, the oldest unfinished sent attempt is the one that was running. Attempts run in
+//   order, and outcomes arrive within milliseconds (rows.ts).
+// - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
+
+import { randomBytes } from "node:crypto";
+import type { CancelTimer } from "../../../lib/clock.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
+import { endReason, endReasons } from "../../../protocol/model.ts";
+import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
+import { AttemptQueue, bystander, type Entry, interrupted, type Verdict } from "./attempt-queue.ts";
+import { AttemptTimers } from "./attempt-timers.ts";
+import { Tail } from "../shared/command-output.ts";
+import { exitCause, exitText } from "./exit-cause.ts";
+import type { Watched } from "./memory-watch.ts";
+import { errorItem, outcomeItem, removeResult, rowItem } from "./outcome-items.ts";
+import { killGroup, killStraysGently } from "../shared/process-tree.ts";
+import { readRows } from "../shared/rows.ts";
+import { SlotChild, type ChildExit } from "./slot-child.ts";
+import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
+import type { SlotSupport } from "./slot-support.ts";
+import { StartedNotices } from "./started-notices.ts";
+import { Storing } from "./result-uploads.ts";
+import { errorBytes } from "../shared/task-errors.ts";
+import type { FromSlot, SlotCode } from "../shared/wire.ts";
+
+const stopMs = 5_000;
+/** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
+const commandGraceMs = 2_000;
+/** The limit on results waiting for upload. More could fill the disk while no master takes them. */
+const storesMax = 4;
+const stderrBytes = 16 * 1_024;
+const stopReason = "it was stopped";
+/** Node itself needs about 60 MiB, so no function would start with much less. */
+const functionMiBLeast = 100;
+
+type Dropped = { task: number; attempt: number };
+
+export class ProcessSlot implements Slot {
+  readonly id: number;
+  readonly #support: SlotSupport;
+  readonly #handlers: SlotHandlers;
+  readonly #folder: string;
+  readonly #cookie = randomBytes(8).toString("hex");
+  readonly #child: SlotChild;
+  readonly #queue = new AttemptQueue();
+  readonly #timers: AttemptTimers;
+  readonly #started: StartedNotices;
+  readonly #stderr = new Tail(stderrBytes);
+  readonly #stores: Storing;
+  readonly #heapMiB: number | undefined;
+  #watched: Watched | undefined;
+  /** The attempt that exceeded the memory limit. */
+  #killedFor: Entry | undefined;
+  #job: JobDescriptor;
+  #code: SlotCode | undefined;
+  #ready = false;
+  #loading = false;
+  /** The reason for a deliberate exit. If it is set, no attempt is blamed. */
+  #leaving: string | undefined;
+  #stopping = false;
+  #forced = false;
+  #gone = false;
+  #commandGroup = 0;
+  #cancelKill: CancelTimer | undefined;
+  /** The attempt whose grace period the kill timer measures. */
+  #condemned: Entry | undefined;
+  #items: OutcomeItem[] = [];
+
+  constructor(job: JobDescriptor, id: number, handlers: SlotHandlers, support: SlotSupport) {
+    this.id = id;
+    this.#job = job;
+    this.#handlers = handlers;
+    this.#support = support;
+    this.#timers = new AttemptTimers({
+      clock: support.clock,
+      onExpired: (entry, verdict) => this.#condemn(entry, verdict),
+    });
+    this.#started = new StartedNotices(support.clock, ({ given }) =>
+      handlers.onStarted(given.task, given.attempt),
+    );
+    this.#stores = new Storing(support, {
+      isForced: () => this.#forced,
+      onDone: (item) => {
+        handlers.onOutcomes([item]);
+        this.#feed();
+      },
+    });
+    const memory = job.needs.amounts.memory;
+    const least = job.code.kind === "function" ? functionMiBLeast : 1;
+    const memoryMiB =
+      memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
+    this.#heapMiB = job.code.kind === "function" ? memoryMiB : undefined;
+    this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
+    this.#child = new SlotChild(
+      {
+        folder: this.#folder,
+        cookie: this.#cookie,
+        heapMiB: this.#heapMiB,
+        pipes: support.pipes,
+      },
+      {
+        onMessages: (messages) => this.#onMessages(messages),
+        onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
+        onExit: (exit) => void this.#onExit(exit),
+      },
+    );
+    if (this.pid === undefined) return;
+    this.#record(this.pid);
+    if (memoryMiB !== undefined) this.#watch(memoryMiB);
+    void this.#prepare(job);
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
+  /** A slot that the next worker could not find must not run. */
+  #record(pid: number): void {
+    try {
+      recordGroup(this.#folder, pid, this.#cookie);
+    } catch (error) {
+      this.#leaving = "it could not be recorded";
+      this.#kill();
+      throw error;
+    }
+  }
+
+  // ── called by the agent ─────────────────────────────────────────────────────────────────
+
+  give(attempts: readonly SlotAttempt[]): void {
+    if (this.#gone || this.#stopping) {
+      this.#drop(attempts);
+      return;
+    }
+    this.#queue.give(attempts);
+    this.#feed();
+  }
+
+  /** Switches an idle slot to another job with the same code and needs. */
+  serve(job: JobDescriptor): void {
+    if (job === this.#job) return;
+    if (job.task !== this.#job.task) this.#queue.forgetPace();
+    this.#job = job;
+    // A job with a stdin file does not share slots, so its prepared code is still valid.
+    if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
+    if (this.#code) this.#sendJob(this.#code);
+  }
+
+  drop(count: number): void {
+    if (this.#gone) return;
+    const held = this.#queue.takeHeld(count);
+    const more = count - held.length;
+    const ask = more > 0 && this.#queue.openCount > 1;
+    if (ask) this.#child.send({ kind: "drop", count: more });
+    // Respond even if there is nothing to drop.
+    if (held.length > 0 || !ask) queueMicrotask(() => this.#handlers.onDropped(held));
+  }
+
+  cancel(task: number, attempt: number, code: number, graceMs: number): void {
+    const { text } = endReason(code);
+    const held = this.#queue.takeOne(task, attempt);
+    if (held) {
+      const error = { name: endReason(code).name, message: `${text}; it had not started` };
+      const value = errorBytes(error);
+      queueMicrotask(() =>
+        this.#handlers.onOutcomes([{ task, attempt, code, micros: 0, logBytes: 0, value }]),
+      );
+      return;
+    }
+    const entry = this.#queue.findSent(task, attempt);
+    if (entry) this.#condemn(entry, { code, reason: text, graceMs, overSuccess: false });
+    else this.#stores.cancel(task, attempt, code);
+  }
+
+  stop(force: boolean): void {
+    this.#stopping = true;
+    this.#forced ||= force;
+    // Uploads may be pending, but the process is gone and its pid may have been reused.
+    if (this.#gone) return;
+    if (force) {
+      this.#leaving ??= "it was stopped by force";
+      this.#kill();
+    } else this.#leaveIfIdle();
+  }
+
+  /** Whether the slot has this attempt, started or not. */
+  has(job: string, task: number, attempt: number): boolean {
+    return this.#job.id === job && this.#queue.has(task, attempt);
+  }
+
+  // ── giving to the process ───────────────────────────────────────────────────────────────
+
+  async #prepare(job: JobDescriptor): Promise<void> {
+    try {
+      const code = await this.#support.codeOf(job, this.#folder);
+      // The slot may have switched to another job with the same bundle, or with a different command.
+      const now = this.#job;
+      this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
+    } catch (error) {
+      this.#leaving ??= `its code could not be had: ${(error as Error).message}`;
+      this.#kill();
+      return;
+    }
+    this.#sendJob(this.#code);
+    this.#feed();
+  }
+
+  #sendJob(code: SlotCode): void {
+    const { id, task, labels, finalErrors, traceparent } = this.#job;
+    const worker = this.#support.workerId;
+    const trace = traceparent === undefined ? {} : { traceparent };
+    const job = { job: id, name: task, code, labels, finalErrors, worker, ...trace };
+    this.#child.send({ kind: "job", ...job });
+  }
+
+  #feed(): void {
+    if (this.#gone || this.#leaving !== undefined) return;
+    if (this.#queue.endedCount >= this.#support.recycleAfter) this.#recycle();
+    if (!this.#stopping) this.#sendNext();
+    this.#leaveIfIdle();
+  }
+
+  #sendNext(): void {
+    if (!this.#ready || !this.#code || this.#stores.size >= storesMax) return;
+    const message = this.#queue.next(this.#job);
+    if (message) this.#child.send(message);
+  }
+
+  /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
+  #recycle(): void {
+    this.#stopping = true;
+    this.#drop(this.#queue.takeHeld(this.#queue.heldCount));
+  }
+
+  #leaveIfIdle(): void {
+    if (!this.#stopping || this.#leaving !== undefined) return;
+    if (this.#queue.openCount > 0) return;
+    if (this.#queue.heldCount > 0) return this.#sendNext();
+    this.#leaving = stopReason;
+    this.#child.send({ kind: "stop" });
+    this.#killAfter(stopMs);
+  }
+
+  // ── what the process says ───────────────────────────────────────────────────────────────
+
+  #onMessages(messages: readonly FromSlot[]): void {
+    for (const message of messages) this.#onMessage(message);
+    this.#flushItems();
+    this.#feed();
+  }
+
+  #onMessage(message: FromSlot): void {
+    switch (message.kind) {
+      case "ready":
+        this.#ready = true;
+        return this.#handlers.onReady();
+      case "loading":
+        this.#loading = message.on;
+        return;
+      case "running":
+        return this.#onRunning(message.seq, message.phase, message.forMs);
+      case "rows":
+        for (const row of readRows(message.bytes)) {
+          const entry = this.#end(row.seq, row.micros);
+          if (entry) this.#items.push(rowItem(entry, row));
+        }
+        return;
+      case "value":
+      case "outputs":
+        return this.#onStored(message);
+      case "log":
+        return this.#print(this.#queue.find(message.seq), message.stream, message.bytes);
+      case "progress":
+        return this.#onProgress(message.seq, message.percent, message.message);
+      case "dropped":
+        return this.#onDropped(message.seqs);
+      case "group":
+        this.#commandGroup = message.pid;
+        return;
+      case "interrupted": {
+        const entry = this.#queue.find(message.seq);
+        if (entry) entry.interrupted = true;
+        return;
+      }
+      case "leaving":
+        this.#leaving ??= message.reason;
+        return;
+      default:
+        message satisfies never;
+    }
+  }
+
+  #onRunning(seq: number, phase: number, forMs: number): void {
+    const entry = this.#queue.find(seq);
+    if (!entry || entry.done) return;
+    this.#timers.running(entry, phase, forMs);
+    this.#started.running(entry);
+  }
+
+  #onProgress(seq: number, percent: number, text?: string): void {
+    const entry = this.#queue.find(seq);
+    if (!entry || entry.done) return;
+    this.#timers.moved();
+    this.#handlers.onProgress(entry.given.task, entry.given.attempt, percent, text);
+  }
+
+  #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {
+    const entry = this.#end(message.seq, message.micros);
+    if (!entry) return;
+    const { verdict } = entry;
+    if (verdict?.overSuccess) {
+      const error = { name: endReason(verdict.code).name, message: verdict.reason };
+      this.#items.push(errorItem(entry, verdict.code, error, message.micros));
+      void removeResult(message, this.#support.log);
+      return;
+    }
+    this.#stores.begin(entry, message);
+  }
+
+  #onDropped(seqs: readonly number[]): void {
+    const dropped: Dropped[] = [];
+    for (const seq of seqs) {
+      const entry = this.#queue.find(seq);
+      if (entry && this.#queue.end(entry)) dropped.push(entry.given);
+    }
+    this.#armKill();
+    this.#flushItems();
+    this.#handlers.onDropped(dropped);
+  }
+
+  #end(seq: number, micros?: number): Entry | undefined {
+    const entry = this.#queue.find(seq);
+    if (!entry || !this.#queue.end(entry, micros)) return undefined;
+    this.#timers.ended(entry);
+    this.#started.ended(entry);
+    this.#support.logs.ended(entry.job.id, entry.given.task, entry.given.attempt);
+    this.#armKill();
+    this.#excuse(entry);
+    return entry;
+  }
+
+  #excuse(entry: Entry): void {
+    if (entry.interrupted && this.#support.isLeaving()) entry.verdict ??= interrupted;
+  }
+
+  #flushItems(): void {
+    if (this.#items.length === 0) return;
+    const items = this.#items;
+    this.#items = [];
+    this.#handlers.onOutcomes(items);
+  }
+
+  // ── output ──────────────────────────────────────────────────────────────────────────────
+
+  /** Output that bypassed the capture is attributed to the running attempt, or to the last one. */
+  #onRaw(stream: "stdout" | "stderr", bytes: Uint8Array): void {
+    if (stream === "stderr") this.#stderr.push(bytes);
+    const entry = this.#queue.head ?? this.#queue.last;
+    if (entry) return this.#print(entry, stream, bytes);
+    const text = Buffer.from(bytes).toString("utf8").trimEnd();
+    this.#support.log.debug("a slot printed before it had work", { slot: this.id, text });
+  }
+
+  #print(entry: Entry | undefined, stream: "stdout" | "stderr", bytes: Uint8Array): void {
+    if (!entry) return;
+    this.#timers.moved();
+    if (bytes.length === 0) return;
+    const { job, given } = entry;
+    const logs = this.#support.logs;
+    entry.logBytes += logs.append(job.id, given.task, given.attempt, { stream, bytes });
+    if (entry.done) logs.ended(job.id, given.task, given.attempt);
+    if (!logs.behind) return;
+    this.#child.pause();
+    logs.onceCaughtUp(() => this.#child.resume());
+  }
+
+  // ── ending attempts ─────────────────────────────────────────────────────────────────────
+
+  /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
+  #condemn(entry: Entry, verdict: Verdict): void {
+    if (entry.done) return;
+    const { code, reason, graceMs } = verdict;
+    if (!entry.verdict) {
+      entry.verdict = verdict;
+      this.#child.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
+    } else if (graceMs < entry.verdict.graceMs) {
+      // The first verdict stands, but a leaving worker may shorten the grace period.
+      entry.verdict = { ...entry.verdict, graceMs };
+      if (entry === this.#condemned) this.#condemned = undefined;
+    }
+    this.#armKill();
+  }
+
+  /** Only the oldest attempt can be running. The slot aborts the others without a kill. */
+  #armKill(): void {
+    const { head } = this.#queue;
+    const condemned = head?.verdict && head;
+    if (condemned === this.#condemned) return;
+    this.#condemned = condemned;
+    this.#cancelKill?.();
+    if (!condemned?.verdict) return;
+    const more = this.#job.code.kind === "command" ? commandGraceMs : 0;
+    this.#killAfter(condemned.verdict.graceMs + more);
+  }
+
+  #killAfter(ms: number): void {
+    this.#cancelKill?.();
+    this.#cancelKill = this.#support.clock.after(Math.max(1, ms), () => this.#kill());
+  }
+
+  #kill(): void {
+    // The slot dies first. Otherwise it could report the killed command as a failure of the task.
+    this.#child.kill();
+    killGroup(this.#commandGroup);
+  }
+
+  #watch(limitMiB: number): void {
+    const command = this.#job.code.kind === "command";
+    this.#watched = {
+      limitMiB,
+      // The slot's own 50 MiB do not count against a command.
+      groups: () => [command ? this.#commandGroup : (this.pid ?? 0)],
+      onExceeded: (usedMiB) => {
+        const entry = this.#queue.head;
+        const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
+        const code = endReasons.outOfMemory.code;
+        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
+        else this.#leaving ??= `while idle ${reason}`;
+        this.#killedFor = entry;
+        if (command) killGroup(this.#commandGroup);
+        else this.#kill();
+      },
+    };
+    this.#support.memory.add(this.#watched);
+  }
+
+  // ── the end ─────────────────────────────────────────────────────────────────────────────
+
+  async #onExit(exit: ChildExit): Promise<void> {
+    this.#gone = true;
+    this.#timers.stop();
+    this.#started.stop();
+    this.#cancelKill?.();
+    if (this.#watched) this.#support.memory.remove(this.#watched);
+    killGroup(this.#commandGroup);
+    const open = this.#queue.takeOpen();
+    const ran = open[0] && this.#blame(open[0], exit);
+    if (ran) this.#items.push(ran);
+    const dropped: Dropped[] = (ran ? open.slice(1) : open).map(({ given }) => given);
+    for (const given of this.#queue.takeHeld(this.#queue.heldCount)) dropped.push(given);
+    this.#flushItems();
+    if (dropped.length > 0) this.#handlers.onDropped(dropped);
+    for (const { job, given } of open) {
+      this.#support.logs.ended(job.id, given.task, given.attempt);
+    }
+    await Promise.all([killStraysGently(this.#cookie), this.#stores.settled()]);
+    await removeFiles(this.#folder, this.#support.log);
+    const stderr = this.#stderr.toString().trim().slice(-500);
+    const why = this.#leaving ?? `its process ${exitText(exit)}`;
+    this.#handlers.onExit(this.#ready || stderr === "" ? why : `${why}: ${stderr}`);
+  }
+
+  /** The outcome of the attempt that ran when the process ended; undefined when none did. */
+  #blame(entry: Entry, exit: ChildExit): OutcomeItem | undefined {
+    this.#excuse(entry);
+    // The attempt that used too much memory may have finished, so that the kill hit the next one.
+    const verdict = entry.verdict ?? (this.#killedFor && bystander);
+    if (verdict) {
+      const error = { name: endReason(verdict.code).name, message: verdict.reason };
+      return errorItem(entry, verdict.code, error);
+    }
+    if (this.#forced) {
+      const error = { name: endReasons.drained.name, message: "its slot was stopped by force" };
+      return outcomeItem(entry, endReasons.drained.code, 0, errorBytes(error));
+    }
+    if (this.#leaving !== undefined) return undefined;
+    const view = { exit, loading: this.#loading, heapMiB: this.#heapMiB };
+    const { reason, message } = exitCause({ ...view, stderr: this.#stderr.toString() });
+    const tail = this.#stderr.toString().slice(-2_000);
+    const error = { name: reason.name, message, ...(tail === "" ? {} : { tail }) };
+    return errorItem(entry, reason.code, error);
+  }
+
+  #drop(attempts: readonly Dropped[]): void {
+    if (attempts.length === 0) return;
+    queueMicrotask(() => this.#handlers.onDropped(attempts));
+  }
+}

@@ -1,0 +1,95 @@
+// Tracks a slot's result uploads. Cancelling an attempt aborts its upload. Otherwise the attempt would hold
+// the worker's resources for as long as no master can store the result.
+
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { Entry } from "./attempt-queue.ts";
+import { outputsItem, storedItem } from "./outcome-items.ts";
+import type { SlotSupport } from "./slot-support.ts";
+import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
+
+export interface StoringHandlers {
+  /** The slot is stopped by force. */
+  readonly isForced: () => boolean;
+  readonly onDone: (item: OutcomeItem) => void;
+}
+
+interface Stored {
+  readonly entry: Entry;
+  readonly ending: AbortController;
+  done: Promise<void>;
+  /** The leader responded that it cannot store the result. */
+  waits: boolean;
+  code: number | undefined;
+}
+
+/** The minimum retry period, even if the run timeout has almost expired. */
+const patienceLeastMs = 10_000;
+
+export class Storing {
+  readonly #support: SlotSupport;
+  readonly #handlers: StoringHandlers;
+  readonly #all = new Set<Stored>();
+
+  constructor(support: SlotSupport, handlers: StoringHandlers) {
+    this.#support = support;
+    this.#handlers = handlers;
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  begin(entry: Entry, said: SlotValue | SlotOutputs): void {
+    const { onUnstored } = this.#support;
+    const { task, attempt } = entry.given;
+    const at = { job: entry.job.number, task, attempt };
+    const ending = new AbortController();
+    const done = Promise.resolve();
+    const stored: Stored = { entry, ending, done, waits: false, code: undefined };
+    this.#all.add(stored);
+    const context = {
+      ...this.#support,
+      isForced: this.#handlers.isForced,
+      cancelled: () => stored.code,
+      wishes: {
+        signal: ending.signal,
+        patienceMs: patienceOf(entry, said.micros),
+        onWaits: (why: string) => {
+          stored.waits = true;
+          onUnstored(at, why);
+        },
+      },
+    };
+    const item =
+      said.kind === "value" ? storedItem(entry, said, context) : outputsItem(entry, said, context);
+    stored.done = item.then((ended) => {
+      this.#all.delete(stored);
+      if (stored.waits) onUnstored(at, undefined);
+      this.#handlers.onDone(ended);
+    });
+  }
+
+  /** Aborts one upload. A drain aborts only uploads that the leader has failed to store. */
+  cancel(task: number, attempt: number, code: number): void {
+    for (const stored of this.#all) {
+      const { given } = stored.entry;
+      if (given.task !== task || given.attempt !== attempt) continue;
+      if (code === endReasons.drained.code && !stored.waits) continue;
+      stored.code ??= code;
+      stored.ending.abort(new Error("the result is not wanted any more"));
+    }
+  }
+
+  async settled(): Promise<void> {
+    await Promise.all([...this.#all].map(({ done }) => done));
+  }
+}
+
+/** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
+function patienceOf({ job }: Entry, micros: number): number {
+  const { runMs } = job.timeouts;
+  const left = runMs === 0 ? limits.storePatienceMs : runMs - micros / 1_000;
+  return Math.min(limits.storePatienceMs, Math.max(patienceLeastMs, left));
+}

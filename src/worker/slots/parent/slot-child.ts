@@ -1,0 +1,198 @@
+// Spawns a slot's process in its own process group and reads its pipes: messages (fd 3), the watchdog (fd 4),
+// and raw output (fd 1 and 2).
+
+import type { ChildProcess } from "node:child_process";
+import type { Duplex, Readable } from "node:stream";
+import { runnableFile } from "../../../lib/thread.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { encodeFrame, FrameReader } from "../shared/frames.ts";
+import { passEnvName } from "../shared/kept-environment.ts";
+import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
+import type { Piped, RealPipes } from "../shared/real-pipes.ts";
+import type { FromSlot, ToSlot } from "../shared/wire.ts";
+
+export interface ChildExit {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  /** An explanation that the code and signal cannot give, such as "could not be started: …". */
+  readonly problem: string | undefined;
+}
+
+export interface ChildHandlers {
+  readonly onMessages: (messages: readonly FromSlot[]) => void;
+  readonly onRaw: (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
+  /** Called once, after all messages have been delivered. */
+  readonly onExit: (exit: ChildExit) => void;
+}
+
+export interface ChildOptions {
+  readonly folder: string;
+  readonly cookie: string;
+  /** MiB of heap; undefined means Node's own limit. */
+  readonly heapMiB: number | undefined;
+  readonly pipes: RealPipes;
+}
+
+/** How long to drain the pipes after the exit. A grandchild may be holding them open. */
+const drainMs = 500;
+/**
+ * A slot's largest frame holds one attempt's output. Text that a task writes to the pipe decodes as a greater
+ * length, so it is rejected immediately.
+ */
+const frameBytesMax = 2 * limits.logBytesMax;
+const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipes to the worker";
+
+export class SlotChild {
+  readonly pid: number | undefined;
+  readonly #child: ChildProcess;
+  readonly #handlers: ChildHandlers;
+  readonly #pipe: Duplex | undefined;
+  /** Empty if the process never started. */
+  readonly #streams: readonly Readable[] = [];
+  #outgoing: ToSlot[] = [];
+  #incoming: FromSlot[] = [];
+  /** Messages from the watchdog thread. They are delivered after those from the main thread. */
+  #aside: FromSlot[] = [];
+  #deliverComes = false;
+  /** Set if the process was killed for sending an invalid frame. */
+  #problem: string | undefined;
+  #exit: ChildExit | undefined;
+  #finished = false;
+
+  constructor(options: ChildOptions, handlers: ChildHandlers) {
+    this.#handlers = handlers;
+    const { child, stdout, stderr } = startProcess(options);
+    this.#child = child;
+    this.pid = this.#child.pid;
+    this.#child.on("error", (error) => {
+      if (this.pid !== undefined) return;
+      this.#ended({ code: null, signal: null, problem: `could not be started: ${error.message}` });
+      this.#finish();
+    });
+    this.#child.on("exit", (code, signal) => {
+      // No process in the slot's group may outlive it.
+      this.kill();
+      this.#ended({ code, signal, problem: this.#problem });
+    });
+    if (this.pid === undefined) return;
+    const [pipe, aside] = child.stdio.slice(3) as unknown as [Duplex, Duplex];
+    this.#pipe = pipe;
+    this.#streams = [stdout, stderr, pipe, aside];
+    stdout.on("data", (bytes: Buffer) => handlers.onRaw("stdout", bytes));
+    stderr.on("data", (bytes: Buffer) => handlers.onRaw("stderr", bytes));
+    this.#read(pipe, (message) => this.#incoming.push(message));
+    this.#read(aside, (message) => this.#aside.push(message));
+    pipe.on("close", () => {
+      if (this.#exit) this.#finish();
+    });
+  }
+
+  /** Messages of one turn go in one frame. */
+  send(message: ToSlot): void {
+    if (this.#outgoing.push(message) > 1) return;
+    queueMicrotask(() => {
+      const messages = this.#outgoing;
+      this.#outgoing = [];
+      if (this.#pipe?.writable) this.#pipe.write(encodeFrame(messages));
+    });
+  }
+
+  /** Stops reading messages, which applies backpressure to the slot's output. */
+  pause(): void {
+    this.#pipe?.pause();
+  }
+
+  resume(): void {
+    this.#pipe?.resume();
+  }
+
+  kill(): void {
+    if (this.pid === undefined) return;
+    killGroup(this.pid);
+    if (!this.#exit) tryKill(this.pid, "SIGKILL");
+  }
+
+  #read(pipe: Duplex, push: (message: FromSlot) => void): void {
+    const reader = new FrameReader(frameBytesMax);
+    pipe.on("data", (chunk: Buffer) => {
+      if (this.#problem !== undefined) return;
+      try {
+        for (const message of reader.push(chunk)) push(checked(message));
+      } catch (error) {
+        // A task wrote to the pipe, so the frame boundaries are lost.
+        this.#problem = `${nonsense} (${(error as Error).message})`;
+        this.kill();
+      }
+      this.#deliverSoon();
+    });
+    // The process is dying, and its exit event reports that.
+    pipe.on("error", () => {});
+  }
+
+  /** Delivers after all ready pipes are read, so an attempt's raw output arrives before its outcome. */
+  #deliverSoon(): void {
+    if (this.#deliverComes) return;
+    this.#deliverComes = true;
+    setImmediate(() => {
+      this.#deliverComes = false;
+      this.#deliver();
+    });
+  }
+
+  #deliver(): void {
+    const messages = this.#aside.length > 0 ? this.#incoming.concat(this.#aside) : this.#incoming;
+    this.#incoming = [];
+    this.#aside = [];
+    if (messages.length > 0 && !this.#finished) this.#handlers.onMessages(messages);
+  }
+
+  #ended(exit: ChildExit): void {
+    this.#exit ??= exit;
+    if (this.#pipe?.closed) this.#finish();
+    else {
+      this.#pipe?.resume();
+      setTimeout(() => this.#finish(), drainMs).unref();
+    }
+  }
+
+  #finish(): void {
+    if (this.#finished || !this.#exit) return;
+    // Read any raw output left in the pipes before reporting the exit.
+    setImmediate(() => {
+      if (this.#finished || !this.#exit) return;
+      this.#deliver();
+      this.#finished = true;
+      for (const stream of this.#streams) stream.destroy();
+      this.#handlers.onExit(this.#exit);
+    });
+  }
+}
+
+function checked(message: unknown): FromSlot {
+  if (typeof message !== "object" || message === null) throw new TypeError("it is no message");
+  return message as FromSlot;
+}
+
+function startProcess({ folder, cookie, heapMiB, pipes }: ChildOptions): Piped {
+  const main = runnableFile(new URL("../slot-main.ts", import.meta.url));
+  const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
+  const [heap, memory] =
+    heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
+  const args = ["--enable-source-maps", ...heap, main, thread, ...memory];
+  return pipes.spawn(process.execPath, args, {
+    folder,
+    cwd: folder,
+    env: slotEnvironment(cookie),
+    detached: true,
+    stdin: "ignore",
+    more: ["pipe", "pipe"],
+  });
+}
+
+/** The worker's environment without Skein's variables, so that a task cannot read the token there. */
+function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
+  const entries = Object.entries(process.env).filter(
+    ([name]) => name === passEnvName || (!name.startsWith("SKEIN_") && name !== "NODE_CHANNEL_FD"),
+  );
+  return { ...Object.fromEntries(entries), [cookieName]: cookie };
+}

@@ -1,0 +1,118 @@
+import { spawn } from "node:child_process";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { createLog } from "../../../lib/log.ts";
+import { startTime } from "../../../lib/proc.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { storedBit } from "../../../protocol/outcome-block.ts";
+import type { Entry } from "./attempt-queue.ts";
+import { outputsItem, storedItem, type StoreContext } from "./outcome-items.ts";
+import { killLeftovers, removeFiles } from "./slot-folder.ts";
+
+const isRoot = process.getuid?.() === 0;
+const nobody = 65_534;
+
+let dataDir: string;
+let slot: string;
+let lines: string[];
+const log = createLog({ level: "warn", write: (line) => void lines.push(line) });
+
+beforeEach(() => {
+  // Root may remove anything; a worker that is not root may not.
+  if (isRoot) process.seteuid?.(nobody);
+  dataDir = mkdtempSync(join(tmpdir(), "skein-folder-"));
+  slot = join(dataDir, "slots", "1-0123456789abcdef");
+  mkdirSync(slot, { recursive: true });
+  lines = [];
+});
+afterEach(() => {
+  chmodSync(join(dataDir, "slots"), 0o755);
+  if (isRoot) process.seteuid?.(0);
+  rmSync(dataDir, { recursive: true, force: true });
+});
+
+describe("folders that a task made read-only", () => {
+  /** Creates a read-only tree like Go's module cache. */
+  const leaveCache = (): void => {
+    const module = join(slot, "a1", "pkg", "yaml@v3");
+    mkdirSync(module, { recursive: true });
+    writeFileSync(join(module, "yaml.go"), "package yaml");
+    for (const folder of [module, join(slot, "a1", "pkg")]) chmodSync(folder, 0o555);
+  };
+
+  test("are removed with all else that it left", async () => {
+    leaveCache();
+    await removeFiles(join(slot, "a1"), log);
+    expect(existsSync(join(slot, "a1"))).toBe(false);
+    expect(lines).toEqual([]);
+  });
+
+  test("are removed by the next worker if theirs died", () => {
+    leaveCache();
+    killLeftovers(dataDir, log);
+    expect(readdirSync(join(dataDir, "slots"))).toEqual([]);
+    expect(lines).toEqual([]);
+  });
+});
+
+describe("a process that an earlier worker wrote down", () => {
+  const leave = (more: object) => {
+    const left = spawn("sleep", ["100"], { detached: true, stdio: "ignore" });
+    const group = left.pid ?? 0;
+    const record = { group, start: startTime(group), cookie: "c".repeat(16), ...more };
+    writeFileSync(join(slot, "group.json"), JSON.stringify(record));
+    return left;
+  };
+
+  test("is killed, also if that worker did not write down the boot", () => {
+    leave({});
+    expect(killLeftovers(dataDir, log)).toBe(1);
+  });
+
+  test("is another's after a reboot, though its pid and start time are the same", () => {
+    const left = leave({ boot: "another" });
+    expect(killLeftovers(dataDir, log)).toBe(0);
+    expect(left.kill()).toBe(true);
+  });
+});
+
+describe("files that cannot be removed", () => {
+  const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as Entry;
+  const context: StoreContext = {
+    storeResult: () => Promise.resolve({ hash: "a".repeat(64), size: 3 }),
+    forgetResults: () => {},
+    log,
+    isForced: () => false,
+    cancelled: () => undefined,
+    wishes: {},
+  };
+  const said = { seq: 1, micros: 1 };
+  const keep = (): void => chmodSync(join(dataDir, "slots"), 0o555);
+
+  test("do not keep a worker from starting", () => {
+    keep();
+    expect(killLeftovers(dataDir, log)).toBe(0);
+    expect(lines).toHaveLength(1);
+  });
+
+  test("do not spoil the outputs of a command", async () => {
+    const file = join(slot, "out");
+    keep();
+    const outputs = { ...said, kind: "outputs", stdout: "", folder: slot } as const;
+    const item = await outputsItem(entry, { ...outputs, files: [{ name: "out", file }] }, context);
+    expect(item).toMatchObject({ task: 5, code: endReasons.succeeded.code });
+    expect(lines).toHaveLength(1);
+  });
+
+  test("do not spoil a large result", async () => {
+    const file = join(dataDir, "slots", "result-1");
+    writeFileSync(file, "1");
+    keep();
+    const item = await storedItem(entry, { ...said, kind: "value", value: { file } }, context);
+    expect(item).toMatchObject({ task: 5, code: storedBit });
+    expect(lines).toHaveLength(1);
+  });
+});

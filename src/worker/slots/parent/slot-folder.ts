@@ -1,0 +1,95 @@
+// Each slot has a folder in the worker's data directory. It holds the slot's files and a record that lets the
+// next worker kill the slot's processes if this worker dies (W7).
+//
+//   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …, "boot": …}
+
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Log } from "../../../lib/log.ts";
+import { bootId, startTime } from "../../../lib/proc.ts";
+import { killGroup, killStrays } from "../shared/process-tree.ts";
+import { removeTree, removeTreeSync } from "../shared/remove-tree.ts";
+
+interface GroupRecord {
+  readonly group: number;
+  readonly start: string;
+  readonly cookie: string;
+  /** Pids and start times are unique only within one boot. Older workers did not write this field. */
+  readonly boot?: string | undefined;
+}
+
+const recordName = "group.json";
+const folderPattern = /^\d+-[0-9a-f]{16}$/;
+const notRemoved =
+  "files that a task left could not be removed; the next start of this worker tries again";
+
+export function makeSlotFolder(dataDir: string, id: number, cookie: string): string {
+  const folder = join(dataDir, "slots", `${id}-${cookie}`);
+  mkdirSync(folder, { recursive: true });
+  return folder;
+}
+
+export function recordGroup(folder: string, group: number, cookie: string): void {
+  const record: GroupRecord = { group, start: startTime(group) ?? "", cookie, boot: bootId() };
+  writeFileSync(join(folder, recordName), JSON.stringify(record));
+}
+
+/** Removes a slot's folder or a path in it. Never rejects, because leftovers must not fail a task. */
+export async function removeFiles(path: string, log: Log): Promise<void> {
+  try {
+    await removeTree(path);
+  } catch (error) {
+    log.warn(notRemoved, { path, error });
+  }
+}
+
+/** Kills a dead worker's slots and removes their folders. Returns how many slots still had processes. */
+export function killLeftovers(dataDir: string, log: Log): number {
+  const parent = join(dataDir, "slots");
+  let names: string[];
+  try {
+    names = readdirSync(parent).filter((name) => folderPattern.test(name));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return 0;
+    throw error;
+  }
+  let killed = 0;
+  for (const name of names) {
+    const folder = join(parent, name);
+    if (killRecorded(folder)) {
+      killed++;
+      log.warn("killed processes that the last worker in this directory left", { folder });
+    }
+    try {
+      removeTreeSync(folder);
+    } catch (error) {
+      log.warn(notRemoved, { path: folder, error });
+    }
+  }
+  return killed;
+}
+
+function killRecorded(folder: string): boolean {
+  const record = readRecord(folder);
+  if (!record || (record.boot !== undefined && record.boot !== bootId())) return false;
+  // The pid may have been reused, so compare the start time too.
+  const same = record.start !== "" && startTime(record.group) === record.start;
+  const killed = same && killGroup(record.group);
+  return killStrays(record.cookie) > 0 || killed;
+}
+
+function readRecord(folder: string): GroupRecord | undefined {
+  try {
+    const { group, start, cookie, boot } = JSON.parse(
+      readFileSync(join(folder, recordName), "utf8"),
+    ) as Partial<GroupRecord>;
+    if (typeof group !== "number" || typeof start !== "string") return undefined;
+    return typeof cookie === "string" && cookie.length >= 16
+      ? { group, start, cookie, boot }
+      : undefined;
+  } catch {
+    // The record is missing or partial, so the worker died just after starting the process. The slot's
+    // watchdog has killed it.
+    return undefined;
+  }
+}

@@ -1,0 +1,55 @@
+// The services that all slots of a worker share.
+
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
+import type { AttemptLogs } from "../../logs/attempt-logs.ts";
+import type { MemoryWatch } from "./memory-watch.ts";
+import type { RealPipes } from "../shared/real-pipes.ts";
+import type { SlotCode } from "../shared/wire.ts";
+
+export type StoreSource = { readonly file: string } | { readonly bytes: Uint8Array };
+
+/** Options for storing one result. */
+export interface StoreWishes {
+  readonly signal?: AbortSignal;
+  readonly patienceMs?: number;
+  readonly onWaits?: (why: string) => void;
+}
+
+/** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
+export type StoreResult = (
+  source: StoreSource,
+  encoding: "json" | "bytes",
+  wishes: StoreWishes,
+) => Promise<{ hash: string; size: number }>;
+
+/** Reports why an attempt's result is not stored yet. An undefined `why` means that the wait is over. */
+export type OnUnstored = (
+  attempt: { readonly job: number; readonly task: number; readonly attempt: number },
+  why: string | undefined,
+) => void;
+
+/** Releases payloads whose outcomes will not be reported after all. */
+export type ForgetResults = (hashes: readonly string[]) => void;
+
+export interface SlotSupport {
+  readonly dataDir: string;
+  readonly workerId: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly logs: AttemptLogs;
+  readonly memory: MemoryWatch;
+  readonly pipes: RealPipes;
+  readonly recycleAfter: number;
+  /** Whether the worker is draining. */
+  readonly isLeaving: () => boolean;
+  readonly storeResult: StoreResult;
+  readonly forgetResults: ForgetResults;
+  readonly onUnstored: OnUnstored;
+  /**
+   * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is
+   * unavailable, which is not the task's fault.
+   */
+  codeOf(job: JobDescriptor, folder: string): Promise<SlotCode>;
+}

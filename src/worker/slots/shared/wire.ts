@@ -1,0 +1,160 @@
+// The messages between a worker and a slot on fd 3. A frame is a 4-byte big-endian length and a MessagePack
+// array of messages. Attempts are identified by a per-slot sequence number, so neither side looks up tasks.
+// Inputs and outcomes are sent as blocks of bytes (W11).
+
+import type { CommandCode, Labels } from "../../../protocol/model.ts";
+
+// ── worker to slot ───────────────────────────────────────────────────────────────────────
+
+export type SlotCode =
+  | { readonly kind: "function"; readonly file: string }
+  | (Omit<CommandCode, "pieces"> & {
+      /** A file that every attempt reads from the start as its stdin. It overrides `stdin`. */
+      readonly stdinFile?: string | undefined;
+    });
+
+/** The job of the attempts that follow. Sent first, and again when a warm slot switches jobs. */
+export interface SlotJob {
+  readonly kind: "job";
+  readonly job: string;
+  readonly name: string;
+  readonly code: SlotCode;
+  readonly labels: Labels;
+  readonly finalErrors: readonly string[];
+  readonly worker: string;
+  /** W3C trace context of the job's submit, if it had one. */
+  readonly traceparent?: string;
+}
+
+/** Attempts first … first + tasks.length - 1, to run in this order. */
+export interface SlotGive {
+  readonly kind: "give";
+  readonly first: number;
+  readonly tasks: readonly number[];
+  readonly attempts: readonly number[];
+  readonly fences: readonly number[];
+  /** Lines of JSON, each ended by a newline, one per attempt. */
+  readonly inputs: Uint8Array;
+}
+
+/** Drops up to `count` unstarted attempts, newest first. The slot responds with `dropped`. */
+export interface SlotDrop {
+  readonly kind: "drop";
+  readonly count: number;
+}
+
+/** Aborts one attempt. A waiting attempt ends in a row with `code`. A running one has its signal aborted. */
+export interface SlotAbort {
+  readonly kind: "abort";
+  readonly seq: number;
+  readonly code: number;
+  readonly reason: string;
+  /** After this long a command's group is killed; a function's is killed by the worker. */
+  readonly graceMs: number;
+}
+
+/** Tells the slot to exit. */
+export interface SlotStop {
+  readonly kind: "stop";
+}
+
+export type ToSlot = SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop;
+
+// ── slot to worker ───────────────────────────────────────────────────────────────────────
+
+export interface SlotReady {
+  readonly kind: "ready";
+}
+
+/** Sent before and after loading the module. An exit in between is blamed on the module. */
+export interface SlotLoading {
+  readonly kind: "loading";
+  readonly on: boolean;
+}
+
+/** How long an attempt has been in its phase. The watchdog thread sends this on fd 4. */
+export interface SlotRunning {
+  readonly kind: "running";
+  readonly seq: number;
+  readonly phase: number;
+  readonly forMs: number;
+}
+
+/** Outcomes of attempts (rows.ts). */
+export interface SlotRows {
+  readonly kind: "rows";
+  readonly bytes: Uint8Array;
+}
+
+/** A result to store as a payload. Above 64 KiB it is in a file. */
+export interface SlotValue {
+  readonly kind: "value";
+  readonly seq: number;
+  readonly micros: number;
+  readonly value: { readonly bytes: Uint8Array } | { readonly file: string };
+}
+
+/** A command has succeeded and left files. The worker stores them and removes `folder`. */
+export interface SlotOutputs {
+  readonly kind: "outputs";
+  readonly seq: number;
+  readonly micros: number;
+  readonly stdout: string;
+  readonly folder: string;
+  readonly files: readonly { readonly name: string; readonly file: string }[];
+}
+
+/** Captured output of an attempt. */
+export interface SlotLog {
+  readonly kind: "log";
+  readonly seq: number;
+  readonly stream: "stdout" | "stderr";
+  readonly bytes: Uint8Array;
+}
+
+export interface SlotProgress {
+  readonly kind: "progress";
+  readonly seq: number;
+  readonly percent: number;
+  readonly message?: string;
+}
+
+export interface SlotDropped {
+  readonly kind: "dropped";
+  readonly seqs: readonly number[];
+}
+
+/** The process group of the command that runs now; 0 when none does. */
+export interface SlotGroup {
+  readonly kind: "group";
+  readonly pid: number;
+}
+
+/** The slot got SIGTERM or SIGINT during this attempt, perhaps along with its whole service. */
+export interface SlotInterrupted {
+  readonly kind: "interrupted";
+  readonly seq: number;
+}
+
+/** The slot is about to exit on purpose. */
+export interface SlotLeaving {
+  readonly kind: "leaving";
+  readonly reason: string;
+}
+
+export type FromSlot =
+  | SlotReady
+  | SlotLoading
+  | SlotRunning
+  | SlotRows
+  | SlotValue
+  | SlotOutputs
+  | SlotLog
+  | SlotProgress
+  | SlotDropped
+  | SlotGroup
+  | SlotInterrupted
+  | SlotLeaving;
+
+/** Results up to this size go through the pipe. Larger ones are passed as files. */
+export const pipeBytesMax = 64 * 1024;
