@@ -2,9 +2,8 @@
 
 import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
 import { Events } from "./screens/events.tsx";
-import { Job } from "./screens/job/job.tsx";
-import { jobTabs } from "./screens/job/job-tabs.ts";
-import type { JobTab } from "./screens/job/job-tabs.ts";
+import { Job, jobTabs } from "./screens/job/job.tsx";
+import type { JobTab } from "./screens/job/job.tsx";
 import { Jobs } from "./screens/jobs/jobs.tsx";
 import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";

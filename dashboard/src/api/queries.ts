@@ -3,10 +3,9 @@
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import type { Query } from "@tanstack/react-query";
-import type { EventView, JobView, Page, TaskView } from "../../../src/client/index.ts";
+import type { EventView, GridView, JobView, Page, TaskView } from "../../../src/client/index.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, restOfPages } from "./lists.ts";
-import type { TaskGrid } from "./types.ts";
 
 /** The polling interval for data that has events, in case one is missed. */
 const fallbackMs = 15_000;
@@ -188,3 +187,8 @@ export const useEvents = (filter: string) =>
     refetchInterval: unlessRefused,
     placeholderData: keepPreviousData,
   });
+
+/** A decoded grid, with one state byte per cell. */
+export interface TaskGrid extends Omit<GridView, "states"> {
+  readonly states: Uint8Array;
+}

@@ -1,4 +1,7 @@
-// The HTTP API of a master: access checks first, then the routes of protocol/routes.ts.
+// The HTTP API of a master. A request passes the door (http/door.ts), is validated (http/bind.ts), and goes
+// to its route's handler (handlers.ts). Imports between the folders run in one direction:
+//
+//   cluster, events, logs, pictures → tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the door has admitted it.
 // - A response reports only durable state: handlers reach the state through `ask` and `look`.
@@ -11,56 +14,27 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Master } from "../context.ts";
-import { jobAttempts, workerAttempts } from "./tasks/attempts.ts";
-import { bindRoutes } from "./http/bind.ts";
-import { cancelJobs, retryJobs } from "./jobs/bulk.ts";
-import { ClientWatch } from "./jobs/client-watch.ts";
-import { createDoor, createOuterDoor, shareWithOther, turnAway } from "./http/door.ts";
-import type { CheckDoor } from "./http/door.ts";
-import { findTasks } from "./tasks/find.ts";
-import { JsonText } from "./http/handler.ts";
-import type { ApiContext, Handlers } from "./http/handler.ts";
-import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";
-import { cancelJob, close, job, part } from "./jobs/parts.ts";
-import { jobs } from "./jobs/list.ts";
-import { errors } from "./pictures/errors.ts";
-import { graph } from "./pictures/graph.ts";
-import { events } from "./events/events.ts";
-import { EventStreams } from "./events/streams.ts";
-import { jobLogs } from "./logs/job-logs.ts";
-import { Login } from "./http/login.ts";
-import { loginCode } from "./http/login-code.ts";
-import { logs } from "./logs/task-logs.ts";
-import { OpenRequests } from "./http/open-requests.ts";
-import { masters, stepDown } from "./cluster/masters.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
-import { openApi } from "./http/openapi.ts";
-import { outcomes } from "./jobs/outcomes.ts";
-import { Overview, overview, series } from "./cluster/overview.ts";
-import { addPacking } from "./http/compression.ts";
-import { payload, putPayload } from "./jobs/payloads.ts";
-import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
-import { Dashboard } from "./http/dashboard.ts";
+import { Overview } from "./cluster/overview.ts";
 import { bindPeerRoutes } from "./cluster/peer-files.ts";
+import { EventStreams } from "./events/streams.ts";
+import { createHandlers } from "./handlers.ts";
+import { bindRoutes } from "./http/bind.ts";
+import { addCompression } from "./http/compression.ts";
+import { Dashboard } from "./http/dashboard.ts";
+import { createDoor, createOuterDoor, handleCors, turnAway } from "./http/door.ts";
+import type { CheckDoor } from "./http/door.ts";
+import type { ApiContext } from "./http/handler.ts";
+import { Login } from "./http/login.ts";
+import { OpenRequests } from "./http/open-requests.ts";
 import { PoisonedBodies } from "./http/poisoned-bodies.ts";
 import { createProbes } from "./http/probes.ts";
 import type { AnswerProbe } from "./http/probes.ts";
 import { createErrorHandler, sendProblem } from "./http/problems.ts";
-import { pushLogs } from "./logs/push-logs.ts";
-import { queue, queues, setQueue } from "./cluster/queues.ts";
-import { reference } from "./http/reference.ts";
 import { Reads } from "./http/reads.ts";
-import { results } from "./jobs/results.ts";
-import { retryJob } from "./jobs/retry.ts";
-import { status, version } from "./cluster/status.ts";
-import { submit } from "./jobs/submit.ts";
-import { grid } from "./pictures/grid.ts";
-import { stream } from "./pictures/stream.ts";
-import { task } from "./tasks/get.ts";
-import { tasks } from "./tasks/list.ts";
-import { cancelTask } from "./tasks/view.ts";
-import { why } from "./tasks/why.ts";
-import { cordonWorker, drainWorker, forgetWorker, worker, workers } from "./cluster/workers.ts";
+import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";
+import { ClientWatch } from "./jobs/client-watch.ts";
+import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
 
 export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkDoor`. */
@@ -83,7 +57,9 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { clock = systemClock, answerMs = answerMsDefault } = options;
   const newId = requestIds(master.identity.incarnation);
   const { token, settings } = master;
-  const overviews = new Overview(master, clock);
+  const overview = new Overview(master, clock);
+  const streams = new EventStreams(master, () => overview.brief());
+  const watch = new ClientWatch({ master, clock });
   const login = new Login({ token, clock });
   const others = () => otherOrigins(master);
   const door = { token, allowedHosts: settings.allowedHosts, newId, login, others };
@@ -93,21 +69,20 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     master,
     clock,
     login,
-    watch: new ClientWatch({ master, clock }),
+    watch,
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
     reads: new Reads(master, clock),
-    overview: () => overviews.text(),
-    streams: new EventStreams(master, () => overviews.brief()),
   };
   const checkOuter = counted(createOuterDoor(door), master);
   const answerProbe = createProbes(master);
   const app = createApp(master, { checkOuter, checkDoor, answerProbe, login, dashboard }, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
-  addPacking(app);
+  addCompression(app);
   bindMetrics(app, context);
-  bindRoutes(app, context, createHandlers(master.version), { submitBytesMax, answerMs });
+  const handlers = createHandlers(master.version, overview, streams);
+  bindRoutes(app, context, handlers, { submitBytesMax, answerMs });
   bindPeerRoutes(app, context);
   bindPeerLogRoutes(app, context);
   const { server } = app;
@@ -115,8 +90,8 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     server,
     checkDoor,
     async close() {
-      context.watch.stop();
-      context.streams.stop();
+      watch.stop();
+      streams.stop();
       context.open.close();
       await closeServer(server);
       await app.close();
@@ -160,7 +135,7 @@ function answerAtDoor(
   }
   response.setHeader("x-content-type-options", "nosniff");
   if (answerProbe(request, response, false)) return true;
-  if (shareWithOther(request, response)) return true;
+  if (handleCors(request, response)) return true;
   if (dashboard.serve(request, response) || login.serve(request, response, newId)) return true;
   const problem = checkDoor(request);
   if (!problem) return answerProbe(request, response, true);
@@ -208,55 +183,4 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     return sendProblem(reply, new SkeinError("not_found", message, { hint }));
   });
   return app;
-}
-
-function createHandlers(version_: string): Handlers {
-  let document: JsonText | undefined;
-  return {
-    version,
-    openapi: async () => (document ??= new JsonText(JSON.stringify(openApi(version_)))),
-    reference: reference(version_),
-    status,
-    submit,
-    part,
-    close,
-    jobs,
-    job,
-    cancelJob,
-    retryJob,
-    cancelJobs,
-    retryJobs,
-    jobAttempts,
-    outcomes,
-    results,
-    tasks,
-    findTasks,
-    task,
-    cancelTask,
-    why,
-    logs,
-    jobLogs,
-    pushLogs,
-    putPayload,
-    payload,
-    loginCode,
-    workers,
-    worker,
-    workerAttempts,
-    cordonWorker,
-    forgetWorker,
-    drainWorker,
-    masters,
-    stepDown,
-    events,
-    queues,
-    queue,
-    setQueue,
-    overview,
-    series,
-    stream,
-    grid,
-    errors,
-    graph,
-  };
 }

@@ -6,7 +6,7 @@ import { useCallback, useState } from "react";
 import type { PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { useGrid } from "../../api/queries.ts";
-import type { TaskGrid } from "../../api/types.ts";
+import type { TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth } from "../../ui/canvas.ts";
 import type { Canvas } from "../../ui/canvas.ts";
 import { count, plural } from "../../ui/format.ts";

@@ -2,11 +2,11 @@
 
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
-import { useErrors } from "../../api/queries.ts";
+import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { count, percent, plural } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { saysMore, Why } from "../task/task-why.tsx";
 import { Stream } from "./job-stream.tsx";
-import { JobWhy } from "./job-why.tsx";
 
 export function Summary({ job }: { readonly job: JobView }) {
   const { failed, succeeded } = job.counts;
@@ -60,6 +60,33 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
         ))}
       </ul>
       {errors.partial === null ? null : <p className="note partial">{errors.partial}</p>}
+    </>
+  );
+}
+
+/** Explains why none of the job's tasks is running, using its first waiting task. */
+function JobWhy({ job }: { readonly job: JobView }) {
+  const { waiting, ready, backoff, assigned } = job.counts;
+  if (assigned > 0 || waiting + ready + backoff === 0) return null;
+  return (
+    <Card title="Why it waits" wide>
+      <OfFirst job={job.id} />
+    </Card>
+  );
+}
+
+function OfFirst({ job }: { readonly job: string }) {
+  const first = useTasks(job, "state:ready,backoff,waiting").data?.pages[0]?.items[0];
+  return first ? <Reason job={job} task={first.task} /> : <Loading what="the reasons" />;
+}
+
+function Reason({ job, task }: { readonly job: string; readonly task: number }) {
+  const why = useWhy(job, task).data;
+  if (!why) return <Loading what="the reasons" />;
+  return (
+    <>
+      <p className="sentence small">{why.verdict}</p>
+      {saysMore(why) ? <Why why={why} /> : null}
     </>
   );
 }

@@ -1,15 +1,15 @@
 // The screen of one job: its header, actions and tabs.
 
-import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
+import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../../src/protocol/filter.ts";
 import { client, untilDone } from "../../api/client.ts";
+import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob } from "../../api/queries.ts";
-import { etaOf, tookMs } from "../../api/eta.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, duration, percent, plural, rate, shortId } from "../../ui/format.ts";
@@ -31,8 +31,10 @@ import { JobLogs } from "./job-logs.tsx";
 import { Stream } from "./job-stream.tsx";
 import { Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
-import { jobTabs } from "./job-tabs.ts";
-import type { JobTab } from "./job-tabs.ts";
+
+/** The tabs, as they appear in the URL. */
+export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "logs"] as const;
+export type JobTab = (typeof jobTabs)[number];
 
 const tabNames: Readonly<Record<JobTab, string>> = {
   summary: "Summary",

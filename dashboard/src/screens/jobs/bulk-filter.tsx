@@ -9,8 +9,6 @@ import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
-import { verbNames } from "./bulk-verbs.ts";
-import type { Verb } from "./bulk-verbs.ts";
 
 interface Bulk {
   readonly filter: string;
@@ -133,3 +131,10 @@ function useBulk(verb: Verb, filter: string) {
   const trouble = refused ?? (asked.error ? messageOf(asked.error) : undefined);
   return { matched, outcome, trouble, differed, isBusy, run };
 }
+
+export type Verb = "retry" | "cancel";
+
+export const verbNames: Readonly<Record<Verb, string>> = {
+  retry: "Retry failed",
+  cancel: "Cancel",
+};

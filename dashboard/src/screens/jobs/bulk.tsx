@@ -9,9 +9,8 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
-import { ConfirmFilter } from "./bulk-filter.tsx";
-import { verbNames } from "./bulk-verbs.ts";
-import type { Verb } from "./bulk-verbs.ts";
+import { ConfirmFilter, verbNames } from "./bulk-filter.tsx";
+import type { Verb } from "./bulk-filter.tsx";
 
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: (job) => job.ended !== null && job.counts.failed + job.counts.cancelled > 0,

@@ -2,7 +2,7 @@
 // dashboard's overview show them in the same words as `skein why`. A cluster is healthy only if there are
 // none.
 
-import { listed, explain } from "../../../core/explain/explain.ts";
+import { explain, listed } from "../../../core/explain/explain.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
 import type { StuckTasks } from "../../../core/explain/stuck.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -12,7 +12,7 @@ import type { Master } from "../../context.ts";
 import { freshLeader } from "../../leading/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 
-export interface Problem {
+export interface ClusterProblem {
   readonly level: "warn" | "bad";
   /** One or two sentences. */
   readonly text: string;
@@ -25,16 +25,20 @@ export interface Problem {
 /** The most problems that are reported of each kind. */
 const eachMax = 3;
 
-function bad(text: string, hint: string | null = null, link: string | null = null): Problem {
+function bad(text: string, hint: string | null = null, link: string | null = null): ClusterProblem {
   return { level: "bad", text, hint, link };
 }
 
-function warn(text: string, hint: string | null = null, link: string | null = null): Problem {
+function warn(
+  text: string,
+  hint: string | null = null,
+  link: string | null = null,
+): ClusterProblem {
   return { level: "warn", text, hint, link };
 }
 
 /** Lists the cluster's problems, roughly worst first. */
-export function problemsOf(master: Master, state: State, time: number): Problem[] {
+export function problemsOf(master: Master, state: State, time: number): ClusterProblem[] {
   const ailing = master.sessions.conditions.ailing(state);
   return [
     ...ofMaster(master),
@@ -50,8 +54,8 @@ export function problemsOf(master: Master, state: State, time: number): Problem[
 
 // ── masters ──────────────────────────────────────────────────────────────────────────────
 
-function ofMaster(master: Master): Problem[] {
-  const problems: Problem[] = [];
+function ofMaster(master: Master): ClusterProblem[] {
+  const problems: ClusterProblem[] = [];
   if (!master.loop.leads) problems.push(warn(standsBy(master), null, "/masters"));
   if (master.folder?.trouble) problems.push(bad(master.folder.trouble, null, "/masters"));
   if (master.archive.trouble) {
@@ -78,7 +82,7 @@ function ofMaster(master: Master): Problem[] {
 }
 
 /** Warnings from a journal engine that still works. */
-function ofEngine({ journal }: Master): Problem[] {
+function ofEngine({ journal }: Master): ClusterProblem[] {
   return (journal.warnings ?? []).map(({ text, todo }) =>
     warn(`${text} ${todo}`, null, "/masters"),
   );
@@ -92,8 +96,8 @@ function standsBy(master: Master): string {
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
 
-function ofWorkers(state: State, time: number): Problem[] {
-  const problems: Problem[] = [];
+function ofWorkers(state: State, time: number): ClusterProblem[] {
+  const problems: ClusterProblem[] = [];
   if (state.brakeUntil > time) {
     const text = "Many workers fell silent at once: their work waits, at most a minute.";
     problems.push(bad(text, null, "/workers"));
@@ -117,7 +121,7 @@ function ofWorkers(state: State, time: number): Problem[] {
 }
 
 /** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
-function ofNone(state: State, resting: readonly string[]): Problem[] {
+function ofNone(state: State, resting: readonly string[]): ClusterProblem[] {
   const { waiting } = inQueues(state);
   const wait = waiting === 1 ? "1 task waits" : `${waiting} tasks wait`;
   if (resting.length > 0) {
@@ -135,7 +139,7 @@ function ofNone(state: State, resting: readonly string[]): Problem[] {
 }
 
 /** Reports workers that cannot start anything, grouped by cause. */
-function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Problem[] {
+function ofAiling(state: State, ailing: ReadonlyMap<number, string>): ClusterProblem[] {
   const alike = new Map<string, string[]>();
   for (const [number, why] of ailing) {
     const id = state.workers.get(number)?.info.id;
@@ -153,8 +157,8 @@ function ofFaults(
   { workerEnds }: Master,
   state: State,
   ailing: ReadonlyMap<number, string>,
-): Problem[] {
-  const problems: Problem[] = [];
+): ClusterProblem[] {
+  const problems: ClusterProblem[] = [];
   for (const { number, info, state: word } of state.workers.values()) {
     const { fault } = workerEnds.of(number);
     const isHere = word === "active" || word === "suspect";
@@ -179,7 +183,7 @@ function placeOf([id = "", ...others]: readonly string[]): string {
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
 
 /** Reports task results that no master can store. */
-function ofResults({ sessions }: Master, state: State): Problem[] {
+function ofResults({ sessions }: Master, state: State): ClusterProblem[] {
   const waiting = sessions.conditions.unstored(state);
   return waiting.slice(0, eachMax).flatMap(({ job: number, task, why }) => {
     const job = state.jobs.get(number);
@@ -191,7 +195,11 @@ function ofResults({ sessions }: Master, state: State): Problem[] {
 }
 
 /** Reports tasks that no worker will take, however long they wait. */
-function ofStuck(state: State, ailing: ReadonlyMap<number, string>, time: number): Problem[] {
+function ofStuck(
+  state: State,
+  ailing: ReadonlyMap<number, string>,
+  time: number,
+): ClusterProblem[] {
   // A cluster without active workers has already been reported.
   if (![...state.workers.values()].some((worker) => worker.state === "active")) return [];
   // Omit why the workers are ailing: an earlier problem in the list gives that reason.
@@ -218,7 +226,7 @@ function waitsText({ job, jobs, tasks }: StuckTasks): string {
   return `${count} of ${name}${more} cannot start`;
 }
 
-function ofQueues(state: State): Problem[] {
+function ofQueues(state: State): ClusterProblem[] {
   const paused = [...state.queues.values()].filter((queue) => queue.paused && queue.waiting > 0);
   return paused.slice(0, eachMax).map(({ name, waiting }) => {
     const wait = waiting === 1 ? "1 task waits" : `${waiting} tasks wait`;

@@ -3,14 +3,14 @@
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { MasterView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
 import { look, toError } from "../../context.ts";
+import type { Master } from "../../context.ts";
 import { freshLeader, notLeading } from "../../leading/not-leading.ts";
 import type { Standby } from "../../peers/peers.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { survives } from "./survives.ts";
 
-export async function masters({ master }: ApiContext): Promise<Answer<"masters">> {
+export async function handleMasters({ master }: ApiContext): Promise<RouteResponse<"masters">> {
   return look(master, (state) => ({
     items: mastersIn(master, state),
     term: state.term,
@@ -67,10 +67,10 @@ function standbyView(standby: Standby, { index }: State) {
   return { state: "standing by", ...more } as const;
 }
 
-export async function stepDown(
+export async function handleStepDown(
   { master }: ApiContext,
   { body }: Call<"stepDown">,
-): Promise<Answer<"stepDown">> {
+): Promise<RouteResponse<"stepDown">> {
   const { loop, identity } = master;
   if (!loop.leads) {
     // A client that retries after a lost response learns that the step-down is done.

@@ -1,19 +1,19 @@
 // GET /v1/overview and /v1/series: the data for the dashboard's first screen.
 
-import { shownState } from "../../../core/commands/worker.ts";
-import type { Clock } from "../../../lib/clock.ts";
-import type { Job, State } from "../../../core/state.ts";
 import { unended } from "../../../core/commands/end-job.ts";
+import { shownState } from "../../../core/commands/worker.ts";
+import type { Job, State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
-import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
 import { cpus, oldestWait } from "../../metrics/series.ts";
-import { commandOf, countsOf, iso } from "../jobs/view.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { commandOf, countsOf, iso } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
-import { jobCounts, verdictOf } from "./status.ts";
+import { healthVerdict, jobCounts } from "./status.ts";
 
 const sharedMs = 500;
 const workersMax = 1_000;
@@ -64,11 +64,14 @@ export class Overview {
   }
 }
 
-export function overview(context: ApiContext): Promise<JsonText> {
-  return context.overview();
+export function handleOverview(overview: Overview): Promise<JsonText> {
+  return overview.text();
 }
 
-export async function series({ master }: ApiContext, call: Call<"series">): Promise<SeriesView> {
+export async function handleSeries(
+  { master }: ApiContext,
+  call: Call<"series">,
+): Promise<SeriesView> {
   return master.series.view(call.query.span);
 }
 
@@ -77,7 +80,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
   const worst = attention.some(({ level }) => level === "bad") ? "bad" : "warn";
   const { running, failing } = jobsOf(state, wall);
   return {
-    verdict: verdictOf(master, state, time),
+    verdict: healthVerdict(master, state, time),
     level: attention.length === 0 ? "ok" : worst,
     index: state.index,
     term: state.term,

@@ -7,15 +7,15 @@
 //   GET /v1/peer/history/:file  one of those files
 //   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
 
-import { createReadStream } from "node:fs";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { createReadStream } from "node:fs";
 import { positionOf } from "../../../core/elections.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { look } from "../../context.ts";
 import { fileNameHeader, peerFilePaths, peerPositionPath } from "../../peers/peer-http.ts";
 import type { PeerFile } from "../../recovery/peer-files.ts";
-import { stream } from "../http/stream-response.ts";
 import type { ApiContext } from "../http/handler.ts";
+import { streamResponse } from "../http/stream-response.ts";
 import { parseRange } from "../jobs/payloads.ts";
 
 export function bindPeerRoutes(app: FastifyInstance, context: ApiContext): void {
@@ -52,7 +52,7 @@ async function send(
   };
   const options = { reply, type: "application/octet-stream", status: range ? 206 : 200, headers };
   try {
-    await stream(context, options, async (body) => {
+    await streamResponse(context, options, async (body) => {
       if (start === end) return;
       const source = createReadStream(file, { start, end: end - 1, highWaterMark: pieceBytes });
       body.onStop(() => source.destroy());

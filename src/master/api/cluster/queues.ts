@@ -1,19 +1,19 @@
 // The routes under /v1/queues: list queues, show one, and change its settings.
 
+import type { Queue } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueSettings } from "../../../protocol/model.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
 import { ask, look } from "../../context.ts";
-import { queueView } from "../jobs/view.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing } from "../http/list-query.ts";
 
 /** Sorts by code unit, so that the order does not depend on the master's locale. */
-export async function queues(
+export async function handleQueues(
   { master, clock }: ApiContext,
   { query }: Call<"queues">,
-): Promise<Answer<"queues">> {
+): Promise<RouteResponse<"queues">> {
   const scope = { resource: "queues", wall: clock.wall(), place: /^.{1,128}$/s } as const;
   const listing = readListing(query, scope);
   return look(master, (state) => {
@@ -28,7 +28,7 @@ export async function queues(
   });
 }
 
-export async function queue(
+export async function handleQueue(
   { master }: ApiContext,
   { params }: Call<"queue">,
 ): Promise<QueueDetailView> {
@@ -54,7 +54,7 @@ function noSuchQueue(name: string): SkeinError {
   });
 }
 
-export async function setQueue(
+export async function handleSetQueue(
   { master }: ApiContext,
   { params, body }: Call<"setQueue">,
 ): Promise<QueueView> {
@@ -81,4 +81,16 @@ function given(settings: {
   readonly [Key in keyof QueueSettings]?: number | undefined;
 }): Partial<QueueSettings> {
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
+}
+
+function queueView(queue: Queue): QueueView {
+  return {
+    name: queue.name,
+    paused: queue.paused,
+    pausedReason: queue.paused && queue.pausedReason !== "" ? queue.pausedReason : null,
+    ...queue.settings,
+    waiting: queue.waiting,
+    assigned: queue.assigned,
+    jobs: queue.jobs,
+  };
 }

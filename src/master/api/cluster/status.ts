@@ -2,24 +2,24 @@
 
 import { lasting } from "../../../core/explain/forecast.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import type { TaskCounts } from "../../../protocol/model.ts";
 import { protocolVersion } from "../../../protocol/messages.ts";
+import type { TaskCounts } from "../../../protocol/model.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
 import { freshLeader } from "../../leading/not-leading.ts";
 import { cpus, oldestWait } from "../../metrics/series.ts";
+import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { countsOf } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
-import type { Answer, ApiContext } from "../http/handler.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
 
-export async function version({ master }: ApiContext): Promise<Answer<"version">> {
+export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
   return { version: master.version, protocol: protocolVersion, node: process.version };
 }
 
-export async function status({ master }: ApiContext): Promise<StatusView> {
+export async function handleStatus({ master }: ApiContext): Promise<StatusView> {
   return look(master, (state, time) => statusView(master, state, time));
 }
 
@@ -28,7 +28,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
   const workers = [...state.workers.values()];
   const tasks = countTasks(state);
   return {
-    verdict: verdictOf(master, state, time),
+    verdict: healthVerdict(master, state, time),
     journal: {
       id: journal.journalId,
       engine: journal.engine,
@@ -104,7 +104,7 @@ function countTasks(state: State): TaskCounts {
 
 // ── the verdict ──────────────────────────────────────────────────────────────────────────
 
-export function verdictOf(master: Master, state: State, time: number): string {
+export function healthVerdict(master: Master, state: State, time: number): string {
   const problems = problemsOf(master, state, time).map(({ text }) => text);
   return problems.length > 0 ? problems.join(" ") : healthy(state, time);
 }

@@ -5,17 +5,17 @@ import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
 import { ask, look } from "../../context.ts";
-import { iso, workerView } from "../jobs/view.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { Master } from "../../context.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing } from "../http/list-query.ts";
-import { noSuchWorker } from "../tasks/view.ts";
+import { iso } from "../jobs/view.ts";
+import { noSuchWorker, ownLabels } from "../tasks/view.ts";
 
-export async function workers(
+export async function handleWorkers(
   { master, clock }: ApiContext,
   { query }: Call<"workers">,
-): Promise<Answer<"workers">> {
+): Promise<RouteResponse<"workers">> {
   const scope = { resource: "workers", wall: clock.wall(), place: /^\d{1,15}$/ } as const;
   const listing = readListing(query, scope);
   return look(master, (state) => {
@@ -45,7 +45,7 @@ function valueOf(worker: Worker, field: string): string | undefined {
   return { state: shownState(worker), pool }[field];
 }
 
-export async function worker(
+export async function handleWorker(
   { master }: ApiContext,
   { params }: Call<"worker">,
 ): Promise<WorkerDetailView> {
@@ -66,7 +66,7 @@ export async function worker(
   });
 }
 
-export async function drainWorker(
+export async function handleDrainWorker(
   { master }: ApiContext,
   { params, body }: Call<"drainWorker">,
 ): Promise<WorkerView> {
@@ -74,7 +74,7 @@ export async function drainWorker(
 }
 
 /** A cordon is a drain without a deadline, after which the worker keeps running. */
-export async function cordonWorker(
+export async function handleCordonWorker(
   { master }: ApiContext,
   { params, body }: Call<"cordonWorker">,
 ): Promise<WorkerView> {
@@ -96,10 +96,10 @@ async function drain(
   throw noSuchWorker(id);
 }
 
-export async function forgetWorker(
+export async function handleForgetWorker(
   { master }: ApiContext,
   { params }: Call<"forgetWorker">,
-): Promise<Answer<"forgetWorker">> {
+): Promise<RouteResponse<"forgetWorker">> {
   const id = params.worker;
   await ask(master, { kind: "forgetWorker", worker: await numberOf(master, id) });
   return { id, done: true };
@@ -109,4 +109,32 @@ async function numberOf(master: Master, id: string): Promise<number> {
   const number = await look(master, (state) => state.workerNumbers.get(id));
   if (number === undefined) throw noSuchWorker(id);
   return number;
+}
+
+function workerView(
+  worker: Worker,
+  { connected, lastHour, fault }: Pick<WorkerView, "connected" | "lastHour" | "fault">,
+): WorkerView {
+  const { info } = worker;
+  return {
+    id: info.id,
+    number: worker.number,
+    incarnation: info.incarnation,
+    state: shownState(worker),
+    hostname: info.hostname,
+    pid: info.pid,
+    version: info.version,
+    node: info.node,
+    address: info.address,
+    pool: info.pool,
+    labels: ownLabels(info.labels),
+    amounts: info.amounts,
+    used: Object.fromEntries(worker.used),
+    assigned: worker.activeCount + worker.aheadCount,
+    ahead: worker.aheadCount,
+    running: worker.activeCount,
+    connected,
+    lastHour,
+    fault,
+  };
 }

@@ -1,32 +1,36 @@
 // GET /v1/events: a page of the timeline, or a stream of the timeline and other topics (docs/events.md).
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { Position } from "../../../protocol/outcome-stream.ts";
 import {
   formatPosition,
   parsePosition,
   positionPattern,
 } from "../../../protocol/outcome-stream.ts";
+import type { Position } from "../../../protocol/outcome-stream.ts";
 import { eventStreamType } from "../../../protocol/routes.ts";
 import { afterIndex } from "../../archive/timeline/timeline-order.ts";
-
 import type { BodyStream } from "../http/body-stream.ts";
-import { stream } from "../http/stream-response.ts";
-import { eventView, message, reset, tickOf } from "./messages.ts";
-import { parseTopics } from "./topics.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
+import { streamResponse } from "../http/stream-response.ts";
 import { findJob } from "../jobs/lookup.ts";
+import { eventView, message, reset, tickOf } from "./messages.ts";
+import type { EventStreams } from "./streams.ts";
+import { parseTopics } from "./topics.ts";
 
-export async function events(context: ApiContext, call: Call<"events">): Promise<Answer<"events">> {
+export async function handleEvents(
+  context: ApiContext,
+  call: Call<"events">,
+  streams: EventStreams,
+): Promise<RouteResponse<"events">> {
   const { accept = "" } = call.request.headers;
-  return accept.includes(eventStreamType) ? follow(context, call) : list(context, call);
+  return accept.includes(eventStreamType) ? follow(context, call, streams) : list(context, call);
 }
 
 async function list(
   { master, clock }: ApiContext,
   { query }: Call<"events">,
-): Promise<Answer<"events">> {
+): Promise<RouteResponse<"events">> {
   const scope = { resource: "events", wall: clock.wall(), place: positionPattern } as const;
   const { limit, place, terms, next } = readListing(query, scope);
   const before = place === undefined ? undefined : parsePosition(place);
@@ -48,8 +52,11 @@ function partialText(floor: Position): string {
   return `Rows up to batch ${floor.index} are not all here: older ones are pruned in time.`;
 }
 
-async function follow(context: ApiContext, call: Call<"events">): Promise<Answer<"events">> {
-  const { streams } = context;
+async function follow(
+  context: ApiContext,
+  call: Call<"events">,
+  streams: EventStreams,
+): Promise<RouteResponse<"events">> {
   streams.checkRoom();
   const wanted = await parseTopics(call.query.topics, (ref) => findJob(context, ref));
   const asked = positionAsked(call);
@@ -59,7 +66,7 @@ async function follow(context: ApiContext, call: Call<"events">): Promise<Answer
     headers: { "cache-control": "no-store", "x-accel-buffering": "no" },
     whenStopped: "end",
   } as const;
-  return stream(context, options, async (body) => {
+  return streamResponse(context, options, async (body) => {
     body.begin();
     const at = await startAt(context, call, asked);
     if (body.over) return;

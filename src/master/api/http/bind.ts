@@ -1,17 +1,17 @@
 // Binds the route table to its handlers, and validates each request against its route's schemas.
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { readQuery, routes } from "../../../protocol/routes.ts";
 import type { Route } from "../../../protocol/route.ts";
+import { readQuery, routes } from "../../../protocol/routes.ts";
 import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
-import { z } from "zod";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
-import { schemaError } from "./problems.ts";
+import { parseJson, schemaError } from "./validation.ts";
 
 /** The body limit for all routes except submits and parts. */
 const jsonBytesMax = 64 * 1024;
@@ -104,7 +104,8 @@ async function handle(
   const call = {
     params: parse(route.params, request.params, "bad_request", "The address"),
     query,
-    body: isRaw || !route.body ? undefined : parse(route.body, json(bytes), "invalid", "The body"),
+    body:
+      isRaw || !route.body ? undefined : parse(route.body, parseJson(bytes), "invalid", "The body"),
     bytes,
     request,
     reply,
@@ -167,30 +168,4 @@ function parse(
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   throw schemaError(code, what, parsed.error);
-}
-
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-
-/** Parses a JSON body. Returns undefined for an empty one. */
-export function json(bytes: Uint8Array): unknown {
-  if (bytes.length === 0) return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(utf8.decode(bytes));
-  } catch (error) {
-    const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
-    throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
-  }
-  if (!isDeeper(value, depthMax)) return value;
-  throw new SkeinError("bad_request", `The body is nested deeper than ${depthMax} levels.`);
-}
-
-/** Deeper nesting could overflow the stack of code that walks the value. */
-const depthMax = 256;
-
-function isDeeper(value: unknown, levels: number): boolean {
-  if (typeof value !== "object" || value === null) return false;
-  if (levels === 0) return true;
-  const inner: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
-  return inner.some((one) => isDeeper(one, levels - 1));
 }

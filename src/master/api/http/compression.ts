@@ -3,14 +3,14 @@
 // This was measured at 0.1 ms for 1 to 16 KiB, and 4 ms for a megabyte. Loopback clients get gzip too,
 // because they may be tunnels or proxies for distant readers. Streams and payloads are not compressed.
 
+import type { FastifyInstance } from "fastify";
 import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
-import type { FastifyInstance } from "fastify";
 
 const zip = promisify(gzip);
 /** A smaller response fits into one packet anyway. */
-const packedFrom = 1_024;
+const compressedBytesMin = 1_024;
 /** Level 6 takes twice as long and saves only about 3% more. */
 const level = 1;
 /** Each output chunk wakes the event loop, so chunks are large. */
@@ -21,18 +21,18 @@ export function takesGzip({ "accept-encoding": accepted = "" }: IncomingHttpHead
 }
 
 /** Whether this text will be compressed, which its ETag must reflect. */
-export function isPacked(headers: IncomingHttpHeaders, text: string | Uint8Array): boolean {
-  return text.length >= packedFrom && takesGzip(headers);
+export function isCompressed(headers: IncomingHttpHeaders, text: string | Uint8Array): boolean {
+  return text.length >= compressedBytesMin && takesGzip(headers);
 }
 
-export function addPacking(app: FastifyInstance): void {
+export function addCompression(app: FastifyInstance): void {
   app.addHook("onSend", async (request, reply, payload) => {
     const isText = /json|text/.test(String(reply.getHeader("content-type")));
     const text = payload ?? "";
     if (!isText || !(typeof text === "string" || text instanceof Uint8Array)) return payload;
     // Append, because the door may have set Vary too. A 304 also needs it (RFC 9110, 15.4.5).
     reply.raw.appendHeader("vary", "accept-encoding");
-    if (!isPacked(request.headers, text)) return payload;
+    if (!isCompressed(request.headers, text)) return payload;
     const packed = await zip(text, { level, chunkSize });
     reply.header("content-encoding", "gzip").removeHeader("content-length");
     return packed;

@@ -118,7 +118,7 @@ const bearer = /^Bearer +(\S+)$/i;
  * Sets the CORS headers for another master's dashboard. Returns true if it answered a preflight request. Call
  * this only after the outer door has verified the origin.
  */
-export function shareWithOther(
+export function handleCors(
   { method, headers }: IncomingMessage,
   response: ServerResponse,
 ): boolean {

@@ -1,12 +1,12 @@
 // Features shared by all JSON responses to a GET: field selection, ETags and `Prefer: wait`.
 
-import { hash } from "node:crypto";
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { hash } from "node:crypto";
 import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { nearest } from "../../../protocol/filter.ts";
 import type { Route } from "../../../protocol/route.ts";
-import { isPacked } from "./compression.ts";
+import { isCompressed } from "./compression.ts";
 
 /** Returns the names in `fields=`, checked against the list's item schema. Undefined means all fields. */
 export function chosenFields(route: Route, query: unknown): readonly string[] | undefined {
@@ -46,7 +46,7 @@ export function isUnchanged(
   reply: FastifyReply,
   text: string | Uint8Array,
 ): boolean {
-  const coding = isPacked(request.headers, text) ? "-gzip" : "";
+  const coding = isCompressed(request.headers, text) ? "-gzip" : "";
   const tag = `"${hash("sha1", text, "base64url").slice(0, 22)}${coding}"`;
   reply.header("etag", tag);
   if (!hasAlready(request, tag)) return false;

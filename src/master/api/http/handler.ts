@@ -5,8 +5,6 @@ import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Master } from "../../context.ts";
-import type { ClientWatch } from "../jobs/client-watch.ts";
-import type { EventStreams } from "../events/streams.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
@@ -16,16 +14,16 @@ export interface ApiContext {
   readonly master: Master;
   readonly clock: Clock;
   readonly login: Login;
-  /** Tracks whether the clients of open jobs are alive. */
-  readonly watch: ClientWatch;
+  /** Tracks whether the clients of open jobs are alive (jobs/client-watch.ts). */
+  readonly watch: {
+    opened(job: number): void;
+    touch(job: number): void;
+    hold(job: number): () => void;
+  };
   /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
   readonly reads: Reads;
-  /** Returns the cached overview. */
-  readonly overview: () => Promise<JsonText>;
-  /** The readers of the event stream. */
-  readonly streams: EventStreams;
 }
 
 type Routes = typeof routes;
@@ -60,7 +58,7 @@ export class JsonText {
   }
 }
 
-export type Answer<Name extends RouteName> =
+export type RouteResponse<Name extends RouteName> =
   | typeof answered
   | JsonText
   | (Routes[Name] extends { readonly answer: infer Schema extends z.ZodType }
@@ -70,6 +68,6 @@ export type Answer<Name extends RouteName> =
 export type Handler<Name extends RouteName> = (
   context: ApiContext,
   call: Call<Name>,
-) => Promise<Answer<Name>>;
+) => Promise<RouteResponse<Name>>;
 
 export type Handlers = { readonly [Name in RouteName]: Handler<Name> };

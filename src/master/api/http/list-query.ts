@@ -72,7 +72,7 @@ function readCursor(
   return { wall: Number.parseInt(wall, 36), place: at };
 }
 
-export interface Page<Item> {
+export interface ListPage<Item> {
   readonly items: Item[];
   readonly total: number;
   readonly nextCursor: string | null;
@@ -84,7 +84,7 @@ export function pageOf<Item, View>(
   fitting: readonly Item[],
   listing: Listing,
   { isAfter, placeOf, view }: PageParts<Item, View>,
-): Page<View> {
+): ListPage<View> {
   const { place, limit, next } = listing;
   const rest = place === undefined ? fitting : fitting.filter((item) => isAfter(item, place));
   const items = rest.slice(0, limit);

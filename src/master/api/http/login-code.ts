@@ -1,13 +1,13 @@
-// Creates a one-time login code for a browser (login.ts). The request needs the token.
+// POST /v1/login-codes: creates a one-time code for a browser (login.ts). The request needs the token.
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Answer, ApiContext, Call } from "./handler.ts";
+import type { ApiContext, Call, RouteResponse } from "./handler.ts";
 
-export async function loginCode(
+export async function handleLoginCode(
   { login, clock }: ApiContext,
   { request, reply }: Call<"loginCode">,
-): Promise<Answer<"loginCode">> {
+): Promise<RouteResponse<"loginCode">> {
   const { authorization, host = "" } = request.headers;
   if (!authorization) {
     const message = "A browser session cannot create login codes.";

@@ -26,7 +26,7 @@ const loginPath = "/v1/login";
 const logoutPath = "/v1/logout";
 const bodyBytesMax = 1_024;
 
-export interface Session {
+export interface BrowserSession {
   readonly cookie: string;
   readonly key: string;
   readonly expires: number;
@@ -61,7 +61,7 @@ export class Login {
   }
 
   /** Redeems a code. Returns undefined if it is unknown, used or expired. */
-  open(code: string): Session | undefined {
+  open(code: string): BrowserSession | undefined {
     this.#forgetOld();
     // The lookup is by hash, so its timing reveals nothing about a code.
     if (!this.#codes.delete(hashOf(code))) return undefined;

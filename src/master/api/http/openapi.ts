@@ -3,12 +3,20 @@
 import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
-import { readQuery, routes } from "../../../protocol/routes.ts";
 import type { Route } from "../../../protocol/route.ts";
+import { readQuery, routes } from "../../../protocol/routes.ts";
 import type { RouteName } from "../../../protocol/routes.ts";
+import { JsonText } from "./handler.ts";
+import type { Handler } from "./handler.ts";
 import { problemType } from "./problems.ts";
 
 type Json = Readonly<Record<string, unknown>>;
+
+/** Creates the handler. The document is generated on the first request. */
+export function handleOpenapi(version: string): Handler<"openapi"> {
+  let document: JsonText | undefined;
+  return async () => (document ??= new JsonText(JSON.stringify(openApi(version))));
+}
 
 export function openApi(version: string): Json {
   const paths: Record<string, Record<string, unknown>> = {};

@@ -3,11 +3,8 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
-import type { z } from "zod";
 import type { Log } from "../../../lib/log.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { ErrorCode } from "../../../protocol/errors.ts";
-import { detailOf, sentenceOf } from "./validation.ts";
 
 export const problemType = "application/problem+json";
 
@@ -72,20 +69,4 @@ function toSkeinError(error: unknown): SkeinError | undefined {
   }
   if (statusCode === undefined || statusCode >= 500) return undefined;
   return new SkeinError("bad_request", error.message);
-}
-
-/** Turns a failed validation into an error that lists the invalid fields. */
-export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
-  const fields = error.issues.slice(0, 20).map((issue) => ({
-    pointer: issue.path.map((step) => `/${escaped(String(step))}`).join(""),
-    detail: detailOf(issue),
-  }));
-  const [first] = error.issues;
-  const message = first ? sentenceOf(what, first) : `${what} does not fit.`;
-  return new SkeinError(code, message, { fields });
-}
-
-/** Escapes a segment of a JSON pointer (RFC 6901). */
-function escaped(step: string): string {
-  return step.replaceAll("~", "~0").replaceAll("/", "~1");
 }

@@ -11,9 +11,9 @@ import { isUnchanged } from "./get-response.ts";
 import { answered } from "./handler.ts";
 import type { Handler } from "./handler.ts";
 import { openApi } from "./openapi.ts";
-import { referenceStyle } from "./reference-style.ts";
 import { schemaHtml, typeText } from "./reference-schema.ts";
 import type { JsonSchema } from "./reference-schema.ts";
+import { referenceStyle } from "./reference-style.ts";
 
 interface Operation {
   readonly operationId: string;
@@ -49,7 +49,7 @@ const policy = [
 ].join("; ");
 
 /** Creates the handler. The page is rendered on the first request. */
-export function reference(version: string): Handler<"reference"> {
+export function handleReference(version: string): Handler<"reference"> {
   let page: string | undefined;
   return async (_context, { request, reply }) => {
     page ??= referencePage(version);

@@ -1,15 +1,15 @@
 // Runs a streamed response until the handler finishes, the client disconnects, or the master stops. An
 // incomplete response is aborted, not ended, so that the reader notices.
 
-import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyReply } from "fastify";
+import type { OutgoingHttpHeaders } from "node:http";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { BodyStream, ReaderGone } from "./body-stream.ts";
-import type { ApiContext } from "./handler.ts";
 import { answered } from "./handler.ts";
+import type { ApiContext } from "./handler.ts";
 import { sendRawProblem } from "./problems.ts";
 
-export interface StreamOptions {
+export interface StreamResponseOptions {
   readonly reply: FastifyReply;
   readonly type: string;
   readonly status?: number;
@@ -19,9 +19,9 @@ export interface StreamOptions {
 }
 
 /** Responds with the bytes that `produce` writes. */
-export async function stream(
+export async function streamResponse(
   context: ApiContext,
-  options: StreamOptions,
+  options: StreamResponseOptions,
   produce: (body: BodyStream) => Promise<void>,
 ): Promise<typeof answered> {
   const { reply, type, status = 200, headers = {}, whenStopped = "cut" } = options;

@@ -1,11 +1,13 @@
-// Turns a validation issue into a sentence about the field: "retry.attempts must be at least 1".
+// Parses JSON bodies, and turns schema violations into sentences: "retry.attempts must be at least 1".
 
 import type { z } from "zod";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { ErrorCode } from "../../../protocol/errors.ts";
 
 type Issue = z.core.$ZodIssue;
 
 /** Returns the words that follow the field's name: "must be at least 1", "is missing". */
-export function detailOf(issue: Issue): string {
+function detailOf(issue: Issue): string {
   switch (issue.code) {
     case "too_small":
       return `must ${bound("at least", Number(issue.minimum), issue.origin)}`;
@@ -24,7 +26,7 @@ export function detailOf(issue: Issue): string {
 }
 
 /** Returns the issue as a full sentence. `what` names the part of the request, such as "The body". */
-export function sentenceOf(what: string, issue: Issue): string {
+function sentenceOf(what: string, issue: Issue): string {
   const detail = detailOf(issue);
   // Users know a job's options without the "spec." prefix.
   const path = issue.path[0] === "spec" ? issue.path.slice(1) : issue.path;
@@ -56,3 +58,45 @@ const kinds: Readonly<Record<string, string>> = {
   object: "an object",
   record: "an object",
 };
+
+/** Turns a failed validation into an error that lists the invalid fields. */
+export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
+  const fields = error.issues.slice(0, 20).map((issue) => ({
+    pointer: issue.path.map((step) => `/${escaped(String(step))}`).join(""),
+    detail: detailOf(issue),
+  }));
+  const [first] = error.issues;
+  const message = first ? sentenceOf(what, first) : `${what} does not fit.`;
+  return new SkeinError(code, message, { fields });
+}
+
+/** Escapes a segment of a JSON pointer (RFC 6901). */
+function escaped(step: string): string {
+  return step.replaceAll("~", "~0").replaceAll("/", "~1");
+}
+
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+/** Parses a JSON body. Returns undefined for an empty one. */
+export function parseJson(bytes: Uint8Array): unknown {
+  if (bytes.length === 0) return undefined;
+  let value: unknown;
+  try {
+    value = JSON.parse(utf8.decode(bytes));
+  } catch (error) {
+    const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
+    throw new SkeinError("bad_request", `The body is not JSON: ${why}`);
+  }
+  if (!isDeeper(value, depthMax)) return value;
+  throw new SkeinError("bad_request", `The body is nested deeper than ${depthMax} levels.`);
+}
+
+/** Deeper nesting could overflow the stack of code that walks the value. */
+const depthMax = 256;
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  if (levels === 0) return true;
+  const inner: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
+  return inner.some((one) => isDeeper(one, levels - 1));
+}

@@ -7,8 +7,8 @@ import { limits } from "../../../protocol/limits.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { ask } from "../../context.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { listJobs } from "./list.ts";
 import { requestKey } from "./idempotency-key.ts";
+import { listJobs } from "./list.ts";
 import { retry } from "./retry.ts";
 import type { KeyOf } from "./retry.ts";
 
@@ -17,7 +17,7 @@ const atOnce = 64;
 /** Retries run with less concurrency because each one reads its job's inputs. */
 const retriesAtOnce = 4;
 
-export async function cancelJobs(
+export async function handleCancelJobs(
   context: ApiContext,
   { body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
@@ -30,7 +30,7 @@ export async function cancelJobs(
   });
 }
 
-export async function retryJobs(
+export async function handleRetryJobs(
   context: ApiContext,
   { body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {

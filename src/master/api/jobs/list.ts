@@ -7,17 +7,20 @@ import type { Term } from "../../../protocol/filter.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { FinalState, JobsQuery } from "../../archive/archive.ts";
 import { look } from "../../context.ts";
-import { jobStateOf, jobView } from "./view.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
-import type { ListQuery, Page } from "../http/list-query.ts";
+import type { ListPage, ListQuery } from "../http/list-query.ts";
 import { viewOfRow } from "./job-rows.ts";
+import { jobStateOf, jobView } from "./view.ts";
 
 const finalStates = ["succeeded", "failed", "cancelled"] as const;
 const liveStates = ["open", "waiting", "running"] as const;
 type LiveState = (typeof liveStates)[number];
 
-export async function jobs(context: ApiContext, call: Call<"jobs">): Promise<Page<JobView>> {
+export async function handleJobs(
+  context: ApiContext,
+  call: Call<"jobs">,
+): Promise<ListPage<JobView>> {
   return listJobs(context, call.query);
 }
 
@@ -25,7 +28,7 @@ export async function listJobs(
   context: ApiContext,
   query: ListQuery,
   onlyStates: readonly JobView["state"][] = [...liveStates, ...finalStates],
-): Promise<Page<JobView>> {
+): Promise<ListPage<JobView>> {
   const wall = context.clock.wall();
   const listing = readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
   const { limit, place } = listing;

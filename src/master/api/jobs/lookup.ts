@@ -2,10 +2,12 @@
 
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import type { Archive, JobRow } from "../../archive/archive.ts";
 import { look } from "../../context.ts";
 import type { ApiContext } from "../http/handler.ts";
+import { viewOfRow } from "./job-rows.ts";
 
 const idLength = 16;
 const matchesMax = archiveLimits.jobsMatchedMax;
@@ -83,4 +85,9 @@ export function rangesText(
   ranges: readonly { readonly first: number; readonly last: number }[],
 ): string {
   return ranges.map(({ first, last }) => `${first} to ${last}`).join(", ");
+}
+
+/** Returns the job's view if it is retired, in which case nothing can change it. */
+export function retiredView(context: ApiContext, job: number): Promise<JobView | undefined> {
+  return seeJob<JobView | undefined>(context, job, () => undefined, viewOfRow);
 }

@@ -5,6 +5,7 @@
 import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { FinalState, RecordedBlock } from "../../archive/archive.ts";
+import { isBefore } from "../../archive/timeline/timeline-order.ts";
 import type { Master } from "../../context.ts";
 
 export type FeedItem =
@@ -108,7 +109,7 @@ export class OutcomeFeed {
       this.#behind = true;
       return [];
     }
-    const blocks = this.#waiting.filter((block) => isAfter(block, this.#at));
+    const blocks = this.#waiting.filter((block) => isBefore(this.#at, block));
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#advance(blocks);
@@ -129,8 +130,4 @@ export class OutcomeFeed {
     } else this.#waiting.push({ ...at, block });
     this.#wake();
   }
-}
-
-function isAfter(a: Position, b: Position): boolean {
-  return a.index > b.index || (a.index === b.index && a.n > b.n);
 }

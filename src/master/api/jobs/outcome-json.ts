@@ -5,7 +5,7 @@ import type { EndReason, StoredPayload, TaskError } from "../../../protocol/mode
 import { decodeStored, storedBit } from "../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 
-export function reasonOf(code: number): EndReason {
+export function outcomeReason(code: number): EndReason {
   return endReason(code & ~storedBit);
 }
 
@@ -19,20 +19,20 @@ export function runMsOf({ micros }: Pick<OutcomeItem, "micros">): number {
 }
 
 export function outcomeLine(item: OutcomeItem): string {
-  const { state, name } = reasonOf(item.code);
+  const { state, name } = outcomeReason(item.code);
   const head = { task: item.task, attempt: item.attempt, state, reason: name };
   const known = JSON.stringify({ ...head, runMs: runMsOf(item) }).slice(0, -1);
   const stored = storedOf(item);
   if (stored) return `${known},"stored":${JSON.stringify(stored)}}`;
-  if (state !== "succeeded") return `${known},"error":${JSON.stringify(errorOf(item))}}`;
+  if (state !== "succeeded") return `${known},"error":${JSON.stringify(outcomeError(item))}}`;
   return item.value.length === 0 ? `${known}}` : `${known},"value":${textOf(item.value)}}`;
 }
 
 /** Returns the error of an unsuccessful outcome. Falls back to the text of its end reason. */
-export function errorOf({ code, value }: Pick<OutcomeItem, "code" | "value">): TaskError {
+export function outcomeError({ code, value }: Pick<OutcomeItem, "code" | "value">): TaskError {
   const error = value.length === 0 || (code & storedBit) !== 0 ? undefined : parsed(value);
   if (typeof error === "object" && error !== null && "message" in error) return error as TaskError;
-  const { name, text } = reasonOf(code);
+  const { name, text } = outcomeReason(code);
   return { name, message: text };
 }
 
@@ -46,6 +46,6 @@ export function parsed(value: Uint8Array): unknown {
   }
 }
 
-export function textOf(value: Uint8Array): string {
+function textOf(value: Uint8Array): string {
   return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8");
 }

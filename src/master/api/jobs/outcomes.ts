@@ -14,12 +14,12 @@ import { outcomeStreamType } from "../../../protocol/routes.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
 import type { RecordedBlock } from "../../archive/archive.ts";
 import type { BodyStream } from "../http/body-stream.ts";
-import { stream } from "../http/stream-response.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob } from "./lookup.ts";
-import { outcomeLine } from "./outcome-json.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 import type { FeedItem } from "./outcome-feed.ts";
+import { outcomeLine } from "./outcome-json.ts";
 
 const pulseMs = 15_000;
 const linesType = "application/x-ndjson";
@@ -34,10 +34,10 @@ interface Format {
   readonly pulse: Uint8Array | undefined;
 }
 
-export async function outcomes(
+export async function handleOutcomes(
   context: ApiContext,
   call: Call<"outcomes">,
-): Promise<Answer<"outcomes">> {
+): Promise<RouteResponse<"outcomes">> {
   const { params, query, request, reply } = call;
   const after = query.after === undefined ? start : parsePosition(query.after);
   if (!after) throw new SkeinError("bad_request", "after: a position is written index.n");
@@ -48,7 +48,7 @@ export async function outcomes(
   const follow = query.follow === "1";
   // A clean end is safe: a follower that gets no end record resumes at any master.
   const options = { reply, type: format.type, whenStopped: "end" } as const;
-  return stream(context, options, async (body) => {
+  return streamResponse(context, options, async (body) => {
     const { master } = context;
     const release = context.watch.hold(job);
     const feed = new OutcomeFeed({ master, job, after, follow, onWait: () => body.begin() });

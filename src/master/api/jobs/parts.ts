@@ -1,22 +1,24 @@
-// The routes of a single job: GET /v1/jobs/:job, its cancel, and the parts and close of an open job.
+// PUT /v1/jobs/:job/parts/:part and POST /v1/jobs/:job/close: add inputs to an open job, then close it.
 
 import type { PartInput } from "../../../core/commands/submit.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { ask } from "../../context.ts";
-import { jobView, wholeJobView } from "./view.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
-import { awaitEnd } from "./long-poll.ts";
-import { viewOfRow, wholeViewOfRow } from "./job-rows.ts";
-import { checkArchived, findJob, seeJob } from "./lookup.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
-import { checkRoom, securePayloads } from "./submit.ts";
+import { viewOfRow } from "./job-rows.ts";
+import { checkArchived, findJob, retiredView, seeJob } from "./lookup.ts";
+import { checkCapacity, securePayloads } from "./submit.ts";
+import { jobView } from "./view.ts";
 
-export async function part(context: ApiContext, call: Call<"part">): Promise<Answer<"part">> {
+export async function handlePart(
+  context: ApiContext,
+  call: Call<"part">,
+): Promise<RouteResponse<"part">> {
   const { master } = context;
   const { params, query, bytes } = call;
-  checkRoom(master);
+  checkCapacity(master);
   context.poisoned.check(bytes);
   const payloads = query.payloads ? query.payloads.split(",") : [];
   if (!payloads.every((hash) => hashPattern.test(hash))) {
@@ -43,7 +45,7 @@ async function archivedPart(
   job: number,
   first: number | undefined,
   input: PartInput,
-): Promise<Answer<"part">> {
+): Promise<RouteResponse<"part">> {
   await checkArchived(context, job);
   const { id, tasks } = await seeJob(context, job, jobView, viewOfRow);
   if (first === undefined || first >= tasks) {
@@ -54,48 +56,11 @@ async function archivedPart(
   throw new SkeinError("part_differs", `Job ${id} has other inputs from task ${first} on.`);
 }
 
-export async function close(context: ApiContext, call: Call<"close">): Promise<JobView> {
+export async function handleClose(context: ApiContext, call: Call<"close">): Promise<JobView> {
   const job = await findJob(context, call.params.job);
-  const retired = await leftTheState(context, job);
+  const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
   await ask(context.master, { kind: "close", job, parts });
   return seeJob(context, job, jobView, viewOfRow);
-}
-
-export async function cancelJob(context: ApiContext, call: Call<"cancelJob">): Promise<JobView> {
-  const { master } = context;
-  const job = await findJob(context, call.params.job);
-  const retired = await leftTheState(context, job);
-  if (retired) return retired;
-  await ask(master, { kind: "cancelJob", job, reason: "cancelled", said: call.body.reason });
-  return seeJob(context, job, jobView, viewOfRow);
-}
-
-/** Returns the job's view if it is retired, in which case nothing can change it. */
-function leftTheState(context: ApiContext, job: number): Promise<JobView | undefined> {
-  return seeJob<JobView | undefined>(context, job, () => undefined, viewOfRow);
-}
-
-export async function job(context: ApiContext, call: Call<"job">): Promise<JobView> {
-  const number = await findJob(context, call.params.job);
-  const ms = call.query.wait ?? 0;
-  const see = () => seeJob(context, number, wholeJobView, wholeViewOfRow);
-  if (ms === 0) return see();
-  // Subscribe before reading, so that an end in between is not missed.
-  let stop = () => {};
-  const over = new Promise<void>((resolve) => {
-    const wait = { job: number, ms, response: call.reply.raw };
-    stop = awaitEnd(context, wait, () => resolve());
-  });
-  const release = context.watch.hold(number);
-  try {
-    const view = await see();
-    if (view.ended !== null) return view;
-    await over;
-    return await see();
-  } finally {
-    stop();
-    release();
-  }
 }

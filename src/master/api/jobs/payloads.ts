@@ -3,19 +3,19 @@
 import type { IncomingMessage } from "node:http";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { fromPeerHeader } from "../../peers/peer-http.ts";
 import type { Master } from "../../context.ts";
 import { notLeading } from "../../leading/not-leading.ts";
-import { stream } from "../http/stream-response.ts";
-import { answered } from "../http/handler.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import { fromPeerHeader } from "../../peers/peer-http.ts";
 import { hasAlready } from "../http/get-response.ts";
+import { answered } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { sendProblem } from "../http/problems.ts";
+import { streamResponse } from "../http/stream-response.ts";
 
-export async function putPayload(
+export async function handlePutPayload(
   context: ApiContext,
   call: Call<"putPayload">,
-): Promise<Answer<"putPayload">> {
+): Promise<RouteResponse<"putPayload">> {
   // Disk usage is not checked here: results also use this route, and they are never refused (J7).
   const { master } = context;
   // The leader must have a payload before it can write an entry that refers to it.
@@ -39,10 +39,10 @@ async function* bodyOf(request: IncomingMessage): AsyncGenerator<Uint8Array> {
   for await (const chunk of request.iterator({ destroyOnReturn: false })) yield chunk as Buffer;
 }
 
-export async function payload(
+export async function handlePayload(
   context: ApiContext,
   call: Call<"payload">,
-): Promise<Answer<"payload">> {
+): Promise<RouteResponse<"payload">> {
   const { master } = context;
   const { request, reply } = call;
   const { hash } = call.params;
@@ -87,7 +87,7 @@ export async function payload(
   const read = await source.read(hash, { start, end });
   if (!read) throw missing(master, `Payload ${hash} is not stored any more.`);
   const options = { reply, type, status: range ? 206 : 200, headers };
-  return stream(context, options, async (body) => {
+  return streamResponse(context, options, async (body) => {
     body.onStop(() => read.stream.destroy());
     // A stream without an encoding yields buffers.
     for await (const piece of read.stream) await body.write(piece as Buffer);

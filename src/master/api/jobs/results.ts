@@ -11,13 +11,13 @@
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import { notLeading } from "../../leading/not-leading.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
 import { ReaderGone } from "../http/body-stream.ts";
 import type { BodyStream } from "../http/body-stream.ts";
-import { stream } from "../http/stream-response.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { streamResponse } from "../http/stream-response.ts";
 import { viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
-import { errorOf, reasonOf, storedOf } from "./outcome-json.ts";
+import { outcomeError, outcomeReason, storedOf } from "./outcome-json.ts";
 
 const pageBytes = 512 * 1024;
 /** The first page is short, because a client may want only one result. */
@@ -27,14 +27,14 @@ const lookMs = 20;
 const newline = Buffer.from("\n");
 const nothing = Buffer.from("null");
 
-export async function results(
+export async function handleResults(
   context: ApiContext,
   call: Call<"results">,
-): Promise<Answer<"results">> {
+): Promise<RouteResponse<"results">> {
   const { params, query, reply } = call;
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
-  return stream(context, { reply, type: "application/x-ndjson" }, async (body) => {
+  return streamResponse(context, { reply, type: "application/x-ndjson" }, async (body) => {
     const release = context.watch.hold(job);
     const bell = new Bell(context, job, query.follow === "1");
     body.onStop(() => bell.stop());
@@ -146,10 +146,10 @@ class ResultLines {
   }
 
   async #add(item: OutcomeItem): Promise<void> {
-    const { state, name } = reasonOf(item.code);
+    const { state, name } = outcomeReason(item.code);
     const stored = storedOf(item);
     if (state !== "succeeded") {
-      this.#note({ task: item.task, state, reason: name, error: errorOf(item) });
+      this.#note({ task: item.task, state, reason: name, error: outcomeError(item) });
     } else if (stored?.encoding === "bytes") this.#note({ stored });
     else if (stored) await this.#putIn(item.task, stored);
     else this.#lines.push(item.value.length === 0 ? nothing : item.value, newline);

@@ -14,16 +14,16 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../archive/archive.ts";
 import { ask, look } from "../../context.ts";
-import { jobView } from "./view.ts";
-import { resolveAfter } from "./dependencies.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { resolveAfter } from "./dependencies.ts";
+import { requestKey } from "./idempotency-key.ts";
 import { specOfRow, viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
-import { requestKey } from "./idempotency-key.ts";
 import { piecesOf } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
 import type { TraceHeader } from "./submit-trace.ts";
-import { checkRoom, newJobId, securePayloads } from "./submit.ts";
+import { checkCapacity, newJobId, securePayloads } from "./submit.ts";
+import { jobView } from "./view.ts";
 
 /** The number of parts sent with the submit. They fit easily into one batch. */
 const partsAtOnce = 4;
@@ -34,7 +34,10 @@ interface Source {
   readonly ended: boolean;
 }
 
-export async function retryJob(context: ApiContext, call: Call<"retryJob">): Promise<JobView> {
+export async function handleRetryJob(
+  context: ApiContext,
+  call: Call<"retryJob">,
+): Promise<JobView> {
   const number = await findJob(context, call.params.job);
   const { request } = call;
   const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
@@ -56,7 +59,7 @@ export async function retry(
   request: RetryRequest,
 ): Promise<JobView> {
   const { master } = context;
-  checkRoom(master);
+  checkCapacity(master);
   await checkArchived(context, number);
   const source = await seeJob<Source>(
     context,

@@ -2,11 +2,10 @@
 // (K2).
 
 import { SkeinError } from "../../../protocol/errors.ts";
+import { submitSchema } from "../../../protocol/job-spec.ts";
 import { commandsLabel } from "../../../protocol/model.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
-import { submitSchema } from "../../../protocol/job-spec.ts";
-import { json } from "../http/bind.ts";
-import { schemaError } from "../http/problems.ts";
+import { parseJson, schemaError } from "../http/validation.ts";
 
 export interface SubmitHead {
   /** `spec.after` may still contain id prefixes. */
@@ -40,12 +39,12 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean): SubmitBody {
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
   // Latin-1 decodes quickly and keeps every byte, which is all that a cache key needs.
   const name = Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("latin1");
-  return { head: heads.get(name) ?? remember(name, parseHead(json(line))), lines };
+  return { head: heads.get(name) ?? remember(name, parseHead(parseJson(line))), lines };
 }
 
 /** Converts an array of inputs to lines, so that later code handles only one format. */
 function fromJson(bytes: Uint8Array): SubmitBody {
-  const body = json(bytes);
+  const body = parseJson(bytes);
   if (typeof body !== "object" || body === null || Array.isArray(body)) {
     throw new SkeinError("invalid", "The body is a JSON object with a spec.");
   }

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createState } from "../../../core/state.ts";
+import { createDigestCheck, foldBatch } from "../../replica/replay.ts";
 import { decodeWhole, encodeSnapshot } from "../../snapshots/snapshot-state.ts";
 import { describeJob } from "../../workers/orders.ts";
-import { createDigestCheck, foldBatch } from "../../replica/replay.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
@@ -21,7 +21,7 @@ async function submitted(headers: Record<string, string>): Promise<string> {
   return (await world.post("/v1/jobs", body, { headers })).json["id"] as string;
 }
 
-/** The trace context that workers receive for the job. */
+/** The description of the job that workers receive. */
 function told(job: string) {
   return world.master.loop.peek((state) => {
     const found = state.jobs.get(state.jobNumbers.get(job) ?? 0);

@@ -5,30 +5,32 @@
 import { randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { SubmitRequest } from "../../../core/commands/submit.ts";
+import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord } from "../../../protocol/outcome-stream.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
+import { toError } from "../../context.ts";
 import type { Master } from "../../context.ts";
-import { jobView } from "./view.ts";
-import { resolveAfter } from "./dependencies.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { awaitEnd } from "./long-poll.ts";
-import { viewOfRow } from "./job-rows.ts";
-import { refusalOf } from "./key-reused.ts";
-import { seeJob } from "./lookup.ts";
-import { toParts } from "./input-lines.ts";
+import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
+import { toParts } from "./input-lines.ts";
+import { specOfRow, viewOfRow } from "./job-rows.ts";
+import { awaitEnd } from "./long-poll.ts";
+import { seeJob } from "./lookup.ts";
 import { readSubmit } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
+import { jobView } from "./view.ts";
 
-export async function submit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
+export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
   const { master } = context;
   const { bytes, request, query } = call;
-  checkRoom(master);
+  checkCapacity(master);
   context.poisoned.check(bytes);
   const isLines = request.headers["content-type"]?.includes("ndjson") ?? false;
   const { head, lines } = readSubmit(bytes, isLines);
@@ -66,7 +68,7 @@ export async function submit(context: ApiContext, call: Call<"submit">): Promise
 const nothingAfter = { after: [], archived: new Map<string, string>() };
 
 /** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
-export function checkRoom({ loop, usage }: Master): void {
+export function checkCapacity({ loop, usage }: Master): void {
   const { share } = usage();
   if (share >= limits.refuseSubmitsAt) {
     const percent = Math.floor(share * 100);
@@ -121,7 +123,7 @@ function decided(
   return new Promise((settle, reject) => {
     // Only inside this callback is the state durable, with no later change applied.
     loop.request(decision, bytes, (answer) => {
-      if (!answer.ok) return void refusalOf(context, decision, answer).then(reject);
+      if (!answer.ok) return void submitError(context, decision, answer).then(reject);
       const { job, isNew } = answer;
       const resolve = (text: JsonText | Promise<JsonText>) =>
         settle(isNew ? text : Promise.resolve(text).then(asKnown));
@@ -188,4 +190,48 @@ function joined(view: JobView, at: Position, block: Uint8Array): JsonText {
   return new JsonText(
     `${JSON.stringify(view).slice(0, -1)},"outcome":"${outcome.toString("base64")}"}`,
   );
+}
+
+/**
+ * Turns a refused submit into an error. For a reused key, it names the job that owns the key and what differs
+ * now. The usual cause is that the code changed between two runs of a program.
+ */
+async function submitError(
+  context: ApiContext,
+  { spec, key }: SubmitRequest,
+  refusal: Refusal,
+): Promise<SkeinError> {
+  const { job: number } = refusal;
+  if (number === undefined || key?.kind !== "user") return toError(refusal);
+  const known = await seeJob(
+    context,
+    number,
+    (job) => ({ id: job.id, spec: job.spec, created: job.createdWall }),
+    (row) => ({ id: row.id, spec: specOfRow(row), created: row.created }),
+  ).catch(() => undefined); // The job has left the archive too, so there are no details.
+  if (!known) return toError(refusal);
+  const { code } = known.spec;
+  const own = JSON.stringify(key.key.slice(spec.namespace.length + 1));
+  const since = ago(context.clock.wall() - known.created);
+  const what = difference(known.spec, spec);
+  const message = `The key ${own} stands for job ${known.id.slice(0, 8)}, submitted ${since} with ${what}.`;
+  return new SkeinError(refusal.code, message, {
+    hint: "Use another key.",
+    job: known.id,
+    ...(code.kind === "function" ? { bundle: code.bundle } : {}),
+  });
+}
+
+function difference(known: JobSpec, spec: JobSpec): string {
+  if (known.task !== spec.task) return "another task";
+  if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other code";
+  const options = (one: JobSpec) =>
+    JSON.stringify({ ...one, traceparent: undefined, by: undefined });
+  return options(known) === options(spec) ? "other inputs" : "other options";
+}
+
+function ago(ms: number): string {
+  const minutes = Math.floor(ms / 60_000);
+  if (minutes < 1) return "just now";
+  return minutes < 120 ? `${minutes} min ago` : `${Math.floor(minutes / 60)} h ago`;
 }

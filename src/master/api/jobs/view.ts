@@ -1,14 +1,12 @@
-// Converts jobs, tasks, workers and queues from the state into the API's JSON views.
+// Converts jobs into the API's JSON views.
 
-import { shownState } from "../../../core/commands/worker.ts";
 import { unended } from "../../../core/commands/end-job.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
-import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
-import type { Job, Queue, State, Worker } from "../../../core/state.ts";
+import type { Job } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
-import { commandsLabel, endReason, taskState, taskStates } from "../../../protocol/model.ts";
-import type { Code, Labels, TaskCounts } from "../../../protocol/model.ts";
-import type { JobView, QueueView, TaskView, WorkerView } from "../../../protocol/views.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Code, TaskCounts } from "../../../protocol/model.ts";
+import type { JobView } from "../../../protocol/views.ts";
 
 /** ISO 8601, or null for "not yet". */
 export function iso(wall: number): string | null {
@@ -83,70 +81,5 @@ export function bareJobView(job: Job): JobView {
     started: iso(job.startedWall),
     ended: iso(job.endedWall),
     retired: false,
-  };
-}
-
-export function taskView(state: State, job: Job, task: number): TaskView {
-  const byte = stateOf(job.tasks, task);
-  const worker =
-    byte === taskState.assigned ? state.workers.get(workerOf(job.tasks, task)) : undefined;
-  const code = job.tasks.run?.reason[task] ?? 0;
-  const fence = job.tasks.run?.fence[task] ?? 0;
-  return {
-    job: job.id,
-    task,
-    name: `${job.id}/${task}`,
-    state: taskStates[byte] ?? "waiting",
-    reason: byte >= taskState.succeeded && code !== 0 ? endReason(code).name : null,
-    attempt: attemptOf(job.tasks, task),
-    worker: worker?.info.id ?? null,
-    runMs: null,
-    fence: fence === 0 ? null : fence,
-    progress: null,
-  };
-}
-
-export function workerView(
-  worker: Worker,
-  { connected, lastHour, fault }: Pick<WorkerView, "connected" | "lastHour" | "fault">,
-): WorkerView {
-  const { info } = worker;
-  return {
-    id: info.id,
-    number: worker.number,
-    incarnation: info.incarnation,
-    state: shownState(worker),
-    hostname: info.hostname,
-    pid: info.pid,
-    version: info.version,
-    node: info.node,
-    address: info.address,
-    pool: info.pool,
-    labels: ownLabels(info.labels),
-    amounts: info.amounts,
-    used: Object.fromEntries(worker.used),
-    assigned: worker.activeCount + worker.aheadCount,
-    ahead: worker.aheadCount,
-    running: worker.activeCount,
-    connected,
-    lastHour,
-    fault,
-  };
-}
-
-/** Returns the labels that users set, without the label that a worker adds itself. */
-export function ownLabels(labels: Labels): Labels {
-  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== commandsLabel.name));
-}
-
-export function queueView(queue: Queue): QueueView {
-  return {
-    name: queue.name,
-    paused: queue.paused,
-    pausedReason: queue.paused && queue.pausedReason !== "" ? queue.pausedReason : null,
-    ...queue.settings,
-    waiting: queue.waiting,
-    assigned: queue.assigned,
-    jobs: queue.jobs,
   };
 }

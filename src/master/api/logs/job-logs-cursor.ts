@@ -5,28 +5,28 @@ import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { GatherQuery } from "../../logs/merged-lines.ts";
 
-export type Standing = Pick<GatherQuery, "from" | "to" | "after">;
+export type LogCursor = Pick<GatherQuery, "from" | "to" | "after">;
 
 const whole = z.int().min(0);
 const arrivals = z.record(z.string(), whole);
-export const standingShape = {
+export const cursorShape = {
   from: arrivals,
   to: arrivals.nullable(),
   after: z.tuple([z.number(), whole, whole, whole, whole]).nullable(),
 };
-const cursorSchema = z.object({ of: z.string(), ...standingShape });
+const cursorSchema = z.object({ of: z.string(), ...cursorShape });
 
-export const start: Standing = { from: {}, to: null, after: null };
+export const startOfLog: LogCursor = { from: {}, to: null, after: null };
 
 /** `of` binds the cursor to its query. */
-export function cursorOf({ from, to, after }: Standing, of: string): string {
+export function encodeCursor({ from, to, after }: LogCursor, of: string): string {
   return Buffer.from(JSON.stringify({ of, from, to, after })).toString("base64url");
 }
 
 /** @throws SkeinError `bad_request` */
-export function standingOf(cursor: string, query: string): Standing {
-  const { of, ...standing } = parsed(cursor);
-  if (of === query) return standing;
+export function decodeCursor(cursor: string, query: string): LogCursor {
+  const { of, ...position } = parsed(cursor);
+  if (of === query) return position;
   const words = "This cursor is of another query: job, grep, since or stream differ.";
   throw new SkeinError("bad_request", words, { hint: "Ask without a cursor first." });
 }

@@ -2,9 +2,9 @@
 
 import { lineId } from "../../logs/log-calls.ts";
 import type { LogLine } from "../../logs/log-calls.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
-import { cursorOf, standingOf, start } from "./job-logs-cursor.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
+import { decodeCursor, encodeCursor, startOfLog } from "./job-logs-cursor.ts";
 import { pushPauseMs } from "./push-logs.ts";
 
 /** A request searches for at most this long, then returns a cursor. */
@@ -14,10 +14,10 @@ const lateMs = 2_000;
 /** The most missing parts that are named. The rest are counted. */
 const namedMax = 3;
 
-export async function jobLogs(
+export async function handleJobLogs(
   context: ApiContext,
   { params, query }: Call<"jobLogs">,
-): Promise<Answer<"jobLogs">> {
+): Promise<RouteResponse<"jobLogs">> {
   const { clock, master } = context;
   const number = await findJob(context, params.job);
   const job = await seeJob(
@@ -31,7 +31,7 @@ export async function jobLogs(
   const items = new Map<string, LogLine>();
   const silent = new Set<string>();
   const missing = new Set<string>();
-  let at = cursor === undefined ? start : standingOf(cursor, of);
+  let at = cursor === undefined ? startOfLog : decodeCursor(cursor, of);
   let more = true;
   const until = clock.now() + lookMs;
   while (more && items.size < limit) {
@@ -47,7 +47,7 @@ export async function jobLogs(
       : { from: { ...at.from, ...page.to }, to: null, after: null };
     if (clock.now() > until) break;
   }
-  const here = cursorOf(at, of);
+  const here = encodeCursor(at, of);
   return {
     items: [...items].map(([id, { place, at: time, stream: which, text }]) => {
       const [, task, attempt] = place;

@@ -8,13 +8,13 @@
 
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { encodeLogMissing, LogRecordReader } from "../../../protocol/log-record.ts";
-import type { LogAsk } from "../../workers/log-relay.ts";
 import type { LogBytes } from "../../logs/log-calls.ts";
+import type { LogAsk } from "../../workers/log-relay.ts";
 import type { ApiContext } from "../http/handler.ts";
+import { WorkerLog } from "./worker-log.ts";
 import type { LogBody, ResponseEvents } from "./worker-log.ts";
-import { LogPieces } from "./worker-log.ts";
 
-export interface Ran {
+export interface LoggedAttempt {
   readonly job: string;
   readonly attempt: number;
   /** The worker's id, or "" if it is no longer known. */
@@ -25,8 +25,8 @@ export interface Ran {
   readonly printed: number;
 }
 
-export interface TrailOptions {
-  readonly ran: Ran;
+export interface DeliveryOptions {
+  readonly ran: LoggedAttempt;
   readonly task: number;
   readonly from: number;
   readonly follow: boolean;
@@ -38,13 +38,13 @@ export interface TrailOptions {
   readonly nothing: (why: string, away: boolean) => Promise<SkeinError>;
 }
 
-export class LogTrail {
+export class LogDelivery {
   readonly #context: ApiContext;
-  readonly #o: TrailOptions;
+  readonly #o: DeliveryOptions;
   readonly #silent = new Set<string>();
   #position: number;
   /** Set if the log comes from the worker. */
-  #pieces: LogPieces | undefined;
+  #pieces: WorkerLog | undefined;
   #first: LogBytes | null = null;
   /** Tracks record boundaries in the bytes sent. */
   readonly #records = new LogRecordReader();
@@ -55,7 +55,7 @@ export class LogTrail {
   /** Why the worker cannot send the log. */
   #why = "";
 
-  constructor(context: ApiContext, options: TrailOptions) {
+  constructor(context: ApiContext, options: DeliveryOptions) {
     this.#context = context;
     this.#o = options;
     this.#position = options.from;
@@ -67,7 +67,7 @@ export class LogTrail {
     const { from, worker, ran } = this.#o;
     this.#why = `worker ${ran.worker || "?"}, which ran it, is unknown here`;
     if (worker !== undefined) {
-      const pieces = new LogPieces(this.#context, this.#ask(worker));
+      const pieces = new WorkerLog(this.#context, this.#ask(worker));
       const problem = await pieces.begun(response);
       if (problem === undefined) {
         this.#pieces = pieces;

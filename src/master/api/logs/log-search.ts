@@ -1,17 +1,17 @@
 // Filters a log by stream, text, time or tail length. It takes log records and writes one record per line
 // (kinds 5 and 6 in protocol/log-record.ts), each with the position at which a search can resume.
 
-import type { FoundRecord } from "../../../protocol/log-record.ts";
 import {
   encodeLogMissing,
   encodeLogPicked,
   LogRecordReader,
 } from "../../../protocol/log-record.ts";
+import type { FoundRecord } from "../../../protocol/log-record.ts";
 import { contains, LineCutter } from "../../logs/log-lines.ts";
 import type { Line } from "../../logs/log-lines.ts";
 import type { LogBody } from "./worker-log.ts";
 
-export interface LogWish {
+export interface LogFilter {
   readonly stream: "stdout" | "stderr" | "both";
   readonly grep: string;
   readonly since: number;
@@ -25,7 +25,7 @@ const tailBytesMax = 8 * 1024 * 1024;
 const turnBytes = 1024 * 1024;
 
 export class LogSearch implements LogBody {
-  readonly #wish: LogWish;
+  readonly #filter: LogFilter;
   readonly #text: Uint8Array;
   readonly #body: LogBody;
   readonly #reader: LogRecordReader;
@@ -37,12 +37,12 @@ export class LogSearch implements LogBody {
   #collecting: boolean;
   #sinceTurn = 0;
 
-  constructor(wish: LogWish, from: number, body: LogBody) {
-    this.#wish = wish;
-    this.#text = Buffer.from(wish.grep);
+  constructor(filter: LogFilter, from: number, body: LogBody) {
+    this.#filter = filter;
+    this.#text = Buffer.from(filter.grep);
     this.#body = body;
     this.#reader = new LogRecordReader(from);
-    this.#collecting = wish.tail !== undefined;
+    this.#collecting = filter.tail !== undefined;
   }
 
   begin(): void {
@@ -67,7 +67,7 @@ export class LogSearch implements LogBody {
   async caughtUp(): Promise<void> {
     if (!this.#collecting) return;
     // An unfinished line counts toward the tail and is sent when it is complete.
-    const { stream, tail = 0 } = this.#wish;
+    const { stream, tail = 0 } = this.#filter;
     const halves = this.#cutter.openStreams.filter((one) => stream === "both" || one === stream);
     while (this.#kept.length > Math.max(0, tail - halves.length)) this.#dropFirst();
     this.#collecting = false;
@@ -95,7 +95,7 @@ export class LogSearch implements LogBody {
   }
 
   #keep(line: Line, out: Uint8Array[] | undefined): void {
-    const { stream, since, tail } = this.#wish;
+    const { stream, since, tail } = this.#filter;
     if (stream !== "both" && line.stream !== stream) return;
     if ((line.at ?? since) < since || !contains(line, this.#text)) return;
     if (!this.#collecting && out) return void out.push(recordOf(line));
@@ -123,6 +123,6 @@ function recordOf({ stream, end, bytes }: Line): Uint8Array {
   return encodeLogPicked(stream, end, bytes);
 }
 
-export function isSearch({ stream, grep, since, tail }: LogWish): boolean {
+export function isSearch({ stream, grep, since, tail }: LogFilter): boolean {
   return stream !== "both" || grep !== "" || since > 0 || tail !== undefined;
 }

@@ -10,20 +10,20 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { peerLogPaths } from "../../peers/peer-http.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { standingShape } from "./job-logs-cursor.ts";
+import { cursorShape } from "./job-logs-cursor.ts";
 
 const whole = z.int().min(0);
 const job = z.string().regex(jobIdPattern);
 const bytesAsk = z.object({ job, task: whole, attempt: whole, from: whole });
 const linesAsk = z.object({
   job,
-  ...standingShape,
+  ...cursorShape,
   since: z.number(),
   grep: z.string().max(1_000),
   stream: z.enum(["stdout", "stderr", "both"]),
   limit: z.int().min(1).max(1_000),
 });
-const givenAsk = z.object({ job, lines: z.array(z.string()), from: standingShape.from });
+const givenAsk = z.object({ job, lines: z.array(z.string()), from: cursorShape.from });
 
 export function bindPeerLogRoutes(app: FastifyInstance, { master }: ApiContext): void {
   app.get(peerLogPaths.bytes, async (request, reply) => {

@@ -2,15 +2,15 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 
 /** Limits all workers together to 500 pushes per second. */
 const msPerWorker = 2;
 
-export async function pushLogs(
+export async function handlePushLogs(
   { master }: ApiContext,
   { request }: Call<"pushLogs">,
-): Promise<Answer<"pushLogs">> {
+): Promise<RouteResponse<"pushLogs">> {
   const { store } = master.keptLogs;
   // Logs are refused long before submits, because they are the least valuable data on the disk.
   const { share } = master.usage();

@@ -1,4 +1,4 @@
-// GET /v1/jobs/:job/tasks/:task/logs: the output of one attempt. log-trail.ts finds the bytes, and
+// GET /v1/jobs/:job/tasks/:task/logs: the output of one attempt. log-delivery.ts finds the bytes, and
 // log-search.ts filters them.
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
@@ -8,31 +8,34 @@ import { taskState } from "../../../protocol/model.ts";
 import { look } from "../../context.ts";
 import { notLeading } from "../../leading/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
-import { stream } from "../http/stream-response.ts";
-import type { Answer, ApiContext, Call } from "../http/handler.ts";
-import { isSearch, LogSearch } from "./log-search.ts";
-import type { LogWish } from "./log-search.ts";
-import { LogTrail } from "./log-delivery.ts";
-import type { Ran } from "./log-delivery.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { streamResponse } from "../http/stream-response.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { noSuchTask } from "../tasks/view.ts";
+import { LogDelivery } from "./log-delivery.ts";
+import type { LoggedAttempt } from "./log-delivery.ts";
+import { isSearch, LogSearch } from "./log-search.ts";
+import type { LogFilter } from "./log-search.ts";
 
-export async function logs(context: ApiContext, call: Call<"logs">): Promise<Answer<"logs">> {
+export async function handleLogs(
+  context: ApiContext,
+  call: Call<"logs">,
+): Promise<RouteResponse<"logs">> {
   const { params, query, reply } = call;
   const job = await findJob(context, params.job);
   const ran = await whereItRan(context, job, params.task, query.attempt);
   const worker = await look(context.master, (state) => state.workerNumbers.get(ran.worker));
   const { stream: which, grep = "", since = 0, tail } = query;
-  const wish: LogWish = { stream: which, grep, since, tail };
+  const filter: LogFilter = { stream: which, grep, since, tail };
   const mayCome = () => look(context.master, (state) => isComing(state, worker));
-  const trail = (from: number, follow: boolean) => {
+  const deliver = (from: number, follow: boolean) => {
     const nothing = async (why: string, away: boolean) => {
       // Workers reconnect one by one after an election, and a silent worker may still return.
       const waits = away && context.master.loop.leads && (await mayCome());
       if (waits) return new SkeinError("worker_away", sentence(why));
       return notThere(context, ran, params.task, why);
     };
-    return new LogTrail(context, {
+    return new LogDelivery(context, {
       ran,
       task: params.task,
       from,
@@ -44,7 +47,7 @@ export async function logs(context: ApiContext, call: Call<"logs">): Promise<Ans
   };
   const follow = query.follow === "1";
   // The tail is known only after the existing log has been read, so following starts after that.
-  const first = trail(query.from, follow && tail === undefined);
+  const first = deliver(query.from, follow && tail === undefined);
   const lacks = await first.begin(reply.raw);
   const type = "application/octet-stream";
   const headers = {
@@ -52,13 +55,13 @@ export async function logs(context: ApiContext, call: Call<"logs">): Promise<Ans
     "x-accel-buffering": "no",
     ...(lacks !== undefined && { "skein-log-missing": lacks }),
   };
-  return stream(context, { reply, type, headers }, async (body) => {
-    if (!isSearch(wish)) return cutUnless(body, await first.copy(body));
-    const search = new LogSearch(wish, query.from, body);
+  return streamResponse(context, { reply, type, headers }, async (body) => {
+    if (!isSearch(filter)) return cutUnless(body, await first.copy(body));
+    const search = new LogSearch(filter, query.from, body);
     let whole = await first.copy(search);
     if (whole && follow && tail !== undefined) {
       await search.caughtUp();
-      const rest = trail(first.position, true);
+      const rest = deliver(first.position, true);
       await rest.begin(reply.raw);
       whole = await rest.copy(search);
     }
@@ -83,7 +86,7 @@ function sentence(problem: string): string {
 
 function notThere(
   { master }: ApiContext,
-  { job, attempt }: Ran,
+  { job, attempt }: LoggedAttempt,
   task: number,
   why: string,
 ): SkeinError {
@@ -97,8 +100,8 @@ async function whereItRan(
   job: number,
   task: number,
   wanted: number | undefined,
-): Promise<Ran> {
-  const latest = await seeJob<Ran>(
+): Promise<LoggedAttempt> {
+  const latest = await seeJob<LoggedAttempt>(
     context,
     job,
     (found, state) => {

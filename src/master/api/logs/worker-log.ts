@@ -13,7 +13,7 @@ export type ResponseEvents = Pick<ServerResponse, "on" | "off">;
 export type LogBody = Pick<BodyStream, "begin" | "onStop" | "write">;
 
 /** Delivers one log in order, and pauses the worker once more than `readerBytesMax` is buffered. */
-export class LogPieces {
+export class WorkerLog {
   readonly #context: ApiContext;
   readonly #ask: LogAsk;
   #next: number;

@@ -1,14 +1,17 @@
 // GET /v1/jobs/:job/errors: a job's errors, grouped by similarity. Failed attempts count even if retried.
 
 import type { ErrorGroupsView } from "../../../protocol/picture-views.ts";
-import { iso } from "../jobs/view.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob } from "../jobs/lookup.ts";
+import { iso } from "../jobs/view.ts";
 
 /** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
 const lookMax = 50_000;
 
-export async function errors(context: ApiContext, call: Call<"errors">): Promise<ErrorGroupsView> {
+export async function handleErrors(
+  context: ApiContext,
+  call: Call<"errors">,
+): Promise<ErrorGroupsView> {
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
   const { groups, looked, complete } = await context.master.archive.errors(job, lookMax);

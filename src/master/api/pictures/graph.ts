@@ -2,18 +2,18 @@
 
 import { unended } from "../../../core/commands/end-job.ts";
 import type { Job, State } from "../../../core/state.ts";
-import type { JobView } from "../../../protocol/views.ts";
 import type { JobGraphView } from "../../../protocol/picture-views.ts";
-import { countsOf, jobStateOf } from "../jobs/view.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
+import { countsOf, jobStateOf } from "../jobs/view.ts";
 
 type Node = JobGraphView["nodes"][number];
 
 const nodesMax = 500;
 
-export async function graph(context: ApiContext, call: Call<"graph">): Promise<JobGraphView> {
+export async function handleGraph(context: ApiContext, call: Call<"graph">): Promise<JobGraphView> {
   const number = await findJob(context, call.params.job);
   return seeJob(
     context,

@@ -32,7 +32,7 @@ const urgency: readonly PictureState[] = [
 ];
 const rank = Uint8Array.from(pictureStates, (state) => urgency.length - urgency.indexOf(state));
 
-export async function grid(context: ApiContext, call: Call<"grid">): Promise<GridView> {
+export async function handleGrid(context: ApiContext, call: Call<"grid">): Promise<GridView> {
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
   const { cells } = call.query;

@@ -1,13 +1,13 @@
 // GET /v1/jobs/:job/stream: when and where each attempt ran. The archive's thread builds the response from
 // the ended attempts. The state supplies the running attempts and each worker's slot count.
 
-import { sortedAmounts } from "../../../core/classes.ts";
 import { slotCount } from "../../../core/accounting.ts";
+import { sortedAmounts } from "../../../core/classes.ts";
 import { assignedWall, attemptOf, workerOf } from "../../../core/columns.ts";
 import type { Amount, Job, State } from "../../../core/state.ts";
 import type { LiveRun } from "../../archive/archive.ts";
-import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { specOfRow, viewOfRow } from "../jobs/job-rows.ts";
@@ -23,7 +23,7 @@ interface Run {
   readonly live: readonly LiveRun[];
 }
 
-export async function stream(context: ApiContext, call: Call<"stream">): Promise<JsonText> {
+export async function handleStream(context: ApiContext, call: Call<"stream">): Promise<JsonText> {
   const { query, params } = call;
   const { master, clock } = context;
   const job = await findJob(context, params.job);

@@ -15,13 +15,13 @@ import type { AttemptsPlace, AttemptsQuery, EndedAttempt } from "../../archive/e
 import { errorMessage } from "../../archive/error-message.ts";
 import { look } from "../../context.ts";
 import type { Master } from "../../context.ts";
-import { iso } from "../jobs/view.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { Listing, ListQuery } from "../http/list-query.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
-import { reasonOf, runMsOf } from "../jobs/outcome-json.ts";
+import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
+import { iso } from "../jobs/view.ts";
 import { assignedFrom } from "./state-search.ts";
 import { isRunning, logFile, noSuchWorker } from "./view.ts";
 
@@ -35,7 +35,7 @@ interface Page {
   readonly partial: string;
 }
 
-export async function jobAttempts(
+export async function handleJobAttempts(
   context: ApiContext,
   { params, query }: Call<"jobAttempts">,
 ): Promise<Page> {
@@ -45,7 +45,7 @@ export async function jobAttempts(
 }
 
 /** Also works for a removed worker, as long as the archive has its attempts. */
-export async function workerAttempts(
+export async function handleWorkerAttempts(
   context: ApiContext,
   { params, query }: Call<"workerAttempts">,
 ): Promise<Page> {
@@ -212,7 +212,7 @@ function endedView({ id, definition }: Owner, attempt: EndedAttempt): ListedAtte
     attempt: number,
     worker,
     state,
-    reason: code === endReasons.succeeded.code ? null : reasonOf(code).name,
+    reason: code === endReasons.succeeded.code ? null : outcomeReason(code).name,
     charged,
     started: iso(started),
     ended: iso(ended),
@@ -224,5 +224,5 @@ function endedView({ id, definition }: Owner, attempt: EndedAttempt): ListedAtte
 
 function messageOf({ error, code }: EndedAttempt): string | null {
   if (code === endReasons.succeeded.code) return null;
-  return (errorMessage(error) || reasonOf(code).text).slice(0, messageCharsMax);
+  return (errorMessage(error) || outcomeReason(code).text).slice(0, messageCharsMax);
 }

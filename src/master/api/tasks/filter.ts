@@ -8,14 +8,16 @@ import type { Job, State } from "../../../core/state.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import type { TaskView } from "../../../protocol/views.ts";
 import type { Master } from "../../context.ts";
+import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
-import { isRunning } from "./view.ts";
+import { isRunning, liveTaskView } from "./view.ts";
 
 /** The most tasks that one request checks individually, so that it does not stall the loop. */
 export const liveScanMax = 1_000_000;
 
-export interface Counted {
+export interface MatchCount {
   readonly total: number;
   /** False if the scan hit its limit, in which case `total` is a lower bound. */
   readonly isAll: boolean;
@@ -26,7 +28,7 @@ export interface Counted {
 /** Whether all tasks in a state match, none do, or each one must be checked. */
 type Fit = "all" | "none" | "some";
 
-export class TaskSieve {
+export class TaskFilter {
   readonly #master: Master;
   readonly #state: State;
   readonly #others: readonly Term[];
@@ -106,7 +108,7 @@ export class TaskSieve {
     return this.#fits.some((fit, byte) => fit !== "none" && hasEnded(byte));
   }
 
-  count(job: Job, most = liveScanMax): Counted {
+  count(job: Job, most = liveScanMax): MatchCount {
     const { count, counts } = job.tasks;
     let total = 0;
     for (const byte of this.#statesThat("all")) total += counts[byte] ?? 0;
@@ -137,4 +139,36 @@ function hasEnded(byte: number): boolean {
 function reasonName({ run }: Job["tasks"], task: number): string | null {
   const code = run?.reason[task] ?? 0;
   return code === 0 ? null : endReason(code).name;
+}
+
+export interface LiveTasks {
+  readonly items: TaskView[];
+  /** The task at which the next page starts. Undefined on the last page. */
+  readonly next: number | undefined;
+  readonly total: number;
+  /** A note that the total is only a lower bound. */
+  readonly partial: string | undefined;
+}
+
+/** Lists and counts the job's matching tasks. */
+export function liveTasks(
+  master: Master,
+  state: State,
+  job: Job,
+  { terms, limit, place }: Listing,
+): LiveTasks {
+  const filter = new TaskFilter(master, state, terms);
+  const from = Number(place ?? 0);
+  const { count } = job.tasks;
+  const search = filter.search(job);
+  const items: TaskView[] = [];
+  let task = search.next(from);
+  for (let looked = 0; task < count && items.length < limit && looked < liveScanMax; looked++) {
+    if (filter.fits(job, task)) items.push(liveTaskView(master, state, job, task));
+    task = search.next(task + 1);
+  }
+  const { total, isAll, looked } = filter.count(job);
+  const complete = task >= count || (from === 0 && isAll && items.length === total);
+  const partial = isAll ? undefined : countedPart(looked);
+  return { items, next: complete ? undefined : task, total, partial };
 }

@@ -5,18 +5,18 @@ import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
-import type { Listing, Page } from "../http/list-query.ts";
-import { countedPart, liveScanMax, TaskSieve } from "./filter.ts";
+import type { Listing, ListPage } from "../http/list-query.ts";
+import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
 import { liveTaskView } from "./view.ts";
 
-export async function findTasks(
+export async function handleFindTasks(
   context: ApiContext,
   { query }: Call<"findTasks">,
-): Promise<Page<TaskView>> {
+): Promise<ListPage<TaskView>> {
   const { master, clock } = context;
   const scope = {
     resource: "tasks",
@@ -34,22 +34,22 @@ export async function findTasks(
   return look(master, (state) => pageIn(master, state, listing));
 }
 
-function pageIn(master: Master, state: State, listing: Listing): Page<TaskView> {
-  const sieve = new TaskSieve(master, state, listing.terms);
+function pageIn(master: Master, state: State, listing: Listing): ListPage<TaskView> {
+  const filter = new TaskFilter(master, state, listing.terms);
   const jobs = candidates(state, listing.terms)
-    .filter((job) => sieve.mayFit(job))
+    .filter((job) => filter.mayFit(job))
     .reverse();
-  const { items, nextCursor } = itemsIn(master, state, jobs, sieve, listing);
+  const { items, nextCursor } = itemsIn(master, state, jobs, filter, listing);
   const said: string[] = [];
-  if (sieve.mayFitEnded) {
+  if (filter.mayFitEnded) {
     said.push("Of tasks that ended only those of jobs not yet retired are shown.");
-  } else if (sieve.leavesOutEnded) {
+  } else if (filter.leavesOutEnded) {
     said.push("Tasks that have ended are not looked at for a worker: ask for those of one job.");
   }
   let total = 0;
   let left = liveScanMax;
   for (const job of jobs) {
-    const counted = sieve.count(job, left);
+    const counted = filter.count(job, left);
     total += counted.total;
     left -= counted.looked;
     if (counted.isAll) continue;
@@ -76,19 +76,19 @@ function itemsIn(
   master: Master,
   state: State,
   jobs: readonly Job[],
-  sieve: TaskSieve,
+  filter: TaskFilter,
   { place, limit, next }: Listing,
-): Pick<Page<TaskView>, "items" | "nextCursor"> {
+): Pick<ListPage<TaskView>, "items" | "nextCursor"> {
   const [fromJob = Infinity, fromTask = 0] = place?.split(".").map(Number) ?? [];
   const items: TaskView[] = [];
   let looked = 0;
   for (const job of jobs) {
     if (job.number > fromJob) continue;
-    const search = sieve.search(job);
+    const search = filter.search(job);
     let task = search.next(job.number === fromJob ? fromTask : 0);
     for (; task < job.tasks.count; task = search.next(task + 1)) {
       if (++looked > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
-      if (!sieve.fits(job, task)) continue;
+      if (!filter.fits(job, task)) continue;
       if (items.length === limit) return { items, nextCursor: next(`${job.number}.${task}`) };
       items.push(liveTaskView(master, state, job, task));
     }

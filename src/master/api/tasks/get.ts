@@ -8,12 +8,12 @@ import type { Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../archive/archive.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";
-import { taskCommandOf } from "./command-line.ts";
-import { iso } from "../jobs/view.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { specOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
-import { errorOf, parsed, reasonOf, runMsOf, storedOf } from "../jobs/outcome-json.ts";
+import { outcomeError, outcomeReason, parsed, runMsOf, storedOf } from "../jobs/outcome-json.ts";
+import { iso } from "../jobs/view.ts";
+import { taskCommandOf } from "./command-line.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
 
 type AttemptView = TaskDetailView["attempts"][number];
@@ -26,7 +26,7 @@ interface Live {
   readonly worker: string;
 }
 
-export async function task(context: ApiContext, call: Call<"task">): Promise<TaskDetailView> {
+export async function handleTask(context: ApiContext, call: Call<"task">): Promise<TaskDetailView> {
   const { archive } = context.master;
   const number = call.params.task;
   const job = await findJob(context, call.params.job);
@@ -90,7 +90,7 @@ function attemptView(job: string, task: number, record: AttemptRecord): AttemptV
     attempt,
     worker,
     state,
-    reason: reasonOf(code).name,
+    reason: outcomeReason(code).name,
     charged,
     started: iso(record.started),
     ended: iso(record.ended),
@@ -108,7 +108,7 @@ function lastView(
   lastWorker: string,
 ): AttemptView {
   const { attempt, code, logBytes, wall } = outcome;
-  const { name, state, charged } = reasonOf(code);
+  const { name, state, charged } = outcomeReason(code);
   // If the master itself ended the task, the outcome names no worker.
   const worker = outcome.worker === "" ? lastWorker : outcome.worker;
   return {
@@ -121,7 +121,7 @@ function lastView(
     ended: iso(wall),
     runMs: runMsOf(outcome),
     log: logBytes === 0 ? null : { worker, file: logFile(job, task, attempt), length: logBytes },
-    error: state === "succeeded" ? null : errorOf(outcome),
+    error: state === "succeeded" ? null : outcomeError(outcome),
   };
 }
 
@@ -132,7 +132,7 @@ function inputOf(line: Uint8Array): unknown {
 }
 
 function endOf(outcome: RecordedOutcome): { result?: unknown; error?: unknown } {
-  if (reasonOf(outcome.code).state !== "succeeded") return { error: errorOf(outcome) };
+  if (outcomeReason(outcome.code).state !== "succeeded") return { error: outcomeError(outcome) };
   const stored = storedOf(outcome);
   if (stored) return { result: { stored } };
   return outcome.value.length === 0 ? {} : { result: parsed(outcome.value) };

@@ -6,10 +6,10 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { EndedInOrder, EndedRun } from "../../archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
-import type { Listing, Page } from "../http/list-query.ts";
-import { liveTasks } from "./live-tasks.ts";
-import type { LiveTasks } from "./live-tasks.ts";
+import type { Listing, ListPage } from "../http/list-query.ts";
 import { lackingPart, seeJob } from "../jobs/lookup.ts";
+import { liveTasks } from "./filter.ts";
+import type { LiveTasks } from "./filter.ts";
 import { endedTaskView, ranOf } from "./view.ts";
 
 interface Seen extends LiveTasks {
@@ -23,7 +23,7 @@ export async function tasksByWorker(
   context: ApiContext,
   job: number,
   listing: Listing,
-): Promise<Page<TaskView>> {
+): Promise<ListPage<TaskView>> {
   const { master } = context;
   const live = await seeJob<Seen>(
     context,

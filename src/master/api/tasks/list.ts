@@ -11,19 +11,21 @@ import type { Archive, JobRow } from "../../archive/archive.ts";
 import { finalStates } from "../../archive/sqlite/wire.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
-import type { Listing, Page } from "../http/list-query.ts";
+import type { Listing, ListPage } from "../http/list-query.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
-import { liveTasks } from "./live-tasks.ts";
-import { isByWorker } from "./filter.ts";
+import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
-import { endedTaskView, ranOf } from "./view.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
+import { endedTaskView, ranOf } from "./view.ts";
 
 /** The most archived tasks that one page scans. */
 const archiveScanMax = 64 * archiveLimits.resultsMax;
 
-export async function tasks(context: ApiContext, call: Call<"tasks">): Promise<Page<TaskView>> {
+export async function handleTasks(
+  context: ApiContext,
+  call: Call<"tasks">,
+): Promise<ListPage<TaskView>> {
   const number = await findJob(context, call.params.job);
   const wall = context.clock.wall();
   const scope = { resource: "tasks", of: number, wall, place: /^\d{1,9}$/ } as const;
@@ -36,7 +38,11 @@ export async function tasks(context: ApiContext, call: Call<"tasks">): Promise<P
   return { ...page, items: await withInputs(archive, number, items) };
 }
 
-function pageOfJob(context: ApiContext, number: number, listing: Listing): Promise<Page<TaskView>> {
+function pageOfJob(
+  context: ApiContext,
+  number: number,
+  listing: Listing,
+): Promise<ListPage<TaskView>> {
   return seeJob(
     context,
     number,
@@ -49,8 +55,8 @@ function pageOfJob(context: ApiContext, number: number, listing: Listing): Promi
 async function withRuns(
   archive: Archive,
   job: number,
-  page: Page<TaskView>,
-): Promise<Page<TaskView>> {
+  page: ListPage<TaskView>,
+): Promise<ListPage<TaskView>> {
   const ended = page.items.filter(({ state }) => finalStates.some((one) => one === state));
   if (ended.length === 0) return page;
   const numbers = ended.map(({ task }) => task);
@@ -75,7 +81,7 @@ function livePage(
   state: State,
   job: Job,
   listing: Listing,
-): Page<TaskView> {
+): ListPage<TaskView> {
   const { items, next, total, partial } = liveTasks(master, state, job, listing);
   const nextCursor = next === undefined ? null : listing.next(String(next));
   return { items, total, nextCursor, ...(partial !== undefined && { partial }) };
@@ -87,7 +93,7 @@ async function archivedPage(
   { master: { archive } }: ApiContext,
   row: JobRow,
   listing: Listing,
-): Promise<Page<TaskView>> {
+): Promise<ListPage<TaskView>> {
   const { terms, limit, place, next } = listing;
   const { counts, tasks: count } = viewOfRow(row);
   const fits: Fits = ({ state, reason }) => holds(terms, (field) => ({ state, reason })[field]);
@@ -116,7 +122,7 @@ async function pageInOrder(
   row: JobRow,
   { terms, limit, place, next: cursorOf }: Listing,
   { fits, count, total }: { readonly fits: Fits; readonly count: number; readonly total: number },
-): Promise<Page<TaskView>> {
+): Promise<ListPage<TaskView>> {
   const from = Number(place ?? 0);
   const items: TaskView[] = [];
   const end = Math.min(count, from + archiveScanMax);

@@ -1,20 +1,16 @@
-// The views of a task, and the route that cancels one.
+// Converts tasks, from the state or the archive, into the API's JSON views.
 
-import { attemptOf, isEnded, stateOf, workerOf } from "../../../core/columns.ts";
+import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
-import { endReasons, taskState } from "../../../protocol/model.ts";
-import type { TaskError } from "../../../protocol/model.ts";
+import { commandsLabel, endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import type { Labels } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
-import { ask } from "../../context.ts";
 import type { RecordedOutcome } from "../../archive/archive.ts";
-import { taskView } from "../jobs/view.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
-import { reasonOf, runMsOf } from "../jobs/outcome-json.ts";
+import type { Master } from "../../context.ts";
+import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 
 /** The view of a task in the state, including the start and progress that its worker has reported. */
 export function liveTaskView(master: Master, state: State, job: Job, task: number): TaskView {
@@ -37,7 +33,7 @@ export function endedTaskView(
   job: string,
   { task, attempt, code }: Pick<OutcomeItem, "task" | "attempt" | "code">,
 ): TaskView {
-  const { state, name } = reasonOf(code);
+  const { state, name } = outcomeReason(code);
   return {
     job,
     task,
@@ -76,43 +72,27 @@ export function noSuchWorker(id: string): SkeinError {
   });
 }
 
-export async function cancelTask(
-  context: ApiContext,
-  { params, body }: Call<"cancelTask">,
-): Promise<TaskView> {
-  const { master } = context;
-  const { task } = params;
-  const job = await findJob(context, params.job);
-  const see = () =>
-    seeJob(
-      context,
-      job,
-      (live, state) => {
-        if (task >= live.tasks.count) throw noSuchTask(live.id, task);
-        return { view: liveTaskView(master, state, live, task), over: isEnded(live.tasks, task) };
-      },
-      async ({ id }) => ({ view: await archivedView(context, id, job, task), over: true }),
-    );
-  const before = await see();
-  if (before.over) return before.view;
-  await ask(master, { kind: "cancelTask", job, task, error: cancelError(body.reason) });
-  return (await see()).view;
+function taskView(state: State, job: Job, task: number): TaskView {
+  const byte = stateOf(job.tasks, task);
+  const worker =
+    byte === taskState.assigned ? state.workers.get(workerOf(job.tasks, task)) : undefined;
+  const code = job.tasks.run?.reason[task] ?? 0;
+  const fence = job.tasks.run?.fence[task] ?? 0;
+  return {
+    job: job.id,
+    task,
+    name: `${job.id}/${task}`,
+    state: taskStates[byte] ?? "waiting",
+    reason: byte >= taskState.succeeded && code !== 0 ? endReason(code).name : null,
+    attempt: attemptOf(job.tasks, task),
+    worker: worker?.info.id ?? null,
+    runMs: null,
+    fence: fence === 0 ? null : fence,
+    progress: null,
+  };
 }
 
-function cancelError(said: string | undefined): Uint8Array | undefined {
-  if (said === undefined || said === "") return undefined;
-  const { name, text } = endReasons.cancelled;
-  const error: TaskError = { name, message: `${text}: ${said}` };
-  return Buffer.from(JSON.stringify(error));
-}
-
-async function archivedView(
-  { master }: ApiContext,
-  id: string,
-  job: number,
-  task: number,
-): Promise<TaskView> {
-  const { outcome } = await master.archive.task(job, task);
-  if (!outcome) throw noSuchTask(id, task);
-  return endedTaskView(id, outcome);
+/** Returns the labels that users set, without the label that a worker adds itself. */
+export function ownLabels(labels: Labels): Labels {
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== commandsLabel.name));
 }

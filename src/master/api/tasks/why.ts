@@ -1,14 +1,14 @@
 // GET /v1/jobs/:job/tasks/:task/why: explains a task's state, its past attempts, and what would let it run.
 // The sentences are written here and in the core. The CLI and the dashboard show them unchanged.
 
+import type { Change } from "../../../core/explain/change.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import type { Explanation, Reason } from "../../../core/explain/explain.ts";
-import type { Change } from "../../../core/explain/change.ts";
 import { counted } from "../../../core/explain/forecast.ts";
 import type { InLine } from "../../../core/explain/in-line.ts";
 import { outlook } from "../../../core/explain/outlook.ts";
-import { isStuck } from "../../../core/explain/stuck.ts";
 import type { Outlook } from "../../../core/explain/outlook.ts";
+import { isStuck } from "../../../core/explain/stuck.ts";
 import { quantity, words } from "../../../core/placement/filters.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
@@ -22,10 +22,9 @@ import { errorMessage, firstLine } from "../../archive/error-message.ts";
 import type { Master } from "../../context.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
-import { reasonOf, runMsOf } from "../jobs/outcome-json.ts";
+import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
-import { isRunning, noSuchTask } from "./view.ts";
-import { ownLabels } from "../jobs/view.ts";
+import { isRunning, noSuchTask, ownLabels } from "./view.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -37,7 +36,7 @@ interface Live extends Explanation, Outlook {
   readonly tries: number;
 }
 
-export async function why(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
+export async function handleWhy(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
   const { task } = params;
   const job = await findJob(context, params.job);
   const said = await explained(context, job, task);
@@ -105,7 +104,7 @@ function retired(id: string, task: number, record: TaskRecord): WhyView {
 function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): WhyView {
   const verdict = `It has ended: ${endText(outcome)}.`;
   const reasons = [{ rule: "ended", text: verdict, workers: [] }];
-  const { state } = reasonOf(outcome.code);
+  const { state } = outcomeReason(outcome.code);
   return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
 }
 
@@ -210,7 +209,7 @@ function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined
 
 /** Describes the outcome, with the first line of its error. */
 function endText({ code, value }: Outcome): string {
-  const { state, text } = reasonOf(code);
+  const { state, text } = outcomeReason(code);
   const message = state === "succeeded" ? undefined : errorMessage(value);
   return message === undefined ? text : `${text}: ${firstLine(message).replace(/\.$/, "")}`;
 }
@@ -218,7 +217,7 @@ function endText({ code, value }: Outcome): string {
 function attemptText(record: AttemptRecord, failures: number, tries: number | undefined): string {
   const { code, charged } = record;
   const message = errorMessage(record.error);
-  const reason = sentence(reasonOf(code).text);
+  const reason = sentence(outcomeReason(code).text);
   if (code === endReasons.workerLost.code) {
     const why = message === undefined ? "" : `: ${firstLine(message)}`;
     const mind = charged

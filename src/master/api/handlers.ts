@@ -1,0 +1,104 @@
+// Maps each route of protocol/routes.ts to its handler. The imports show which file handles which route.
+// Probes, login, /metrics and the routes between masters are not in that table. api.ts adds them.
+
+import { handleMasters, handleStepDown } from "./cluster/masters.ts";
+import { handleOverview, handleSeries } from "./cluster/overview.ts";
+import type { Overview } from "./cluster/overview.ts";
+import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
+import { handleStatus, handleVersion } from "./cluster/status.ts";
+import {
+  handleCordonWorker,
+  handleDrainWorker,
+  handleForgetWorker,
+  handleWorker,
+  handleWorkers,
+} from "./cluster/workers.ts";
+import { handleEvents } from "./events/events.ts";
+import type { EventStreams } from "./events/streams.ts";
+import type { Handlers } from "./http/handler.ts";
+import { handleLoginCode } from "./http/login-code.ts";
+import { handleOpenapi } from "./http/openapi.ts";
+import { handleReference } from "./http/reference.ts";
+import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
+import { handleCancelJob } from "./jobs/cancel.ts";
+import { handleJob } from "./jobs/get.ts";
+import { handleJobs } from "./jobs/list.ts";
+import { handleOutcomes } from "./jobs/outcomes.ts";
+import { handleClose, handlePart } from "./jobs/parts.ts";
+import { handlePayload, handlePutPayload } from "./jobs/payloads.ts";
+import { handleResults } from "./jobs/results.ts";
+import { handleRetryJob } from "./jobs/retry.ts";
+import { handleSubmit } from "./jobs/submit.ts";
+import { handleJobLogs } from "./logs/job-logs.ts";
+import { handlePushLogs } from "./logs/push-logs.ts";
+import { handleLogs } from "./logs/task-logs.ts";
+import { handleErrors } from "./pictures/errors.ts";
+import { handleGraph } from "./pictures/graph.ts";
+import { handleGrid } from "./pictures/grid.ts";
+import { handleStream } from "./pictures/stream.ts";
+import { handleJobAttempts, handleWorkerAttempts } from "./tasks/attempts.ts";
+import { handleCancelTask } from "./tasks/cancel.ts";
+import { handleFindTasks } from "./tasks/find.ts";
+import { handleTask } from "./tasks/get.ts";
+import { handleTasks } from "./tasks/list.ts";
+import { handleWhy } from "./tasks/why.ts";
+
+export function createHandlers(
+  version: string,
+  overview: Overview,
+  streams: EventStreams,
+): Handlers {
+  return {
+    submit: handleSubmit,
+    part: handlePart,
+    close: handleClose,
+    jobs: handleJobs,
+    job: handleJob,
+    cancelJob: handleCancelJob,
+    retryJob: handleRetryJob,
+    cancelJobs: handleCancelJobs,
+    retryJobs: handleRetryJobs,
+    outcomes: handleOutcomes,
+    results: handleResults,
+    putPayload: handlePutPayload,
+    payload: handlePayload,
+
+    jobAttempts: handleJobAttempts,
+    tasks: handleTasks,
+    findTasks: handleFindTasks,
+    task: handleTask,
+    cancelTask: handleCancelTask,
+    why: handleWhy,
+    workerAttempts: handleWorkerAttempts,
+
+    logs: handleLogs,
+    jobLogs: handleJobLogs,
+    pushLogs: handlePushLogs,
+
+    events: (context, call) => handleEvents(context, call, streams),
+
+    stream: handleStream,
+    grid: handleGrid,
+    errors: handleErrors,
+    graph: handleGraph,
+
+    version: handleVersion,
+    status: handleStatus,
+    workers: handleWorkers,
+    worker: handleWorker,
+    cordonWorker: handleCordonWorker,
+    forgetWorker: handleForgetWorker,
+    drainWorker: handleDrainWorker,
+    masters: handleMasters,
+    stepDown: handleStepDown,
+    queues: handleQueues,
+    queue: handleQueue,
+    setQueue: handleSetQueue,
+    overview: () => handleOverview(overview),
+    series: handleSeries,
+
+    loginCode: handleLoginCode,
+    openapi: handleOpenapi(version),
+    reference: handleReference(version),
+  };
+}

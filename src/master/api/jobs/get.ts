@@ -1,0 +1,31 @@
+// GET /v1/jobs/:job: one job. With ?wait, the response is held until the job ends or the time is up.
+
+import type { JobView } from "../../../protocol/views.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { wholeViewOfRow } from "./job-rows.ts";
+import { awaitEnd } from "./long-poll.ts";
+import { findJob, seeJob } from "./lookup.ts";
+import { wholeJobView } from "./view.ts";
+
+export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
+  const number = await findJob(context, call.params.job);
+  const ms = call.query.wait ?? 0;
+  const see = () => seeJob(context, number, wholeJobView, wholeViewOfRow);
+  if (ms === 0) return see();
+  // Subscribe before reading, so that an end in between is not missed.
+  let stop = () => {};
+  const over = new Promise<void>((resolve) => {
+    const wait = { job: number, ms, response: call.reply.raw };
+    stop = awaitEnd(context, wait, () => resolve());
+  });
+  const release = context.watch.hold(number);
+  try {
+    const view = await see();
+    if (view.ended !== null) return view;
+    await over;
+    return await see();
+  } finally {
+    stop();
+    release();
+  }
+}

@@ -1,0 +1,51 @@
+// POST /v1/jobs/:job/tasks/:task/cancel: cancels one task. A task that has ended is returned unchanged.
+
+import { isEnded } from "../../../core/columns.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { TaskError } from "../../../protocol/model.ts";
+import type { TaskView } from "../../../protocol/views.ts";
+import { ask } from "../../context.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
+import { endedTaskView, liveTaskView, noSuchTask } from "./view.ts";
+
+export async function handleCancelTask(
+  context: ApiContext,
+  { params, body }: Call<"cancelTask">,
+): Promise<TaskView> {
+  const { master } = context;
+  const { task } = params;
+  const job = await findJob(context, params.job);
+  const see = () =>
+    seeJob(
+      context,
+      job,
+      (live, state) => {
+        if (task >= live.tasks.count) throw noSuchTask(live.id, task);
+        return { view: liveTaskView(master, state, live, task), over: isEnded(live.tasks, task) };
+      },
+      async ({ id }) => ({ view: await archivedView(context, id, job, task), over: true }),
+    );
+  const before = await see();
+  if (before.over) return before.view;
+  await ask(master, { kind: "cancelTask", job, task, error: cancelError(body.reason) });
+  return (await see()).view;
+}
+
+function cancelError(said: string | undefined): Uint8Array | undefined {
+  if (said === undefined || said === "") return undefined;
+  const { name, text } = endReasons.cancelled;
+  const error: TaskError = { name, message: `${text}: ${said}` };
+  return Buffer.from(JSON.stringify(error));
+}
+
+async function archivedView(
+  { master }: ApiContext,
+  id: string,
+  job: number,
+  task: number,
+): Promise<TaskView> {
+  const { outcome } = await master.archive.task(job, task);
+  if (!outcome) throw noSuchTask(id, task);
+  return endedTaskView(id, outcome);
+}
