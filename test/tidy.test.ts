@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 import { checkCircles } from "./tidy/circles.ts";
+import { checkCitedDocuments, checkRuleNumbers } from "./tidy/citations.ts";
 import { checkCoreWords } from "./tidy/core-words.ts";
 import {
   checkCommands,
@@ -12,6 +13,7 @@ import {
   checkQuotedPaths,
   checkTitles,
 } from "./tidy/documents.ts";
+import { checkFolderCircles, checkFolderSizes } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkLengths, checkNames } from "./tidy/lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
@@ -23,6 +25,10 @@ const sources = readRepository(fileURLToPath(new URL("..", import.meta.url)));
 const rules: ReadonlyMap<string, Rule> = new Map([
   ["layers import only what stands below them", checkLayers],
   ["no files import each other in a circle", checkCircles],
+  ["imports between folders run in one direction", checkFolderCircles],
+  ["no folder has more than 25 source files", checkFolderSizes],
+  ["every cited rule number is defined, and only once", checkRuleNumbers],
+  ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
   ["files and functions are short enough to read", checkLengths],
   ["file names are in kebab-case", checkNames],

@@ -12,20 +12,26 @@ const wholes = new Set([
   "test/simulator/world.ts",
 ]);
 
-/** Of circles that share files only the shortest is told: the others often end with it. */
 export const checkCircles: Rule = (sources) => {
   const code = sources.filter(({ path }) => isCode(path));
   const imports: Imports = new Map(code.map((source) => [source.path, importedBy(source)]));
-  const circles = code.map(({ path }) => circleThrough(path, imports));
-  const told = new Set<string>();
-  return circles
-    .toSorted((a, b) => a.length - b.length)
-    .flatMap((circle) => {
-      if (circle.length === 0 || circle.some((path) => told.has(path))) return [];
-      for (const path of circle) told.add(path);
-      return [findingOf(circle, imports)];
-    });
+  return shortestCircles(imports).map((circle) => findingOf(circle, imports));
 };
+
+type Graph = ReadonlyMap<string, ReadonlyMap<string, unknown>>;
+
+/** Among circles that share a node, returns only the shortest: breaking it often breaks the others. */
+export function shortestCircles(graph: Graph): readonly (readonly string[])[] {
+  const reported = new Set<string>();
+  return [...graph.keys()]
+    .map((node) => circleThrough(node, graph))
+    .toSorted((a, b) => a.length - b.length)
+    .filter((circle) => {
+      if (circle.length === 0 || circle.some((node) => reported.has(node))) return false;
+      for (const node of circle) reported.add(node);
+      return true;
+    });
+}
 
 function importedBy(source: Source): ReadonlyMap<string, number> {
   const found = new Map<string, number>();
@@ -37,7 +43,7 @@ function importedBy(source: Source): ReadonlyMap<string, number> {
 }
 
 /** The shortest way from a file back to it, without the return; empty when there is none. */
-function circleThrough(start: string, imports: Imports): readonly string[] {
+function circleThrough(start: string, imports: Graph): readonly string[] {
   const seen = new Set<string>();
   const ways = [{ at: start, way: [start] }];
   // It grows as it is gone through: the shorter ways first.

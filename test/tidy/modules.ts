@@ -51,7 +51,7 @@ const byHand = [
   // The page names it.
   /^dashboard\/src\/main\.tsx$/,
   /\.d\.ts$/,
-  // The bundler puts it in the package root's place (bundle.ts B2).
+  // The bundler substitutes this file for the package root.
   /^src\/sdk\/in-task\.ts$/,
 ];
 

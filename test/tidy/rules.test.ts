@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 
 import { checkCircles } from "./circles.ts";
+import { checkCitedDocuments, checkRuleNumbers } from "./citations.ts";
 import { checkCoreWords } from "./core-words.ts";
 import {
   checkCommands,
@@ -14,6 +15,7 @@ import {
   checkQuotedPaths,
   checkTitles,
 } from "./documents.ts";
+import { checkFolderCircles, checkFolderSizes } from "./folders.ts";
 import { functionsOf } from "./functions.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
@@ -300,4 +302,48 @@ it("a finding says where, which rule, what is wrong and what to do", () => {
     remedy: "mend it.",
   };
   expect(describeFinding(finding)).toBe("a.ts:3  layers: it is wrong. Do: mend it.");
+});
+
+describe("citations", () => {
+  it("a rule number in a comment, a test title or a document must be defined once", () => {
+    const files = {
+      "docs/rules.md": "- **K7** Slices.\n- **L1** Append first.\n- **K7** Again.",
+      "src/a.ts": '/** V8 keeps K7\n and (PS2). */ const path = "M1 2";',
+      "src/a.test.ts": 'it("holds R1 and L1", () => {});',
+      "docs/b.md": "See K77.",
+    };
+    expect(found(checkRuleNumbers, files)).toEqual([
+      "docs/rules.md:3 K7 is defined twice.",
+      "src/a.ts:2 docs/rules.md does not define PS2.",
+      "src/a.test.ts:1 docs/rules.md does not define R1.",
+      "docs/b.md:1 docs/rules.md does not define K77.",
+    ]);
+  });
+  it("a cited document must be in the repository", () => {
+    const files = {
+      "docs/rules.md": "See ../ARCHITECTURE.md and issue 4.",
+      "src/a.ts": "// docs/rules.md, rules.md\n// design.md, ../shared/rules.md",
+    };
+    expect(found(checkCitedDocuments, files)).toEqual([
+      "docs/rules.md:1 “issue 4” is not in the repository.",
+      "src/a.ts:2 “design.md” is not in the repository.",
+      "src/a.ts:2 “../shared/rules.md” is not in the repository.",
+    ]);
+  });
+});
+
+describe("folders", () => {
+  it("a folder may have 25 source files beside its tests", () => {
+    const full = Object.fromEntries(Array.from({ length: 25 }, (_, n) => [`src/a/f${n}.ts`, ""]));
+    expect(found(checkFolderSizes, { ...full, "src/a/f.test.ts": "" })).toEqual([]);
+    expect(found(checkFolderSizes, { ...full, "src/a/f.ts": "" })).toHaveLength(1);
+  });
+  it("two folders may not import each other, even through different files", () => {
+    const down = { "src/a/one.ts": 'import "../b/two.ts";' };
+    const up = { "src/b/deep/three.ts": 'import "../../a/four.ts";' };
+    expect(found(checkFolderCircles, down)).toEqual([]);
+    expect(found(checkFolderCircles, { ...down, ...up })).toEqual([
+      "src/a:1 src/a → src/b → src/a, by imports in src/a/one.ts, src/b/deep/three.ts.",
+    ]);
+  });
 });

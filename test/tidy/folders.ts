@@ -1,0 +1,45 @@
+// A folder is small enough to take in at a glance, and imports between sibling folders run in one direction.
+
+import { posix } from "node:path";
+import { shortestCircles } from "./circles.ts";
+import { importsOf, resolveFrom } from "./imports.ts";
+import { isCode, servesTests, type Rule, type Source } from "./source.ts";
+
+const folderFilesMax = 25;
+
+const isProduct = ({ path }: Source): boolean => isCode(path) && !servesTests(path);
+
+export const checkFolderSizes: Rule = (sources) => {
+  const folders = sources.filter(isProduct).map(({ path }) => posix.dirname(path));
+  return [...new Set(folders)].flatMap((path) => {
+    const files = folders.filter((folder) => folder === path).length;
+    if (files <= folderFilesMax) return [];
+    const what = `${files} source files, and a folder may have ${folderFilesMax}.`;
+    return [{ path, line: 1, rule: "folder size", what, remedy: "group them by subject." }];
+  });
+};
+
+export const checkFolderCircles: Rule = (sources) => {
+  const imports = new Map<string, Map<string, string>>();
+  for (const source of sources.filter(isProduct)) {
+    for (const { specifier } of importsOf(source)) {
+      if (!specifier.startsWith(".")) continue;
+      const [from, to] = siblingsOf(source.path, resolveFrom(source.path, specifier));
+      imports.set(from, (imports.get(from) ?? new Map<string, string>()).set(to, source.path));
+    }
+  }
+  return shortestCircles(imports).map((circle) => {
+    const [path = ""] = circle;
+    const files = circle.map((from, at) => imports.get(from)?.get(circle[at + 1] ?? path));
+    const what = `${[...circle, path].join(" → ")}, by imports in ${files.join(", ")}.`;
+    const remedy = "move what both sides need into the lower one.";
+    return { path, line: 1, rule: "folder circles", what, remedy };
+  });
+};
+
+/** Cuts two paths after the first name in which they differ. Each result is a file or a folder. */
+function siblingsOf(one: string, other: string): readonly [string, string] {
+  const [a, b] = [one.split("/"), other.split("/")];
+  const depth = a.findIndex((name, at) => name !== b[at]) + 1;
+  return [a.slice(0, depth).join("/"), b.slice(0, depth).join("/")];
+}
