@@ -11,13 +11,13 @@ export type Query<Name extends keyof typeof routes> = (typeof routes)[Name] exte
 }
   ? z.input<Schema>
   : never;
-export type Body<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
+export type RouteBody<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
   readonly body: infer Schema extends z.ZodType;
 }
   ? z.input<Schema>
   : never;
 
-export type Ask = ReturnType<typeof makeAsk>;
+export type AskRoute = ReturnType<typeof makeAsk>;
 
 export interface AskRequest {
   readonly params?: Values;

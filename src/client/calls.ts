@@ -21,9 +21,9 @@ import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
-import { Vigil } from "./liveness.ts";
-import type { Watch } from "./liveness.ts";
-import { backoffMs, onAbort, pause, reasonOf } from "./wait.ts";
+import { LivenessMonitor } from "./liveness.ts";
+import type { LivenessWatch } from "./liveness.ts";
+import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
@@ -68,7 +68,7 @@ export class Caller {
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #retryMs: number;
-  readonly #vigil: Vigil | undefined;
+  readonly #liveness: LivenessMonitor | undefined;
   /** The highest journal index seen in a response. */
   #seen = 0;
   /** The position header of that response, which lets a master detect restored data. */
@@ -81,7 +81,8 @@ export class Caller {
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;
     const { aside } = transport;
-    this.#vigil = aside && new Vigil((master, signal) => this.#askWhether(aside, master, signal));
+    this.#liveness =
+      aside && new LivenessMonitor((master, signal) => this.#probe(aside, master, signal));
   }
 
   /** Adds master addresses that a master reported. */
@@ -99,10 +100,10 @@ export class Caller {
     const retryMs = options.retryMs ?? this.#retryMs;
     let hops = 0;
     for (let tries = 0; ; tries++) {
-      if (options.signal?.aborted) throw reasonOf(options.signal);
+      if (options.signal?.aborted) throw abortReason(options.signal);
       const tried = await this.#try(request, options, read);
       if (tried.ok) return tried.value;
-      if (tried.isTold && !goesOn(request)) continue;
+      if (tried.isTold && !resumes(request)) continue;
       if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
@@ -146,7 +147,7 @@ export class Caller {
       }
       return this.#refused(master, await readProblem(response, this.#masters.size > 1));
     } catch (error) {
-      if (signal?.aborted) throw reasonOf(signal);
+      if (signal?.aborted) throw abortReason(signal);
       if (error instanceof SkeinError) throw error;
       this.#masters.leave(master);
       const why = error instanceof Error ? messageOf(error) : String(error);
@@ -166,7 +167,7 @@ export class Caller {
     this.#position = response.header(positionHeader);
   }
 
-  async #askWhether(aside: Transport, master: string, signal: AbortSignal): Promise<void> {
+  async #probe(aside: Transport, master: string, signal: AbortSignal): Promise<void> {
     const url = master + addresses.version[1];
     const request = { method: "GET", url, headers: this.#headers, body: undefined };
     const response = await aside({ ...request, signal, silenceMs: silenceMsDefault });
@@ -175,17 +176,17 @@ export class Caller {
 
   /** Creates a signal that aborts when the caller aborts or the master goes silent. */
   #guard(master: string, signal: AbortSignal | undefined): Guard {
-    const vigil = this.#masters.size === 1 ? undefined : this.#vigil;
-    if (!vigil && !signal) return unguarded;
+    const liveness = this.#masters.size === 1 ? undefined : this.#liveness;
+    if (!liveness && !signal) return unguarded;
     // The transport adds listeners, and a thousand calls may share the caller's signal, so use a new one.
     const own = new AbortController();
-    const unlink = signal ? onAbort(signal, () => own.abort(reasonOf(signal))) : () => {};
-    if (!vigil) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
+    const unlink = signal ? onAbort(signal, () => own.abort(abortReason(signal))) : () => {};
+    if (!liveness) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
     const lost = () => {
       this.#masters.leave(master);
       own.abort(new Error("it has fallen silent"));
     };
-    return { signal: own.signal, watch: vigil.watch(master, lost), lost, unlink };
+    return { signal: own.signal, watch: liveness.watch(master, lost), lost, unlink };
   }
 
   async *#guarded(
@@ -193,7 +194,7 @@ export class Caller {
     body: AsyncIterable<Uint8Array>,
     { lost, unlink }: Guard,
   ): AsyncGenerator<Uint8Array> {
-    const watch = lost && this.#vigil?.watch(master, lost);
+    const watch = lost && this.#liveness?.watch(master, lost);
     try {
       for await (const chunk of body) {
         watch?.heard();
@@ -243,20 +244,20 @@ export class Caller {
     const { retryAfter } = error.details;
     const rounds = Math.floor(tries / size);
     // A standby cannot know when there will be a leader, so its Retry-After is ignored.
-    if (retryAfter === undefined || error.code === "not_leading") return backoffMs(rounds);
-    return Math.max(retryAfter * 1_000, backoffMs(tries));
+    if (retryAfter === undefined || error.code === "not_leading") return retryDelayMs(rounds);
+    return Math.max(retryAfter * 1_000, retryDelayMs(tries));
   }
 }
 
 /** Whether the request resumes from an earlier position, which a restore may have erased. */
-function goesOn({ path }: CallRequest): boolean {
+function resumes({ path }: CallRequest): boolean {
   return /[?&]after=/.test(path);
 }
 
 interface Guard {
   readonly signal: AbortSignal | undefined;
   /** Undefined if there is no other master to fail over to. */
-  readonly watch: Watch | undefined;
+  readonly watch: LivenessWatch | undefined;
   readonly lost: (() => void) | undefined;
   /** Detaches from the caller's signal. */
   readonly unlink: () => void;

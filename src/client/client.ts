@@ -23,13 +23,13 @@ import type {
   WorkerView,
 } from "../protocol/views.ts";
 import { makeAsk } from "./ask.ts";
-import type { Ask, AskRequest, Body, Query } from "./ask.ts";
+import type { AskRoute, AskRequest, RouteBody, Query } from "./ask.ts";
 import { Caller } from "./calls.ts";
 import type { CallOptions } from "./calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import { clusterEvents } from "./events.ts";
 import type { ClusterEvent, EventsOptions } from "./events.ts";
-import { eventsType, outcomesType, pathOf, text } from "./paths.ts";
+import { eventsType, outcomesType, pathOf, queryValues } from "./paths.ts";
 import { lines, logRecords, outcomeEvents } from "./streams.ts";
 import type { OutcomeEvent } from "./streams.ts";
 import { fetchTransport } from "./transport.ts";
@@ -38,7 +38,7 @@ import type { PayloadClient } from "./payload-calls.ts";
 import { pictureCalls } from "./picture-calls.ts";
 import type { PictureClient } from "./picture-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
-import { reasonOf } from "./wait.ts";
+import { abortReason } from "./wait.ts";
 
 export interface ClientOptions {
   /** Addresses of masters: "http://127.0.0.1:7420". They are tried in turn. */
@@ -140,19 +140,19 @@ export interface Client extends PictureClient, PayloadClient {
     lines: Uint8Array | string,
     options?: PartOptions,
   ): Promise<{ readonly tasks: number }>;
-  close(job: string, body?: Body<"close">, options?: CallOptions): Promise<JobView>;
+  close(job: string, body?: RouteBody<"close">, options?: CallOptions): Promise<JobView>;
   jobs(query?: Partial<Query<"jobs">>, options?: CallOptions): Promise<Page<JobView>>;
   /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
   job(
     job: string,
     options?: CallOptions & { readonly waitMs?: number | undefined },
   ): Promise<JobView>;
-  cancelJob(job: string, body?: Body<"cancelJob">, options?: CallOptions): Promise<JobView>;
+  cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
   retryJob(job: string, options?: CallOptions): Promise<JobView>;
   /** Cancels all unfinished jobs that match a filter. With `dryRun`, it only lists them. */
-  cancelJobs(body: Body<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
+  cancelJobs(body: RouteBody<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
   /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
-  retryJobs(body: Body<"retryJobs">, options?: CallOptions): Promise<BulkView>;
+  retryJobs(body: RouteBody<"retryJobs">, options?: CallOptions): Promise<BulkView>;
   /** Lists a job's active attempts, then its finished ones, newest first. */
   jobAttempts(
     job: string,
@@ -177,7 +177,7 @@ export interface Client extends PictureClient, PayloadClient {
   cancelTask(
     job: string,
     task: number,
-    body?: Body<"cancelTask">,
+    body?: RouteBody<"cancelTask">,
     options?: CallOptions,
   ): Promise<TaskView>;
   why(job: string, task: number, options?: CallOptions): Promise<WhyView>;
@@ -211,23 +211,23 @@ export interface Client extends PictureClient, PayloadClient {
   /** Stops giving the worker new work without making it exit. `undo` reverses this. */
   cordonWorker(
     worker: string,
-    body?: Body<"cordonWorker">,
+    body?: RouteBody<"cordonWorker">,
     options?: CallOptions,
   ): Promise<WorkerView>;
   /** Removes a lost or gone worker. */
   forgetWorker(worker: string, options?: CallOptions): Promise<void>;
   drainWorker(
     worker: string,
-    body?: Body<"drainWorker">,
+    body?: RouteBody<"drainWorker">,
     options?: CallOptions,
   ): Promise<WorkerView>;
   /** Lists the masters as the responding master sees them. The client also learns their addresses. */
   masters(options?: CallOptions): Promise<MastersView>;
   /** Makes the leader hand over to a standby. Pass the term, so that a retry does not hand over twice. */
-  stepDown(body: Body<"stepDown">, options?: CallOptions): Promise<SteppedDown>;
+  stepDown(body: RouteBody<"stepDown">, options?: CallOptions): Promise<SteppedDown>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
   queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;
-  setQueue(queue: string, body: Body<"setQueue">, options?: CallOptions): Promise<QueueView>;
+  setQueue(queue: string, body: RouteBody<"setQueue">, options?: CallOptions): Promise<QueueView>;
 }
 
 /**
@@ -265,35 +265,36 @@ const streamSilenceMs = 45_000;
 /** The event stream has a heartbeat every second, so its timeout is shorter. */
 const eventsSilenceMs = 10_000;
 
-function readCalls(ask: Ask) {
+function readCalls(ask: AskRoute) {
   return {
     version: (options) => ask("version", {}, options),
     status: (options) => ask("status", {}, options),
     openapi: (options) => ask("openapi", {}, options),
-    jobs: (query, options) => ask("jobs", { query: text(query) }, options),
+    jobs: (query, options) => ask("jobs", { query: queryValues(query) }, options),
     job: (job, options = {}) => {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);
     },
     jobLogs: (job, query, options) =>
-      ask("jobLogs", { params: { job }, query: text(query) }, options),
-    tasks: (job, query, options) => ask("tasks", { params: { job }, query: text(query) }, options),
+      ask("jobLogs", { params: { job }, query: queryValues(query) }, options),
+    tasks: (job, query, options) =>
+      ask("tasks", { params: { job }, query: queryValues(query) }, options),
     task: (job, task, options) => ask("task", { params: { job, task } }, options),
     why: (job, task, options) => ask("why", { params: { job, task } }, options),
-    eventList: (query, options) => ask("events", { query: text(query) }, options),
-    workers: (query, options) => ask("workers", { query: text(query) }, options),
+    eventList: (query, options) => ask("events", { query: queryValues(query) }, options),
+    workers: (query, options) => ask("workers", { query: queryValues(query) }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),
     workerAttempts: (worker, query, options) =>
-      ask("workerAttempts", { params: { worker }, query: text(query) }, options),
+      ask("workerAttempts", { params: { worker }, query: queryValues(query) }, options),
     jobAttempts: (job, query, options) =>
-      ask("jobAttempts", { params: { job }, query: text(query) }, options),
-    findTasks: (query, options) => ask("findTasks", { query: text(query) }, options),
+      ask("jobAttempts", { params: { job }, query: queryValues(query) }, options),
+    findTasks: (query, options) => ask("findTasks", { query: queryValues(query) }, options),
     queue: (queue, options) => ask("queue", { params: { queue } }, options),
-    queues: (query, options) => ask("queues", { query: text(query) }, options),
+    queues: (query, options) => ask("queues", { query: queryValues(query) }, options),
   } satisfies Partial<Client>;
 }
 
-function masterCalls(ask: Ask, caller: Caller) {
+function masterCalls(ask: AskRoute, caller: Caller) {
   return {
     masters: async (options) => {
       const view = await ask<MastersView>("masters", {}, options);
@@ -307,11 +308,11 @@ function masterCalls(ask: Ask, caller: Caller) {
   } satisfies Partial<Client>;
 }
 
-function changeCalls(ask: Ask, keys: IdempotencyKeys) {
+function changeCalls(ask: AskRoute, keys: IdempotencyKeys) {
   return {
     submit: async (submit, options = {}) => {
       const { waitMs } = options;
-      if (options.signal?.aborted) throw reasonOf(options.signal);
+      if (options.signal?.aborted) throw abortReason(options.signal);
       const { traceparent } = options;
       const headers = traceparent === undefined ? {} : { headers: { traceparent } };
       const request = { query: { wait: waitMs }, waitMs, ...headers, ...submitBody(submit) };
@@ -359,7 +360,7 @@ function changeCalls(ask: Ask, keys: IdempotencyKeys) {
 }
 
 /** Cancels the job of an aborted submit. Resubmitting with the same key finds the job or creates it. */
-async function revoke(ask: Ask, request: AskRequest): Promise<void> {
+async function revoke(ask: AskRoute, request: AskRequest): Promise<void> {
   const options = { retryMs: 5_000 };
   try {
     const job = await ask<JobView>("submit", { ...request, query: {}, waitMs: 0 }, options);

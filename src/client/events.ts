@@ -4,7 +4,7 @@
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
 import { resume } from "./streams.ts";
-import type { StreamOptions } from "./streams.ts";
+import type { ResumeOptions } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
 /** The data of each kind of event. */
@@ -31,7 +31,7 @@ export type ClusterEvent = {
   };
 }[keyof ClusterEventData];
 
-export interface EventsOptions extends StreamOptions {
+export interface EventsOptions extends ResumeOptions {
   /** timeline (the default), overview, jobs, job:ID, workers, queues, masters. */
   readonly topics?: readonly string[] | undefined;
   /** Resume after the event with this `id`. By default, the stream starts now. */

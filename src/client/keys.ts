@@ -8,7 +8,7 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { clientIdPattern, clientKeyText } from "../protocol/headers/request-key.ts";
-import { onAbort, reasonOf } from "./wait.ts";
+import { onAbort, abortReason } from "./wait.ts";
 
 const lanesMax = 64;
 
@@ -69,7 +69,7 @@ export class IdempotencyKeys {
   /** Resolves when any request finishes. */
   #left(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (signal?.aborted) return reject(reasonOf(signal));
+      if (signal?.aborted) return reject(abortReason(signal));
       const wake = () => {
         this.#waiting.delete(wake);
         forget?.();
@@ -80,7 +80,7 @@ export class IdempotencyKeys {
         signal &&
         onAbort(signal, () => {
           this.#waiting.delete(wake);
-          reject(reasonOf(signal));
+          reject(abortReason(signal));
         });
     });
   }

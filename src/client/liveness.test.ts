@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { Vigil } from "./liveness.ts";
+import { LivenessMonitor } from "./liveness.ts";
 
 test("who waits for a master that answers nothing is told, all of them, once", async () => {
   const told: string[] = [];
   const asked: string[] = [];
-  const vigil = new Vigil((master, signal) => {
+  const liveness = new LivenessMonitor((master, signal) => {
     asked.push(master);
     return new Promise((_, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason as Error));
     });
   });
-  const watches = ["a call", "a stream"].map((who) => vigil.watch("m1", () => told.push(who)));
+  const watches = ["a call", "a stream"].map((who) => liveness.watch("m1", () => told.push(who)));
   await expect.poll(() => told).toEqual(["a call", "a stream"]);
   expect(asked).toEqual(["m1"]);
   for (const watch of watches) watch.end();
@@ -19,8 +19,8 @@ test("who waits for a master that answers nothing is told, all of them, once", a
 test("a master that answers probes is waited for, however long the call takes", async () => {
   let told = false;
   let answers = 0;
-  const vigil = new Vigil(async () => void answers++);
-  const watch = vigil.watch("m1", () => {
+  const liveness = new LivenessMonitor(async () => void answers++);
+  const watch = liveness.watch("m1", () => {
     told = true;
   });
   await expect.poll(() => answers).toBe(2);

@@ -16,13 +16,13 @@ interface Watched {
   asking: boolean;
 }
 
-export interface Watch {
+export interface LivenessWatch {
   /** Call this whenever data arrives from the master. */
   readonly heard: () => void;
   readonly end: () => void;
 }
 
-export class Vigil {
+export class LivenessMonitor {
   /** The probe. It rejects or times out if the master is dead. */
   readonly #ask: (master: string, signal: AbortSignal) => Promise<unknown>;
   readonly #masters = new Map<string, Watched>();
@@ -33,7 +33,7 @@ export class Vigil {
   }
 
   /** `lost` is called once at most, and not after `end`. */
-  watch(master: string, lost: () => void): Watch {
+  watch(master: string, lost: () => void): LivenessWatch {
     let watched = this.#masters.get(master);
     if (!watched) {
       watched = { waiting: new Set(), heardAt: performance.now(), asking: false };
@@ -58,14 +58,14 @@ export class Vigil {
     for (const [master, watched] of this.#masters) {
       if (watched.waiting.size === 0 && !watched.asking) this.#masters.delete(master);
       else if (!watched.asking && now - watched.heardAt > quietMs)
-        void this.#askWhether(master, watched);
+        void this.#probe(master, watched);
     }
     if (this.#masters.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
-  async #askWhether(master: string, watched: Watched): Promise<void> {
+  async #probe(master: string, watched: Watched): Promise<void> {
     watched.asking = true;
     const asked = performance.now();
     const given = new AbortController();

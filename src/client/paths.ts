@@ -76,7 +76,7 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
 }
 
 /** Converts query values to strings. They are `unknown` because that is the input type of zod's coercions. */
-export function text(query: Readonly<Record<string, unknown>> | undefined): Values {
+export function queryValues(query: Readonly<Record<string, unknown>> | undefined): Values {
   const values = Object.entries(query ?? {}).filter(([, value]) => value !== undefined);
   return Object.fromEntries(values.map(([key, value]) => [key, String(value)]));
 }

@@ -8,9 +8,9 @@ import type {
   SeriesView,
   StreamView,
 } from "../protocol/picture-views.ts";
-import type { Ask, Query } from "./ask.ts";
+import type { AskRoute, Query } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
-import { text } from "./paths.ts";
+import { queryValues } from "./paths.ts";
 
 export interface PictureClient {
   overview(options?: CallOptions): Promise<OverviewView>;
@@ -21,13 +21,14 @@ export interface PictureClient {
   graph(job: string, options?: CallOptions): Promise<JobGraphView>;
 }
 
-export function pictureCalls(ask: Ask) {
+export function pictureCalls(ask: AskRoute) {
   return {
     overview: (options) => ask("overview", {}, options),
-    series: (query, options) => ask("series", { query: text(query) }, options),
+    series: (query, options) => ask("series", { query: queryValues(query) }, options),
     stream: (job, query, options) =>
-      ask("stream", { params: { job }, query: text(query) }, options),
-    grid: (job, query, options) => ask("grid", { params: { job }, query: text(query) }, options),
+      ask("stream", { params: { job }, query: queryValues(query) }, options),
+    grid: (job, query, options) =>
+      ask("grid", { params: { job }, query: queryValues(query) }, options),
     errors: (job, options) => ask("errors", { params: { job } }, options),
     graph: (job, options) => ask("graph", { params: { job } }, options),
   } satisfies PictureClient;

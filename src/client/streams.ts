@@ -10,7 +10,7 @@ import type { FoundRecord } from "../protocol/log-record.ts";
 import { formatPosition, RecordReader } from "../protocol/outcome-stream.ts";
 import type { OutcomeRecord } from "../protocol/outcome-stream.ts";
 import type { TransportResponse } from "./transport.ts";
-import { backoffMs, pause, reasonOf } from "./wait.ts";
+import { retryDelayMs, pause, abortReason } from "./wait.ts";
 
 /** Any outcome record except the heartbeat. */
 export type OutcomeEvent = Exclude<OutcomeRecord, { kind: "pulse" }>;
@@ -47,7 +47,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
       // The body is read to its end even after the last item, so that the connection can be reused.
       if (reader.done(true)) return;
     } catch (error) {
-      if (source.signal?.aborted) throw reasonOf(source.signal);
+      if (source.signal?.aborted) throw abortReason(source.signal);
       if (error instanceof SkeinError) throw error;
       if (reader.done(false)) return;
       cause = error;
@@ -57,18 +57,18 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
       const text = `A stream was cut ${barren} times before its first byte.`;
       throw new SkeinError("unreachable", text, { cause });
     }
-    await pause(backoffMs(barren), source.signal);
+    await pause(retryDelayMs(barren), source.signal);
   }
 }
 
-export interface StreamOptions {
+export interface ResumeOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Outcome records after a position; with `follow` until the job has ended. */
 export function outcomeEvents(
   open: (after: string | undefined) => Promise<TransportResponse>,
-  options: StreamOptions & { readonly after?: string | undefined; readonly follow: boolean },
+  options: ResumeOptions & { readonly after?: string | undefined; readonly follow: boolean },
 ): AsyncGenerator<OutcomeEvent, void, undefined> {
   let after = options.after;
   let over = false;
@@ -95,7 +95,7 @@ export function outcomeEvents(
 /** The lines of an NDJSON response, without their newlines. */
 export function lines(
   open: (from: number) => Promise<TransportResponse>,
-  options: StreamOptions & { readonly from?: number | undefined },
+  options: ResumeOptions & { readonly from?: number | undefined },
 ): AsyncGenerator<string, void, undefined> {
   let from = options.from ?? 0;
   return resume({
@@ -129,7 +129,7 @@ export function logRecords(
     attempt: number | undefined,
     tail: number | undefined,
   ) => Promise<TransportResponse>,
-  options: StreamOptions & {
+  options: ResumeOptions & {
     readonly attempt?: number | undefined;
     readonly from?: number | undefined;
     readonly stream?: "stdout" | "stderr" | "both" | undefined;

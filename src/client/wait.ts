@@ -3,7 +3,7 @@
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    if (signal?.aborted) return reject(reasonOf(signal));
+    if (signal?.aborted) return reject(abortReason(signal));
     const timer = setTimeout(() => {
       forget?.();
       resolve();
@@ -12,19 +12,19 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
       signal &&
       onAbort(signal, () => {
         clearTimeout(timer);
-        reject(reasonOf(signal));
+        reject(abortReason(signal));
       });
   });
 }
 
 /** The signal's abort reason, wrapped in an Error if necessary. */
-export function reasonOf(signal: AbortSignal): Error {
+export function abortReason(signal: AbortSignal): Error {
   const reason: unknown = signal.reason;
   return reason instanceof Error ? reason : new Error("aborted", { cause: reason });
 }
 
 /** Exponential with full jitter, from 50 ms up to 2 s. */
-export function backoffMs(tries: number): number {
+export function retryDelayMs(tries: number): number {
   return Math.ceil(Math.random() * Math.min(2_000, 50 * 2 ** Math.min(tries, 10)));
 }
 

@@ -1,15 +1,14 @@
 // Applies one entry to the state. `apply` is the only writer of the state: a pure, synchronous fold that
 // never refuses an entry, never makes a decision, and never reads a clock.
 
-import type { Effect } from "./effect.ts";
-import type { Entry } from "./entry.ts";
-import { unreachable } from "./invariants.ts";
-import type { State } from "./state.ts";
 import { applyRetired } from "./commands/end-job.ts";
+import { applyWorkerForgotten } from "./commands/forget-worker.ts";
 import { applyKeysForgotten } from "./commands/keys.ts";
 import { applyLeading } from "./commands/lead.ts";
+import { applyBraked, applyWorkerLost } from "./commands/lose-worker.ts";
 import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
 import { applyQueueSet } from "./commands/queue.ts";
+import { applyWorkerRegistered } from "./commands/register.ts";
 import {
   applyAttemptFailed,
   applyOutcomes,
@@ -19,14 +18,12 @@ import {
 } from "./commands/report.ts";
 import { applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
 import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
-import {
-  applyBraked,
-  applyWorkerChanged,
-  applyWorkerLost,
-  applyWorkerRegistered,
-} from "./commands/worker.ts";
-import { applyWorkerForgotten } from "./commands/forget-worker.ts";
-import { applyAssigned, applyReserved } from "./placement/assign.ts";
+import { applyWorkerChanged } from "./commands/worker.ts";
+import type { Effect } from "./effect.ts";
+import type { Entry } from "./entry.ts";
+import { unreachable } from "./invariants.ts";
+import { applyAssigned, applyReserved } from "./placement/place.ts";
+import type { State } from "./state.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {

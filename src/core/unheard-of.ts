@@ -11,7 +11,7 @@ import type { HeldRange } from "./commands/reconcile.ts";
 import type { State } from "./state.ts";
 
 /** The relevant fields of a registration. */
-interface Said {
+interface Registration {
   readonly info: Pick<WorkerInfo, "id" | "incarnation">;
   readonly held: readonly HeldRange[];
   readonly recorded: number;
@@ -22,7 +22,10 @@ interface Said {
 }
 
 /** Call this before deciding the registration, because later assignments may reuse the same numbers. */
-export function isUnheardOf(state: State, { info, held, recorded, reports }: Said): boolean {
+export function isUnheardOf(
+  state: State,
+  { info, held, recorded, reports }: Registration,
+): boolean {
   const worker = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   if (worker?.info.incarnation === info.incarnation && recorded > worker.reports) return true;
   const number = worker?.number ?? 0;

@@ -4,7 +4,6 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import type { CommandResult, StdinPiece } from "../protocol/model.ts";
-import type { Json } from "./json.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { Duration, Size } from "./units.ts";
@@ -217,3 +216,24 @@ function callerUrl(callee: (options: never) => unknown): string | undefined {
     Error.prepareStackTrace = before;
   }
 }
+
+type Plain = string | number | boolean | null;
+
+/** The type in which a result arrives: `JSON.parse(JSON.stringify(value))`, with undefined as null. */
+export type Json<T> = unknown extends T
+  ? T
+  : T extends Plain
+    ? T
+    : // A function without a result gives void.
+      T extends undefined | void
+      ? null
+      : T extends { toJSON(...args: never): infer Said }
+        ? Json<Said>
+        : T extends readonly unknown[]
+          ? { [Key in keyof T]: Json<T[Key]> }
+          : T extends object
+            ? { [Key in keyof T]: Field<T[Key]> }
+            : never;
+
+/** JSON omits fields that are undefined or functions. */
+type Field<T> = T extends undefined | ((...args: never) => unknown) ? undefined : Json<T>;

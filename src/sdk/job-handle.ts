@@ -1,20 +1,18 @@
 // Handles for submitted jobs. A handle holds only an id, so any number of them, in any process, can refer to
 // the same job.
 
-import type { Client } from "../client/index.ts";
-import type { JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
+import type { Client, JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
 import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
-import { collectResults } from "./results/collect.ts";
-import { lineageOf } from "./results/lineage.ts";
-import { OutcomeBlock, taskFailed } from "./results/outcomes.ts";
-import type { Outcome } from "./results/outcomes.ts";
 import { allOutputs, oneOutput } from "./refs.ts";
 import type { OutputsRef, Ref } from "./refs.ts";
+import { collectResults } from "./results/collect.ts";
+import { DecodedBlock, taskFailed } from "./results/outcomes.ts";
+import type { Outcome } from "./results/outcomes.ts";
+import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { parseDuration } from "./units.ts";
 import type { Duration } from "./units.ts";
-import { resultsFrom, wholeOutcomes } from "./results/whole.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;
@@ -83,7 +81,7 @@ export class JobHandle<out Output> {
     }
     for await (const event of this.#events(options)) {
       if (event.kind === "end") continue;
-      const block = new OutcomeBlock(event.block, this.#fetch(options));
+      const block = new DecodedBlock(event.block, this.#fetch(options));
       const { stored } = block;
       for (let first = 0; first < block.columns.count; first += fetchAhead) {
         const length = Math.min(fetchAhead, block.columns.count - first);

@@ -5,20 +5,19 @@ import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { RecordReader } from "../protocol/outcome-stream.ts";
 import { bundleTask } from "./bundling/bundle.ts";
-import { Cancels } from "./submit/cancels.ts";
 import type { Task } from "./define-task.ts";
-import { feed } from "./submit/feed.ts";
-import { PartBuilder } from "./submit/inputs.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
-import { JobWriter } from "./submit/job-writer.ts";
-import type { JobPlan } from "./submit/job-writer.ts";
-import { OutcomeBlock, taskFailed } from "./results/outcomes.ts";
-import { whenThereIsRoom } from "./submit/patience.ts";
 import { isOutputs, oneOutput } from "./refs.ts";
 import type { OutputsRef, WithRefs } from "./refs.ts";
+import { DecodedBlock, taskFailed } from "./results/outcomes.ts";
 import { toSpec } from "./spec.ts";
-import { traced } from "./submit/trace-submit.ts";
 import type { SubmitOptions } from "./spec.ts";
+import { Cancels } from "./submit/cancels.ts";
+import { feed } from "./submit/feed.ts";
+import { PartBuilder } from "./submit/inputs.ts";
+import { JobWriter, whenThereIsRoom } from "./submit/job-writer.ts";
+import type { JobPlan } from "./submit/job-writer.ts";
+import { traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import type { Payloads } from "./submit/uploads.ts";
 
@@ -219,7 +218,7 @@ export class Skein implements AsyncDisposable {
     for (const record of new RecordReader().push(Buffer.from(encoded, "base64"))) {
       if (record.kind !== "block") continue;
       const fetch = (hash: string) => this.client.payload(hash, options);
-      return new OutcomeBlock(record.block, fetch).outcome(0);
+      return new DecodedBlock(record.block, fetch).outcome(0);
     }
     return undefined;
   }

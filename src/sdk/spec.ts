@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
+import type { Dependency } from "../protocol/model.ts";
 import type { Task, TaskNeeds, TaskPolicy } from "./define-task.ts";
 import { parseDuration, parseMemoryMiB } from "./units.ts";
 import type { Duration } from "./units.ts";
@@ -24,11 +25,6 @@ export interface SubmitOptions extends TaskPolicy {
   readonly after?: readonly (string | { readonly id: string })[] | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;
-}
-
-export interface Dependency {
-  readonly job: string;
-  readonly mode: "all" | "each";
 }
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };

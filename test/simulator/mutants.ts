@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a new incarnation of a worker does not end the old one's attempts",
-    "src/core/commands/worker.ts",
+    "src/core/commands/register.ts",
     "if (!isAway(known)) {",
     'if (known.state === "suspect") {',
     23,

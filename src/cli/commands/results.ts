@@ -1,7 +1,7 @@
 // skein results JOB: prints one line of JSON per result, in task order.
 
 import type { Command } from "commander";
-import { lineageOf } from "../../sdk/results/lineage.ts";
+import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";

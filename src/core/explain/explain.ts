@@ -26,7 +26,7 @@ export interface Reason {
 }
 
 /** Facts that workers report and the journal does not hold. The caller omits those it does not know. */
-export interface Said {
+export interface WorkerFacts {
   /** Whether the attempt is running. */
   readonly started?: boolean;
   /** Workers that cannot start anything: worker number → reason. */
@@ -40,7 +40,7 @@ export function explain(
   job: Job,
   task: number,
   time: number,
-  said: Said = {},
+  said: WorkerFacts = {},
 ): Explanation {
   const byte = stateOf(job.tasks, task);
   const name = present(taskStates[byte], `state ${byte}`);
@@ -56,7 +56,7 @@ function reasonsFor(
   job: Job,
   task: number,
   time: number,
-  { ailing }: Said,
+  { ailing }: WorkerFacts,
 ): Reason[] {
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
@@ -77,7 +77,7 @@ function ended(job: Job, task: number): Reason {
   return reason("ended", `It has ended: ${endReason(code).text}.`);
 }
 
-function assigned(state: State, job: Job, task: number, said: Said): Reason[] {
+function assigned(state: State, job: Job, task: number, said: WorkerFacts): Reason[] {
   const { started, unstored } = said;
   const worker = state.workers.get(workerOf(job.tasks, task));
   const id = worker?.info.id ?? "?";
@@ -172,7 +172,7 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
   return reasons;
 }
 
-function ready(state: State, job: Job, ailing: Said["ailing"]): Reason[] {
+function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const reasons: Reason[] = [];
   if (queue.paused) {
@@ -197,7 +197,7 @@ function ready(state: State, job: Job, ailing: Said["ailing"]): Reason[] {
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
-function byWorkers(state: State, job: Job, ailing: Said["ailing"] = new Map()): Reason[] {
+function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new Map()): Reason[] {
   const workers = [...state.workers.values()].filter((worker) => worker.state !== "gone");
   if (workers.length === 0) {
     return [reason("workers", "No worker has joined. Start one: skein worker")];

@@ -7,9 +7,9 @@ import { queueRoom, runningOf } from "./filters.ts";
 import { Heap } from "./heap.ts";
 
 /** The sum of each amount over all workers. */
-export type Totals = ReadonlyMap<string, number>;
+export type TotalAmounts = ReadonlyMap<string, number>;
 
-export interface Line {
+export interface QueueLine {
   readonly queue: Queue;
   /** The queue's most urgent class. `others` holds the rest, if any. */
   first: TaskClass;
@@ -20,12 +20,12 @@ export interface Line {
 }
 
 /** The queues that have room, each with its classes that pass `isWorthALook` (all of them if it is null). */
-export function linesOf(
+export function queueLines(
   state: State,
-  totals: Totals,
+  totals: TotalAmounts,
   isWorthALook: ((own: TaskClass) => boolean) | null,
-): Heap<Line> {
-  const lines: Line[] = [];
+): Heap<QueueLine> {
+  const lines: QueueLine[] = [];
   for (const [queue, all] of state.classesOf) {
     if (queueRoom(queue) === 0) continue;
     let first: TaskClass | undefined;
@@ -46,7 +46,12 @@ export function linesOf(
 }
 
 /** Puts the line back into the heap. With `isDone`, its most urgent class is removed first. */
-export function standAgain(lines: Heap<Line>, totals: Totals, line: Line, isDone: boolean): void {
+export function standAgain(
+  lines: Heap<QueueLine>,
+  totals: TotalAmounts,
+  line: QueueLine,
+  isDone: boolean,
+): void {
   const first = isDone ? line.others?.pop() : line.first;
   if (!first) return;
   line.first = first;
@@ -63,13 +68,13 @@ function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
 }
 
 /** The queue with the smaller share goes first. On a tie, the one that has waited longer does. */
-function goesBefore(line: Line, other: Line): boolean {
+function goesBefore(line: QueueLine, other: QueueLine): boolean {
   if (line.share !== other.share) return line.share < other.share;
   if (line.since !== other.since) return line.since < other.since;
   return byText(line.queue.name, other.queue.name) < 0;
 }
 
-export function totalAmounts(workers: readonly Worker[]): Totals {
+export function totalAmounts(workers: readonly Worker[]): TotalAmounts {
   const totals = new Map<string, number>();
   for (const worker of workers) {
     for (const [name, amount] of worker.total) totals.set(name, (totals.get(name) ?? 0) + amount);
@@ -78,7 +83,7 @@ export function totalAmounts(workers: readonly Worker[]): Totals {
 }
 
 /** Millionths of the cluster's scarcest amount that the queue uses, divided by its weight. */
-function shareOf(totals: Totals, queue: Queue): number {
+function shareOf(totals: TotalAmounts, queue: Queue): number {
   if (runningOf(queue) === 0) return 0;
   let dominant = 0;
   for (const [name, used] of queue.used) {
@@ -92,7 +97,12 @@ function shareOf(totals: Totals, queue: Queue): number {
 const turnShare = 1_000_000 / 64;
 
 /** How many tasks the queue may get at once without passing the next queue by more than `turnShare`. */
-export function fairCount(totals: Totals, line: Line, job: Job, next: Line | undefined): number {
+export function fairCount(
+  totals: TotalAmounts,
+  line: QueueLine,
+  job: Job,
+  next: QueueLine | undefined,
+): number {
   if (!next) return Number.MAX_SAFE_INTEGER;
   let each = 0;
   for (const [name, amount] of job.amounts) {

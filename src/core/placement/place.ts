@@ -10,17 +10,21 @@
 // waiting for the same slot. They are recalled if they block more urgent work or another worker is idle.
 
 import { limits } from "../../protocol/limits.ts";
+import { reserve } from "../classes.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
+import type { Effect } from "../effect.ts";
+import type { Assigned, Reserved } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import type { Queue, State, TaskClass } from "../state.ts";
+import { assign } from "../tasks.ts";
 import { emit } from "../turn.ts";
 import type { Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
 import type { Room } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
-import { fairCount, linesOf, standAgain, totalAmounts } from "./lines.ts";
+import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
 import { recallsFor } from "./recall.ts";
 import type { Recall, Spared } from "./recall.ts";
 
@@ -68,7 +72,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   const totals = totalAmounts(room.workers);
   stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
-  let lines = linesOf(state, totals, state.passedOver.size > 0 ? isNew : null);
+  let lines = queueLines(state, totals, state.passedOver.size > 0 ? isNew : null);
   // Each queue costs one or two looks, but half of the budget is always left for placing.
   room.looks -= Math.min(2 * lines.size, looksPerTurn / 2);
   const looksForRuns = room.looks;
@@ -80,7 +84,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
       // Most remaining classes probably need what is now full. Dropping them in one pass is far cheaper.
       const tried = new Set(stuck);
       const isLeft = (own: TaskClass) => hasHope(turn, room, own) && isNew(own) && !tried.has(own);
-      lines = linesOf(state, totals, isLeft);
+      lines = queueLines(state, totals, isLeft);
       siftAt = stuck.length * 8;
     }
     const line = lines.pop();
@@ -195,4 +199,26 @@ function reserveIfStarved(turn: Turn, room: Room, own: TaskClass): void {
 function isStarved({ state, time }: Turn, own: TaskClass): boolean {
   if (own.reserved !== 0 && state.workers.get(own.reserved)?.state === "active") return false;
   return own.headSince >= 0 && time - own.headSince >= limits.reserveAfterMs;
+}
+
+export function applyAssigned(state: State, entry: Assigned, effects: Effect[]): void {
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  const own = state.classes.get(job.classKey);
+  if (own?.reserved === worker.number) reserve(state, own, 0);
+  assign(state, job, entry, worker);
+  effects.push({
+    kind: "start",
+    worker: entry.worker,
+    job: entry.job,
+    first: entry.first,
+    count: entry.count,
+    attempt: entry.attempt,
+    fence: state.index,
+  });
+}
+
+export function applyReserved(state: State, entry: Reserved): void {
+  const own = state.classes.get(entry.classKey);
+  if (own) reserve(state, own, entry.worker);
 }

@@ -2,7 +2,7 @@
 
 import type { OutcomeEvent } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { OutcomeBlock, taskFailed } from "./outcomes.ts";
+import { DecodedBlock, taskFailed } from "./outcomes.ts";
 import type { Fetch, Outcome } from "./outcomes.ts";
 
 /** Stored values fetched at once. */
@@ -15,13 +15,13 @@ export async function collectResults(
   fetch: Fetch,
 ): Promise<unknown[]> {
   const results: unknown[] = [];
-  const failures: { readonly block: OutcomeBlock; readonly i: number }[] = [];
+  const failures: { readonly block: DecodedBlock; readonly i: number }[] = [];
   const fetching = new Set<Promise<void>>();
   let problem: unknown;
   let count = 0;
   for await (const event of events) {
     if (event.kind === "end") continue;
-    const block = new OutcomeBlock(event.block, fetch);
+    const block = new DecodedBlock(event.block, fetch);
     const { tasks } = block.columns;
     count += tasks.length;
     for (let i = 0; i < tasks.length; i++) {
@@ -58,7 +58,7 @@ export async function collectResults(
 
 async function firstFailure(
   job: string,
-  failures: readonly { readonly block: OutcomeBlock; readonly i: number }[],
+  failures: readonly { readonly block: DecodedBlock; readonly i: number }[],
   tasks: number,
 ): Promise<SkeinError> {
   const numberOf = ({ block, i }: (typeof failures)[number]) => block.columns.tasks[i] ?? 0;

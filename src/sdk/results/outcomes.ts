@@ -29,7 +29,7 @@ export type Outcome<Output> =
 export type Fetch = (hash: string) => Promise<Uint8Array>;
 
 /** A decoded block whose values are parsed individually. */
-export class OutcomeBlock {
+export class DecodedBlock {
   readonly columns: OutcomeColumns;
   readonly #fetch: Fetch;
   /** All values as one string if every character is one byte. Otherwise they are decoded individually. */

@@ -16,7 +16,7 @@ import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
 
 /** One request's worth of inputs. */
-export interface Part {
+export interface InputPart {
   /** NDJSON. */
   readonly body: Uint8Array;
   readonly tasks: number;
@@ -79,7 +79,7 @@ export class PartBuilder {
   }
 
   /** Returns everything added since the last call as one part. */
-  take(): Part {
+  take(): InputPart {
     this.#pack();
     const [only = new Uint8Array()] = this.#packs;
     const body = this.#packs.length <= 1 ? only : Buffer.concat(this.#packs);

@@ -9,18 +9,18 @@
 // - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
 //   detects a cancellation without waiting for the next input.
 
-import type { Client } from "../../client/index.ts";
-import type { JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
+import { setTimeout } from "node:timers/promises";
+import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Part } from "./inputs.ts";
-import { whenThereIsRoom } from "./patience.ts";
+import type { Dependency } from "../../protocol/model.ts";
 import { packedBefore } from "../bundling/same-code.ts";
 import { allDependencies } from "../spec.ts";
-import type { Dependency, SubmitOptions } from "../spec.ts";
+import type { SubmitOptions } from "../spec.ts";
+import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 
 export interface JobPlan {
@@ -89,7 +89,7 @@ export class JobWriter {
   }
 
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */
-  async write(part: Part, jobs: ReadonlySet<string>): Promise<void> {
+  async write(part: InputPart, jobs: ReadonlySet<string>): Promise<void> {
     this.failed.throwIfAborted();
     this.#opening ??= this.#open(jobs);
     this.#checkKnown(jobs);
@@ -124,7 +124,7 @@ export class JobWriter {
   }
 
   /** Submits the whole job in one request. With `waitMs`, the response waits for the job to end. */
-  async whole(part: Part, jobs: ReadonlySet<string>, waitMs?: number) {
+  async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
     const { options, traceparent } = this.#plan;
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
@@ -200,7 +200,7 @@ export class JobWriter {
     this.#failed.abort(new SkeinError("job_closed", message));
   }
 
-  async #send(part: Part, place: Place): Promise<void> {
+  async #send(part: InputPart, place: Place): Promise<void> {
     const job = await this.#opening;
     if (!job) return;
     try {
@@ -210,7 +210,7 @@ export class JobWriter {
     }
   }
 
-  async #put(job: JobView, part: Part, { number, first, before }: Place): Promise<void> {
+  async #put(job: JobView, part: InputPart, { number, first, before }: Place): Promise<void> {
     const { signal } = this.#plan.options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const put = () =>
@@ -295,5 +295,25 @@ export class JobWriter {
 
   #call() {
     return { signal: this.#plan.options.signal };
+  }
+}
+
+/**
+ * Retries until there is room or the signal is aborted, so that a full queue or cluster slows a map down instead
+ * of failing it. The client's own 30 s of retries suit an interactive call, but not a million inputs.
+ */
+export async function whenThereIsRoom<T>(
+  signal: AbortSignal | undefined,
+  send: () => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await send();
+    } catch (error) {
+      const isFull =
+        error instanceof SkeinError && (error.code === "queue_full" || error.code === "overloaded");
+      if (!isFull) throw error;
+      await setTimeout((error.details.retryAfter ?? 1) * 1_000, undefined, signal && { signal });
+    }
   }
 }

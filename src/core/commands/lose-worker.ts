@@ -1,0 +1,212 @@
+// Declares a worker lost. Its tasks become ready again immediately (P4). Only attempts that could have been
+// running are charged with the death, and a task charged with three deaths is poison (W9).
+
+import { limits } from "../../protocol/limits.ts";
+import { endReasons, taskState } from "../../protocol/model.ts";
+import { unbookAll } from "../accounting.ts";
+import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
+import type { Effect } from "../effect.ts";
+import type { Braked, WorkerLost } from "../entry.ts";
+import { present } from "../invariants.ts";
+import type { Note } from "../note.ts";
+import { clearTasksOn, tasksOn } from "../on-worker.ts";
+import { couldEverRun } from "../placement/filters.ts";
+import type { Answer } from "../refusal.ts";
+import type { Job, State, TaskRange, Worker } from "../state.ts";
+import { release, touch, unassignRange } from "../tasks.ts";
+import { emit } from "../turn.ts";
+import type { Turn } from "../turn.ts";
+import { dropIfUnused } from "./end-job.ts";
+import { sweep } from "./stop.ts";
+import { keepsOut } from "./worker.ts";
+import type { StartedAttempt } from "./worker.ts";
+
+type TaskPair = readonly [job: number, task: number];
+
+export interface LoseWorkerRequest {
+  readonly kind: "loseWorker";
+  readonly worker: number;
+  readonly incarnation: string;
+  readonly reason: string;
+  /** The worker said goodbye, so nothing was running on it. */
+  readonly gone: boolean;
+  /** The only evidence is silence, with no goodbye or confirmed exit. The brake applies to such losses. */
+  readonly silent: boolean;
+  readonly started: readonly StartedAttempt[];
+}
+
+export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: boolean }> {
+  const { state } = turn;
+  const worker = state.workers.get(request.worker);
+  if (!worker || worker.info.incarnation !== request.incarnation)
+    return { ok: true, braked: false };
+  if (worker.state === "lost" || worker.state === "gone") return { ok: true, braked: false };
+  if (request.silent && holdsBrake(turn, worker)) return { ok: true, braked: true };
+  loseWorker(turn, worker, request);
+  return { ok: true, braked: false };
+}
+
+/** If many workers go silent at once, the leader may be at fault. Their loss is delayed up to a minute (L8). */
+function holdsBrake(turn: Turn, worker: Worker): boolean {
+  const { state } = turn;
+  if (state.brakeUntil > turn.time) return true;
+  const live = [...state.workers.values()].filter(
+    (other) => other.state !== "gone" && other.state !== "lost",
+  );
+  const silent = live.filter((other) => other.state === "suspect" || other === worker).length;
+  const many = silent >= limits.brakeWorkersMin && silent > live.length * limits.brakeShare;
+  const rested = turn.time - state.brakeUntil > limits.brakeWindowMs;
+  if (!many || !rested) return false;
+  emit(turn, { kind: "braked", v: 1, until: turn.time + limits.brakeMs, silent });
+  return true;
+}
+
+export function applyBraked(state: State, entry: Braked, effects: Effect[]): void {
+  state.brakeUntil = entry.until;
+  effects.push({ kind: "note", note: { about: "cluster.braked", silent: entry.silent } });
+}
+
+export function loseWorker(
+  turn: Turn,
+  worker: Worker,
+  loss: {
+    readonly reason: string;
+    readonly gone: boolean;
+    readonly started: readonly StartedAttempt[];
+  },
+): void {
+  const charged = loss.gone ? [] : chargedDeaths(turn.state, worker, loss.started);
+  const poisoned = charged.filter(([number, task]) => {
+    const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
+    return isPoison(turn.state, number, [...before, worker.number]);
+  });
+  emit(turn, {
+    kind: "workerLost",
+    v: 1,
+    worker: worker.number,
+    reason: loss.reason,
+    gone: loss.gone,
+    charged,
+  });
+  for (const [number, task] of poisoned) {
+    const job = turn.state.jobs.get(number);
+    if (job && job.ended === "") sweep(turn, job, task, 1, endReasons.poison.code);
+  }
+}
+
+/** Poison means three deaths on different workers or, if fewer workers could run the task, on all of them. */
+function isPoison(state: State, number: number, deaths: readonly number[]): boolean {
+  const job = state.jobs.get(number);
+  if (!job || deaths.length < limits.deathsMax) return false;
+  let live = 0;
+  for (const worker of state.workers.values()) {
+    if (worker.state === "lost" || worker.state === "gone") continue;
+    if (couldEverRun(state, job, worker)) live++;
+  }
+  return new Set(deaths).size >= Math.min(limits.deathsMax, live);
+}
+
+/**
+ * The attempts charged with a worker's death: those known to have started, and those that held amounts and so
+ * may have started. None are charged if the worker never registered in this term. If the master died too, the
+ * likely cause is a machine failure or an operator, not a task.
+ */
+function chargedDeaths(
+  state: State,
+  worker: Worker,
+  started: readonly StartedAttempt[],
+): TaskPair[] {
+  if (worker.term !== state.term) return [];
+  const charged: TaskPair[] = [];
+  const counted = new Map<number, Set<number>>();
+  for (const [number, task, attempt] of started) {
+    const job = state.jobs.get(number);
+    if (!job || !isAssignedTo(job, task, worker)) continue;
+    // An earlier attempt started, but the current one may still be waiting on the worker.
+    if (attemptOf(job.tasks, task) !== attempt) continue;
+    charged.push([number, task]);
+    counted.set(number, (counted.get(number) ?? new Set()).add(task));
+  }
+  // Attempts run in the order sent, so the first of the remaining ones may have been running.
+  const left = new Map<number, number>();
+  for (const [job, active] of worker.active) left.set(job, active - (counted.get(job)?.size ?? 0));
+  for (const { job: number, first, count } of tasksOn(state, worker)) {
+    const job = present(state.jobs.get(number), `job ${number}`);
+    let more = left.get(number) ?? 0;
+    for (let task = first; task < first + count && more > 0; task++) {
+      if (isHeld(job.tasks, task) || counted.get(number)?.has(task)) continue;
+      charged.push([number, task]);
+      more--;
+    }
+    left.set(number, more);
+  }
+  return charged;
+}
+
+function isAssignedTo(job: Job, task: number, worker: Worker): boolean {
+  return (
+    stateOf(job.tasks, task) === taskState.assigned && workerOf(job.tasks, task) === worker.number
+  );
+}
+
+export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect[]): void {
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  for (const [number, task] of entry.charged) {
+    const job = state.jobs.get(number);
+    if (!job || !isAssignedTo(job, task, worker)) continue;
+    job.deaths.set(task, [...(job.deaths.get(task) ?? []), worker.number]);
+  }
+  effects.push({ kind: "note", note: lossOf(worker, entry) });
+  worker.cordoned = keepsOut(worker);
+  worker.state = entry.gone ? "gone" : "lost";
+  worker.lostReason = entry.reason;
+  worker.changedWall = state.wall;
+  worker.lostTime = state.time;
+  state.away.add(worker.number);
+  for (const range of tasksOn(state, worker)) {
+    requeue(state, worker, range, effects);
+  }
+  clearTasksOn(worker);
+  unbookAll(state, worker);
+  state.touched.workers.add(worker.number);
+}
+
+function lossOf(worker: Worker, { gone, reason }: WorkerLost): Note {
+  const tasks = worker.activeCount + worker.aheadCount;
+  return { about: gone ? "worker.gone" : "worker.lost", worker: worker.info.id, reason, tasks };
+}
+
+function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect[]): void {
+  const job = present(state.jobs.get(range.job), `job ${range.job}`);
+  const over = range.first + range.count;
+  for (let task = range.first; task < over; task++) {
+    if (isHeld(job.tasks, task)) {
+      release(state, job, task, worker);
+      continue;
+    }
+    const first = task;
+    while (task < over && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
+    const count = task-- - first;
+    unassignRange(state, job, first, count);
+    job.attemptsLost += count;
+    state.totals.attemptsLost += count;
+  }
+  dropIfUnused(state, job);
+  touch(state, job, worker);
+}
+
+function lostAttempt(job: Job, worker: Worker, task: number): Effect {
+  return {
+    kind: "attempt",
+    job: job.number,
+    task,
+    attempt: attemptOf(job.tasks, task),
+    worker: worker.number,
+    reason: endReasons.workerLost.code,
+    charged: false,
+    started: assignedWall(job, task),
+    micros: 0,
+    logBytes: 0,
+    error: null,
+  };
+}
