@@ -2,27 +2,28 @@
 
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
-import { stopOf } from "../lib/own-process.ts";
 import { networkId } from "../lib/network-id.ts";
-import { namesakeAnswers } from "./peers/who-answers.ts";
-import { Absences } from "./leading/absences.ts";
-import { admit } from "./loop/admission.ts";
+import { stopOf } from "../lib/own-process.ts";
 import { Hub } from "./hub.ts";
-import { Leadership } from "./leading/leadership.ts";
-import { LogRelay } from "./workers/log-relay.ts";
-import { Loop } from "./loop/loop.ts";
-import { Metrics } from "./metrics/metrics.ts";
-import { otherMasters, wireCopies, wirePeers } from "./peers/peer-wiring.ts";
+import { Absences } from "./leading/absences.ts";
 import { handOverIfCutOff } from "./leading/cut-off.ts";
-import { adopted, perform } from "./performing.ts";
-import { exitDial, headTerm, journalPorts } from "./loop/ports.ts";
+import { Leadership } from "./leading/leadership.ts";
+import { StoppedWriters } from "./leading/stopped-writer.ts";
+import { admit } from "./loop/admission.ts";
+import { Loop } from "./loop/loop.ts";
+import { headTerm, journalPorts } from "./loop/journal-ports.ts";
+import { Tail } from "./loop/tail.ts";
+import { Metrics } from "./metrics/metrics.ts";
 import { traceQueued } from "./metrics/queued-spans.ts";
 import { Series } from "./metrics/series.ts";
-import { Sessions } from "./workers/sessions.ts";
-import { StoppedWriters } from "./leading/stopped-writer.ts";
-import { Tail } from "./loop/tail.ts";
-import type { The, Wired, WiringOptions } from "./wired.ts";
 import { WorkerEnds } from "./metrics/worker-ends.ts";
+import { otherMasters, wireCopies, wirePeers } from "./peers/peer-wiring.ts";
+import { namesakeAnswers } from "./peers/who-answers.ts";
+import { adopted, perform } from "./performing.ts";
+import type { The, Wired, WiringOptions } from "./wired.ts";
+import { exitDial } from "./workers/exit-probe.ts";
+import { LogRelay } from "./workers/log-relay.ts";
+import { Sessions } from "./workers/sessions.ts";
 
 export async function wire(options: WiringOptions): Promise<Wired> {
   const { kept } = options;

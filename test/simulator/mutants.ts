@@ -30,7 +30,7 @@ export const one = (
 export const mutants: readonly Mutant[] = [
   one(
     "answers are given before the batch is durable",
-    "src/master/loop/loop.ts",
+    "src/master/loop/leader-turns.ts",
     "    this.#flight = flight;\n    this.#appender.send",
     "    this.#flight = flight;\n    for (const answer of answers.splice(0)) answer();\n    this.#appender.send",
     5,
@@ -127,8 +127,8 @@ export const mutants: readonly Mutant[] = [
     seed: 413,
     patches: [
       {
-        file: "src/master/workers/sessions.ts",
-        find: "if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall; // L7",
+        file: "src/master/workers/liveness.ts",
+        find: "if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall;",
         replace: "",
       },
     ],

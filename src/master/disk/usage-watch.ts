@@ -1,8 +1,9 @@
 // Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
 // (J7).
 
-import type { Journal, JournalUsage } from "../../journal/journal.ts";
+import type { Journal, JournalUsage, EngineWarning } from "../../journal/journal.ts";
 import { EngineUnavailable } from "../../journal/unavailable.ts";
+import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { Usage } from "../context.ts";
@@ -80,5 +81,30 @@ export class UsageWatch {
 
   stop(): void {
     clearInterval(this.#timer);
+  }
+}
+
+/** Logs each warning of the engine when it appears and when it clears. */
+export class EngineWarnings {
+  readonly #journal: Pick<Journal, "warnings">;
+  readonly #log: Log;
+  #told: readonly EngineWarning["kind"][] = [];
+
+  constructor(journal: Pick<Journal, "warnings">, log: Log) {
+    this.#journal = journal;
+    this.#log = log;
+  }
+
+  /** Call this after each poll of the journal's usage. */
+  tell(): void {
+    const warnings = this.#journal.warnings ?? [];
+    for (const { kind, text, todo } of warnings) {
+      if (!this.#told.includes(kind)) this.#log.warn(text, { kind, todo });
+    }
+    const kinds = warnings.map(({ kind }) => kind);
+    for (const kind of this.#told) {
+      if (!kinds.includes(kind)) this.#log.info("a warning about the journal is over", { kind });
+    }
+    this.#told = kinds;
   }
 }

@@ -1,10 +1,10 @@
 // Requests that wait for a turn of the loop, in order of arrival.
 
 import type { Request } from "../../core/machine.ts";
+import { refuse } from "../../core/refusal.ts";
 import type { Refusal } from "../../core/refusal.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
-import { nobodyLeads, notLeading } from "./loop-refusals.ts";
 
 export interface Waiting {
   readonly request: Request;
@@ -63,7 +63,7 @@ export class Inbox {
 
   /** Returns why a request cannot wait here for an election (L9), or undefined if it can. */
   whyNotHeld(request: Request, bytes: number, leader: string | undefined): Refusal | undefined {
-    if (leader !== undefined || isOfTerm(request)) return notLeading(leader);
+    if (leader !== undefined || isOfTerm(request)) return redirect(leader);
     return this.#bytes + bytes <= limits.heldBytesMax ? undefined : nobodyLeads();
   }
 
@@ -104,7 +104,7 @@ export class Inbox {
       if (!this.#holds()) return;
       const leader = this.#leader();
       if (leader !== undefined) {
-        for (const { done } of this.drain()) done(notLeading(leader));
+        for (const { done } of this.drain()) done(redirect(leader));
         return;
       }
       const before = this.#clock.now() - limits.heldMs;
@@ -140,4 +140,14 @@ export class Inbox {
   fitted(): void {
     if (this.#shrink > 0) this.#shrink--;
   }
+}
+
+/** Sends a caller to the leader, by address if it is known. */
+export function redirect(leader: string | undefined): Refusal {
+  const more = leader === undefined || leader === "" ? {} : { leader };
+  return refuse("not_leading", "Another master leads.", more);
+}
+
+function nobodyLeads(): Refusal {
+  return refuse("stalled", "No master leads at the moment.", { retryAfter: 1 });
 }

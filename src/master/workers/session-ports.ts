@@ -49,11 +49,3 @@ export interface Session {
   readonly early: WorkerMessage[];
   heardAt: number;
 }
-
-/** The leader's record of whether a worker is alive. */
-export interface Watch {
-  heardAt: number;
-  silent: boolean;
-  losing: boolean;
-  dialling: boolean;
-}

@@ -1,14 +1,12 @@
 // A master's sessions with workers: hello, registration, orders and reports. The simulator runs this same
 // code.
 //
-// Owns: sessions and their deadlines, the sending of orders, and hints (started, progress, load).
-// Does not own: task state (core/), sockets and frames (session-server.ts).
+// Owns: sessions, the sending of orders, and hints (started, progress, load).
+// Does not own: task state (core/), when a worker is lost (liveness.ts), sockets (session-server.ts).
 //
 // - Orders go only to a session that has completed its registration in this term. The verdict resends
 //   whatever was decided earlier (W3), so no order is lost.
 // - At most one session is bound to a worker. A newer registration replaces the older one.
-// - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
-// - An election restarts every deadline, and a stall of this process extends them all (L7).
 
 import type { StartedAttempt } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
@@ -26,43 +24,43 @@ import type {
 } from "../../protocol/messages.ts";
 import { Conditions } from "./conditions.ts";
 import { addressesOf, refusalOf, welcome } from "./greeting.ts";
-import { heardSince, lossBytes, numberOf, workersBut } from "./heard.ts";
 import { Hints } from "./hints.ts";
+import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { startMessages } from "./orders.ts";
 import type { Started } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
-import type { Connection, Session, SessionsPorts, Watch } from "./session-ports.ts";
+import type { Connection, Session, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
 import { cancelMessage, drainMessage, registration, verdictMessages } from "./verdict.ts";
-
-/** How often deadlines are checked. A gap of more than twice this is a stall. */
-const tickMs = 250;
 
 export class Sessions {
   readonly #ports: SessionsPorts;
   readonly #sessions = new Map<Connection, Session>();
   readonly #bound = new Map<number, Session>();
-  readonly #watches = new Map<number, Watch>();
+  readonly #liveness: WorkerLiveness;
   readonly recalls: Recalls;
   readonly #strangers: Strangers;
   readonly conditions: Conditions;
   #hints = new Hints();
-  #lastTick: number;
   #term = 0;
-  #brakeUntil = 0;
-  #stopped = false;
 
   constructor(ports: SessionsPorts) {
     this.#ports = ports;
     this.recalls = new Recalls(ports.clock);
     this.#strangers = new Strangers(ports);
     this.conditions = new Conditions(ports.clock);
-    this.#lastTick = ports.clock.now();
-    ports.clock.after(tickMs, () => this.#tick());
+    this.#liveness = new WorkerLiveness(ports, {
+      isBound: (worker) => this.#bound.has(worker),
+      startedBy: (worker) => this.#hints.startedBy(worker),
+      lost: (worker, incarnation, reason) => this.#lost(worker, incarnation, reason),
+      tick: () => {
+        if (this.recalls.restIsOver()) ports.loop.poke();
+      },
+    });
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#liveness.stop();
     for (const { connection } of [...this.#sessions.values()]) connection.close("the master stops");
   }
 
@@ -96,13 +94,9 @@ export class Sessions {
   elected(term: number, state: State): void {
     this.#term = term;
     this.#ports.log.info("this master leads: workers are told", { term });
-    this.#watches.clear();
     this.#bound.clear();
     this.recalls.clear();
-    const now = this.#ports.clock.now();
-    for (const worker of state.workers.values()) {
-      if (worker.state !== "lost" && worker.state !== "gone") this.#watch(worker.number, now);
-    }
+    this.#liveness.elected(state);
     for (const session of this.#sessions.values()) {
       if (session.hello === null) continue;
       session.phase = "greeted";
@@ -113,7 +107,7 @@ export class Sessions {
   /** This master no longer leads. It sends no more orders, and workers register with the next leader. */
   deposed(): void {
     for (const worker of this.#bound.keys()) this.#ports.onWorkerGone(worker);
-    this.#watches.clear();
+    this.#liveness.deposed();
     this.#bound.clear();
     this.recalls.clear();
     this.#hints = new Hints();
@@ -133,7 +127,9 @@ export class Sessions {
   /** Returns those of the workers that were recently heard on any session. */
   hears(state: State, workers: readonly number[]): number[] {
     const since = this.#ports.clock.now() - limits.suspectAfterMs;
-    return heardSince(since, this.#sessions.values(), state, workers);
+    const heard = [...this.#sessions.values()].filter(({ heardAt }) => heardAt >= since);
+    const ids = new Set(heard.map(({ hello }) => hello?.id ?? ""));
+    return workers.filter((worker) => ids.has(state.workers.get(worker)?.info.id ?? ""));
   }
 
   /** Sends the orders of a durable batch, in order. */
@@ -204,9 +200,11 @@ export class Sessions {
     const session = this.#sessions.get(connection);
     if (!session) return;
     session.heardAt = this.#ports.clock.now();
-    if (session.phase === "registering") this.#aliveBeforeBound(session);
-    else if (session.worker !== 0 && this.#bound.get(session.worker) === session) {
-      this.#alive(session);
+    if (session.phase === "registering") {
+      const look = (state: State) => numberOf(state, session.hello?.id ?? "", session.incarnation);
+      this.#liveness.heardRegistering(this.#ports.loop.peek(look));
+    } else if (session.worker !== 0 && this.#bound.get(session.worker) === session) {
+      this.#liveness.heard(session.worker, session.incarnation);
     }
   }
 
@@ -228,7 +226,7 @@ export class Sessions {
     else if (message.kind === "logChunk") this.#ports.onLogChunk(session.worker, message);
     else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
     else if (message.kind === "goodbye")
-      this.#lose(session.worker, session.incarnation, message.reason, "goodbye");
+      this.#liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
   }
 
   closed(connection: Connection, reason: string): void {
@@ -240,7 +238,7 @@ export class Sessions {
     if (worker === 0 || this.#bound.get(worker) !== session) return;
     this.#bound.delete(worker);
     this.#ports.onWorkerGone(worker);
-    this.#confirmExit(worker, session.incarnation, reason);
+    this.#liveness.confirmExit(worker, session.incarnation, reason);
   }
 
   #greet(session: Session, hello: WorkerHello): void {
@@ -271,7 +269,7 @@ export class Sessions {
     const other = this.#bound.get(known);
     const sameLife = other?.incarnation === message.info.incarnation;
     const otherAnswers =
-      other !== undefined && other !== session && !sameLife && this.#isHeard(known);
+      other !== undefined && other !== session && !sameLife && this.#liveness.isHeard(known);
     session.phase = "registering";
     session.early.length = 0;
     const started = this.#hints.startedBy(known);
@@ -315,7 +313,7 @@ export class Sessions {
     this.#bound.set(worker, session);
     this.#hints.forgetWorker(worker);
     this.recalls.forget(worker);
-    this.#watch(worker, this.#ports.clock.now());
+    this.#liveness.watch(worker, this.#ports.clock.now());
   }
 
   #settle(session: Session, message: WorkerRegister): void {
@@ -372,123 +370,18 @@ export class Sessions {
     this.#ports.loop.request({ kind: "drain", worker, incarnation, ...wish }, 64, () => {});
   }
 
-  // ── deadlines ──────────────────────────────────────────────────────────────────────────
-
-  #watch(worker: number, now: number): void {
-    this.#watches.set(worker, { heardAt: now, silent: false, losing: false, dialling: false });
+  #lost(worker: number, incarnation: string, reason: string): void {
+    this.#hints.forgetWorker(worker);
+    const session = this.#bound.get(worker);
+    if (session?.incarnation !== incarnation) return;
+    this.#bound.delete(worker);
+    this.#ports.onWorkerGone(worker);
+    session.connection.close(reason);
   }
+}
 
-  #isHeard(worker: number): boolean {
-    const watch = this.#watches.get(worker);
-    return watch !== undefined && this.#ports.clock.now() - watch.heardAt < limits.suspectAfterMs;
-  }
-
-  #alive(session: Session): void {
-    const watch = this.#watches.get(session.worker);
-    if (!watch) return;
-    watch.heardAt = this.#ports.clock.now();
-    if (!watch.silent) return;
-    watch.silent = false;
-    this.#news(session.worker, session.incarnation, "heard");
-  }
-
-  #aliveBeforeBound({ hello, incarnation }: Session): void {
-    const look = (state: State) => numberOf(state, hello?.id ?? "", incarnation);
-    const watch = this.#watches.get(this.#ports.loop.peek(look));
-    if (watch) watch.heardAt = this.#ports.clock.now();
-  }
-
-  #tick(): void {
-    if (this.#stopped) return;
-    const now = this.#ports.clock.now();
-    const stall = now - this.#lastTick - tickMs;
-    this.#lastTick = now;
-    if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall; // L7
-    if (this.#ports.loop.leads) {
-      if (this.recalls.restIsOver()) this.#ports.loop.poke();
-      const unwatched = this.#ports.loop.peek((state) => workersBut(this.#watches, state));
-      for (const worker of unwatched) this.#watch(worker, now);
-      for (const [worker, watch] of this.#watches) this.#check(worker, watch, now);
-    }
-    this.#ports.clock.after(tickMs, () => this.#tick());
-  }
-
-  #check(worker: number, watch: Watch, now: number): void {
-    const silence = now - watch.heardAt;
-    const known = this.#ports.loop.peek((state) => {
-      const found = state.workers.get(worker);
-      return found && { incarnation: found.info.incarnation, state: found.state };
-    });
-    if (!known || known.state === "lost" || known.state === "gone") {
-      this.#watches.delete(worker);
-      return;
-    }
-    if (silence > limits.confirmExitMs && !this.#bound.has(worker)) {
-      this.#confirmExit(worker, known.incarnation, "no session of it was left");
-    }
-    if (silence < limits.suspectAfterMs) {
-      // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.
-      if (known.state === "suspect" && !watch.silent)
-        this.#news(worker, known.incarnation, "heard");
-    } else if (silence > (this.#ports.lostAfterMs ?? limits.lostAfterMs)) {
-      const reason = `it was silent for ${Math.floor(silence / 1000)} s`;
-      this.#lose(worker, known.incarnation, reason, "silence");
-    } else if (!watch.silent) {
-      watch.silent = true;
-      this.#news(worker, known.incarnation, "silent");
-    }
-  }
-
-  #news(worker: number, incarnation: string, news: "silent" | "heard"): void {
-    this.#ports.loop.request({ kind: "workerNews", worker, incarnation, news }, 64, () => {});
-  }
-
-  /** If a worker has no session and its own port refuses too, its process has exited. */
-  #confirmExit(worker: number, incarnation: string, reason: string): void {
-    const info = this.#ports.loop.peek((state) => state.workers.get(worker)?.info);
-    const watch = this.#watches.get(worker);
-    if (info?.incarnation !== incarnation || !this.#ports.loop.leads) return;
-    if (watch?.dialling === true) return;
-    if (watch) watch.dialling = true;
-    this.#ports.dial(info, (answers) => {
-      if (watch) watch.dialling = false;
-      if (answers || this.#bound.has(worker)) return;
-      this.#lose(worker, incarnation, `its process has ended (${reason})`, "exit");
-    });
-  }
-
-  #braked(): void {
-    const until = this.#ports.loop.peek(({ brakeUntil }) => brakeUntil);
-    if (until === this.#brakeUntil) return;
-    this.#brakeUntil = until;
-    const silent = [...this.#watches].filter(([, watch]) => watch.silent);
-    this.#ports.onBraked?.(silent.map(([worker]) => worker));
-  }
-
-  #lose(
-    worker: number,
-    incarnation: string,
-    reason: string,
-    how: "goodbye" | "exit" | "silence",
-  ): void {
-    const watch = this.#watches.get(worker);
-    if (watch?.losing === true) return;
-    if (watch) watch.losing = true;
-    const started = this.#hints.startedBy(worker);
-    const what = { gone: how === "goodbye", silent: how === "silence" };
-    const loss = { worker, incarnation, reason, ...what, started };
-    const bytes = 64 + this.#ports.loop.peek((state) => lossBytes(state, worker));
-    this.#ports.loop.request({ kind: "loseWorker", ...loss }, bytes, (answer) => {
-      if (watch) watch.losing = false;
-      if (answer.ok && answer.braked) return this.#braked();
-      if (!answer.ok) return;
-      this.#watches.delete(worker);
-      this.#hints.forgetWorker(worker);
-      const session = this.#bound.get(worker);
-      if (session?.incarnation !== incarnation) return;
-      this.#bound.delete(worker);
-      this.#ports.onWorkerGone(worker);
-      session.connection.close(reason);
-    });
-  }
+/** The worker's number, or 0 if this incarnation is not the registered one. */
+function numberOf(state: State, id: string, incarnation: string): number {
+  const known = state.workers.get(state.workerNumbers.get(id) ?? 0);
+  return known?.info.incarnation === incarnation ? known.number : 0;
 }

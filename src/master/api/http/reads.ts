@@ -22,7 +22,7 @@ import {
 import type { ReadQuery } from "../../../protocol/routes.ts";
 import type { Master } from "../../context.ts";
 import { notLeading } from "../../leading/not-leading.ts";
-import { headTerm } from "../../loop/ports.ts";
+import { headTerm } from "../../loop/journal-ports.ts";
 import { ReadGate } from "../../loop/read-gate.ts";
 import type { NotReady } from "../../loop/read-gate.ts";
 

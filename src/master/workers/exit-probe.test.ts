@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Server } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { dialTwice, exitDial } from "./ports.ts";
+import { dialTwice, exitDial } from "./exit-probe.ts";
 
 let server: Server;
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { EngineWarning } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
-import { EngineWarnings } from "./engine-warnings.ts";
+import { EngineWarnings } from "./usage-watch.ts";
 
 test("a warning of the journal's engine is logged when it begins and when it is over, not at each look", () => {
   const lines: string[] = [];

@@ -1,0 +1,196 @@
+// Decides, on the leader, when a worker is suspect and when it is lost.
+//
+// - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
+// - An election restarts every deadline, and a stall of this process extends them all (L7).
+
+import type { StartedAttempt } from "../../core/commands/worker.ts";
+import type { State } from "../../core/state.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { SessionsPorts } from "./session-ports.ts";
+
+/** The calls back into sessions.ts. */
+interface BoundSessions {
+  isBound(worker: number): boolean;
+  startedBy(worker: number): StartedAttempt[];
+  /** The worker's loss is durable. */
+  lost(worker: number, incarnation: string, reason: string): void;
+  /** Called every `tickMs` while this master leads. */
+  tick(): void;
+}
+
+/** The leader's record of whether a worker is alive. */
+interface Watch {
+  heardAt: number;
+  silent: boolean;
+  losing: boolean;
+  dialling: boolean;
+}
+
+/** How often deadlines are checked. A gap of more than twice this is a stall. */
+const tickMs = 250;
+
+export class WorkerLiveness {
+  readonly #ports: SessionsPorts;
+  readonly #sessions: BoundSessions;
+  readonly #watches = new Map<number, Watch>();
+  #lastTick: number;
+  #brakeUntil = 0;
+  #stopped = false;
+
+  constructor(ports: SessionsPorts, sessions: BoundSessions) {
+    this.#ports = ports;
+    this.#sessions = sessions;
+    this.#lastTick = ports.clock.now();
+    ports.clock.after(tickMs, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  elected(state: State): void {
+    this.#watches.clear();
+    const now = this.#ports.clock.now();
+    for (const worker of state.workers.values()) {
+      if (worker.state !== "lost" && worker.state !== "gone") this.watch(worker.number, now);
+    }
+  }
+
+  deposed(): void {
+    this.#watches.clear();
+  }
+
+  watch(worker: number, now: number): void {
+    this.#watches.set(worker, { heardAt: now, silent: false, losing: false, dialling: false });
+  }
+
+  isHeard(worker: number): boolean {
+    const watch = this.#watches.get(worker);
+    return watch !== undefined && this.#ports.clock.now() - watch.heardAt < limits.suspectAfterMs;
+  }
+
+  heard(worker: number, incarnation: string): void {
+    const watch = this.#watches.get(worker);
+    if (!watch) return;
+    watch.heardAt = this.#ports.clock.now();
+    if (!watch.silent) return;
+    watch.silent = false;
+    this.#news(worker, incarnation, "heard");
+  }
+
+  /** Extends the deadline without an entry, because the worker's registration is in flight. */
+  heardRegistering(worker: number): void {
+    const watch = this.#watches.get(worker);
+    if (watch) watch.heardAt = this.#ports.clock.now();
+  }
+
+  #tick(): void {
+    if (this.#stopped) return;
+    const now = this.#ports.clock.now();
+    const stall = now - this.#lastTick - tickMs;
+    this.#lastTick = now;
+    if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall;
+    if (this.#ports.loop.leads) {
+      this.#sessions.tick();
+      const unwatched = this.#ports.loop.peek((state) => unwatchedWorkers(this.#watches, state));
+      for (const worker of unwatched) this.watch(worker, now);
+      for (const [worker, watch] of this.#watches) this.#check(worker, watch, now);
+    }
+    this.#ports.clock.after(tickMs, () => this.#tick());
+  }
+
+  #check(worker: number, watch: Watch, now: number): void {
+    const silence = now - watch.heardAt;
+    const known = this.#ports.loop.peek((state) => {
+      const found = state.workers.get(worker);
+      return found && { incarnation: found.info.incarnation, state: found.state };
+    });
+    if (!known || known.state === "lost" || known.state === "gone") {
+      this.#watches.delete(worker);
+      return;
+    }
+    if (silence > limits.confirmExitMs && !this.#sessions.isBound(worker)) {
+      this.confirmExit(worker, known.incarnation, "no session of it was left");
+    }
+    if (silence < limits.suspectAfterMs) {
+      // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.
+      if (known.state === "suspect" && !watch.silent)
+        this.#news(worker, known.incarnation, "heard");
+    } else if (silence > (this.#ports.lostAfterMs ?? limits.lostAfterMs)) {
+      const reason = `it was silent for ${Math.floor(silence / 1000)} s`;
+      this.lose(worker, known.incarnation, reason, "silence");
+    } else if (!watch.silent) {
+      watch.silent = true;
+      this.#news(worker, known.incarnation, "silent");
+    }
+  }
+
+  #news(worker: number, incarnation: string, news: "silent" | "heard"): void {
+    this.#ports.loop.request({ kind: "workerNews", worker, incarnation, news }, 64, () => {});
+  }
+
+  /** If a worker has no session and its own port refuses too, its process has exited. */
+  confirmExit(worker: number, incarnation: string, reason: string): void {
+    const info = this.#ports.loop.peek((state) => state.workers.get(worker)?.info);
+    const watch = this.#watches.get(worker);
+    if (info?.incarnation !== incarnation || !this.#ports.loop.leads) return;
+    if (watch?.dialling === true) return;
+    if (watch) watch.dialling = true;
+    this.#ports.dial(info, (answers) => {
+      if (watch) watch.dialling = false;
+      if (answers || this.#sessions.isBound(worker)) return;
+      this.lose(worker, incarnation, `its process has ended (${reason})`, "exit");
+    });
+  }
+
+  #braked(): void {
+    const until = this.#ports.loop.peek(({ brakeUntil }) => brakeUntil);
+    if (until === this.#brakeUntil) return;
+    this.#brakeUntil = until;
+    const silent = [...this.#watches].filter(([, watch]) => watch.silent);
+    this.#ports.onBraked?.(silent.map(([worker]) => worker));
+  }
+
+  lose(
+    worker: number,
+    incarnation: string,
+    reason: string,
+    how: "goodbye" | "exit" | "silence",
+  ): void {
+    const watch = this.#watches.get(worker);
+    if (watch?.losing === true) return;
+    if (watch) watch.losing = true;
+    const started = this.#sessions.startedBy(worker);
+    const what = { gone: how === "goodbye", silent: how === "silence" };
+    const loss = { worker, incarnation, reason, ...what, started };
+    const bytes = 64 + this.#ports.loop.peek((state) => lossBytes(state, worker));
+    this.#ports.loop.request({ kind: "loseWorker", ...loss }, bytes, (answer) => {
+      if (watch) watch.losing = false;
+      if (answer.ok && answer.braked) return this.#braked();
+      if (!answer.ok) return;
+      this.#watches.delete(worker);
+      this.#sessions.lost(worker, incarnation, reason);
+    });
+  }
+}
+
+/** A worker whose session ended before its registration was answered must not be forgotten. */
+function unwatchedWorkers(watched: ReadonlyMap<number, unknown>, { workers }: State): number[] {
+  const left = [...workers.values()].filter(({ number, state }) => {
+    return state !== "lost" && state !== "gone" && !watched.has(number);
+  });
+  return left.map(({ number }) => number);
+}
+
+/** At this weight a full batch has about 16,000 tasks, which take about 50 ms. */
+const lostTaskBytes = 256;
+
+/**
+ * The weight of a worker's loss in a turn. Turns are measured in bytes, and a loss makes all of the worker's
+ * tasks ready again. The weight is 0 if `livesOn` is the worker's current incarnation.
+ */
+export function lossBytes({ workers }: State, worker: number, livesOn = ""): number {
+  const lost = workers.get(worker);
+  if (!lost || lost.info.incarnation === livesOn) return 0;
+  return (lost.activeCount + lost.aheadCount) * lostTaskBytes;
+}
