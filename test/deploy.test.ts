@@ -9,7 +9,7 @@ import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { Metrics } from "../src/master/metrics/metrics.ts";
 import type { MetricInfo } from "../src/master/metrics/registry.ts";
 import { addStateGauges } from "../src/master/metrics/state-gauges.ts";
-import type { Watched } from "../src/master/metrics/state-gauges.ts";
+import type { GaugeSources } from "../src/master/metrics/state-gauges.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
 const fileOf = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta.url));
@@ -21,7 +21,7 @@ function allMetrics(): readonly MetricInfo[] {
   const metrics = new Metrics();
   metrics.stop();
   // Nothing of it is read before somebody asks.
-  addStateGauges(metrics, {} as Watched);
+  addStateGauges(metrics, {} as GaugeSources);
   return metrics.registry.all;
 }
 

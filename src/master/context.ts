@@ -1,4 +1,4 @@
-// The running master as the API's handlers see it.
+// The one description of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
 
 import type { AnswerOf, Request } from "../core/machine.ts";
 import type { Refusal } from "../core/refusal.ts";
@@ -8,76 +8,88 @@ import type { Log } from "../lib/log.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Archive } from "./archive/archive.ts";
+import type { Usage } from "./disk/usage-watch.ts";
+import type { History } from "./history/history.ts";
 import type { Hub } from "./hub.ts";
-import type { LoopIdentity } from "./loop/loop-ports.ts";
-import type { Loop } from "./loop/loop.ts";
-import type { LogRelay } from "./workers/log-relay.ts";
+import type { Absences } from "./leading/absences.ts";
+import type { Leadership } from "./leading/leadership.ts";
+import type { StoppedWriters } from "./leading/stopped-writer.ts";
 import type { KeptLogs } from "./logs/kept-logs.ts";
+import type { LogStore } from "./logs/log-store.ts";
+import type { Loop } from "./loop/loop.ts";
+import type { JournalTail } from "./loop/tail.ts";
 import type { Metrics } from "./metrics/metrics.ts";
-import type { PayloadCopies } from "./payloads/payload-copies.ts";
-import type { PeersView } from "./peers/peers.ts";
-import type { PeerFiles } from "./recovery/peer-files.ts";
 import type { Series } from "./metrics/series.ts";
 import type { WorkerEnds } from "./metrics/worker-ends.ts";
-import type { Sessions } from "./workers/sessions.ts";
+import type { PayloadCopies } from "./payloads/payload-copies.ts";
+import type { Peers } from "./peers/peers.ts";
+import type { PeerFiles } from "./recovery/peer-files.ts";
+import type { MasterIdentity } from "./replica/replica.ts";
+import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
+import type { LogRelay } from "./workers/log-relay.ts";
+import type { WorkerSessions } from "./workers/sessions.ts";
 
 export interface Master {
   /** `addresses` are known once the API listens. */
-  readonly identity: LoopIdentity & { readonly addresses: string[] };
+  readonly identity: MasterIdentity & { readonly addresses: string[] };
   readonly version: string;
   readonly token: string;
+  readonly settings: MasterSettings;
+  readonly startedWall: number;
+  readonly log: Log;
+  /** This master was told to stop, so no new clients should be sent to it. */
+  isLeaving: boolean;
+
+  // On disk
   readonly journal: Journal;
-  readonly loop: Loop;
-  readonly leadership: LeadershipView;
-  readonly peers: PeersView;
   readonly archive: Archive;
+  readonly history: History;
   readonly payloads: PayloadStore;
+  readonly snapshots: SnapshotKeeper;
+  readonly logStore: LogStore;
+  /** How full the journal and disk are, measured at most a second ago. */
+  readonly usage: () => Usage;
+  /** The condition of this master's folder. Set once the master serves. */
+  folder?: { readonly trouble: string | undefined };
+
+  // The state
+  readonly loop: Loop;
+  readonly tail: JournalTail;
+
+  // Other masters
+  readonly leadership: Leadership;
+  /** Only on SQLite, where a stopped process can hold the journal's lock. */
+  readonly stoppedWriters: StoppedWriters | undefined;
+  readonly absences: Absences;
+  readonly peers: Peers;
   /** The payloads of the whole cluster, including those that only other masters have. */
   readonly copies: PayloadCopies;
   /** The files that a new master copies from this one. */
   readonly files: PeerFiles;
-  readonly hub: Hub;
-  readonly sessions: Sessions;
+
+  // Workers
+  readonly sessions: WorkerSessions;
   /** Fetches the logs of attempts from the workers that ran them. */
   readonly logs: LogRelay;
+  /** The logs that workers have pushed, to this master or to another. */
+  readonly keptLogs: KeptLogs;
+
+  // Readers
+  readonly hub: Hub;
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
-  /** The logs that workers have pushed. */
-  readonly keptLogs: KeptLogs;
   readonly metrics: Metrics;
-  readonly log: Log;
-  /** This master was told to stop, so no new clients should be sent to it. */
-  isLeaving: boolean;
-  /** The condition of this master's folder. Set once the master serves. */
-  folder?: { readonly trouble: string | undefined };
-  readonly startedWall: number;
-  readonly settings: MasterSettings;
-  /** How full the journal and disk are, measured at most a second ago. */
-  readonly usage: () => Usage;
 }
 
-/** The part of `Leadership` that the API uses. */
-export interface LeadershipView {
-  /** Hands over to the named standby, or to any. Calls `done` once that is durable or refused. */
-  stepDown(to: string | null, done: (answer: { readonly ok: true } | Refusal) => void): void;
-  /** How old this master's state may be. */
-  newsAgeMs(): number;
-  /** Address of the other master that leads, while there is fresh news of it. */
-  leaderElsewhere(): string | undefined;
-  /** Whether the cluster can replace a leader that is stopped but not dead. True by default. */
-  survivesStopped?(): boolean;
-}
+export type Stores = Pick<
+  Master,
+  "journal" | "archive" | "history" | "payloads" | "snapshots" | "logStore"
+>;
 
 export interface MasterSettings {
   readonly strictQueues: boolean;
   /** The accepted values of the Host header, without ports: "127.0.0.1", "localhost", "[::1]" … */
   readonly allowedHosts: readonly string[];
-}
-
-export interface Usage {
-  readonly journalBytes: number;
-  /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
-  readonly share: number;
 }
 
 export type Accepted<A> = Exclude<A, Refusal>;

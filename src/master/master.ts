@@ -17,32 +17,26 @@ import { limits } from "../protocol/limits.ts";
 import { peerPath, sessionPath } from "../protocol/routes.ts";
 import { createApi } from "./api/api.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
-import type { Master } from "./context.ts";
+import type { Master, Stores } from "./context.ts";
 import { openDataDir } from "./disk/data-dir.ts";
 import type { DataDir } from "./disk/data-dir.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
-import { Retention } from "./disk/retention.ts";
+import { MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
 import { handOver } from "./hand-over.ts";
 import { openHistory } from "./history/history.ts";
-import { KeptLogs } from "./logs/kept-logs.ts";
 import { openLogStore } from "./logs/log-store.ts";
-import type { LogStore } from "./logs/log-store.ts";
-import type { LoopIdentity } from "./loop/loop-ports.ts";
 import { servePeers } from "./peers/peer-server.ts";
-import { otherMasters } from "./peers/peer-wiring.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
 import { checkNobodyElse } from "./recovery/duplicate-check.ts";
-import type { OriginalOptions } from "./recovery/duplicate-check.ts";
+import type { DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./recovery/engine-wait.ts";
-import { ground } from "./recovery/load-state.ts";
-import { PeerFiles } from "./recovery/peer-files.ts";
-import { agree } from "./recovery/reconcile-folder.ts";
+import { loadState } from "./recovery/load-state.ts";
+import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { listSnapshots } from "./snapshots/snapshots.ts";
 import { serveUpgrades } from "./sockets/upgrades.ts";
-import type { Kept, Wired } from "./wired.ts";
-import { start, wire } from "./wiring.ts";
+import { startParts, wire } from "./wiring.ts";
 import { serveSessions } from "./workers/session-server.ts";
 
 export interface MasterOptions {
@@ -113,7 +107,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     const why = "the token that was given wins; programs that read the file are refused";
     options.log.warn("the data directory has another token", { file: join(dataDir, "token"), why });
   }
-  const kept = await openKept(options, dir, opening);
+  const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
   const halt = (why: Error) => {
     const todo = "Repair and remount it (`dmesg` shows what happened), then start this master";
@@ -121,17 +115,17 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     options.log.error("this master stops", { error: why, ...(disk && { disk }) });
     stopped.say(disk ?? why.message);
   };
-  const master = await createMaster(options, dir, kept, halt, opening);
+  const master = await createMaster(options, dir, stores, halt, opening);
   await onceEngineAnswers(() => checkNobodyElse(elsewhere(options, dir, master)), options);
   const url = await serve(master, host, options, opening);
-  start(master);
+  startParts(master);
   dir.publish(url);
-  const { archive, snapshots } = kept;
+  const { archive, snapshots } = stores;
   const watched = { dir: dir.own, archive, snapshots, log: options.log, halt };
   const folder = new OwnFolder({ ...watched, publish: () => dir.publish(url) });
   master.folder = folder;
   opening.defer(() => folder.stop());
-  options.log.info("master ready", { url, journal: kept.journal.journalId });
+  options.log.info("master ready", { url, journal: stores.journal.journalId });
   const closer = opening.move();
   const stop = async () => {
     stopped.say("it was told to stop");
@@ -146,16 +140,14 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
 }
 
 /** The check must run before this master listens, or its own address would answer. */
-function elsewhere(options: MasterOptions, dir: DataDir, master: Wired & Master): OriginalOptions {
+function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
   const { journal, loop, tail, token, identity } = master;
   const others = othersNamed(options, dir);
   const asks = { token, journalId: journal.journalId, identity };
   return { ...asks, journal, loop, look: () => tail.look(), others };
 }
 
-type KeptHere = Kept & { readonly logStore: LogStore };
-
-async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): Promise<KeptHere> {
+async function openStores(options: MasterOptions, dir: DataDir, opening: Closer): Promise<Stores> {
   const { log } = options;
   const journalUrl = options.journalUrl ?? `sqlite:${dir.journal}`;
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
@@ -169,7 +161,7 @@ async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): 
     token: dir.token,
     log,
   };
-  const known = await onceEngineAnswers(() => agree(others), options);
+  const known = await onceEngineAnswers(() => reconcileFolder(others), options);
   if (known) opening.use(known);
   await onceEngineAnswers(() => catchUp(others), options);
   const path = join(dir.own, "archive.db");
@@ -193,90 +185,65 @@ async function openKept(options: MasterOptions, dir: DataDir, opening: Closer): 
 async function createMaster(
   options: MasterOptions,
   dir: DataDir,
-  kept: KeptHere,
+  stores: Stores,
   halt: (why: Error) => void,
   opening: Closer,
-): Promise<Wired & Master> {
+): Promise<Master> {
   const { log } = options;
-  const { journal, archive, history, payloads, snapshots } = kept;
-  const usage = watchUsage(options, kept, halt);
+  const { journal, archive, history, payloads, snapshots } = stores;
+  const usage = watchUsage(options, stores, halt);
   opening.defer(() => usage.stop());
-  const addresses: string[] = [];
-  const identity: LoopIdentity & { readonly addresses: string[] } = {
+  const identity: Master["identity"] = {
     id: options.id ?? defaultId,
     incarnation: randomBytes(8).toString("hex"),
-    addresses,
+    addresses: [],
     levels: featureLevels,
     ...ownProcess(),
   };
-  const wired = await wire({
+  const master = await wire({
     identity,
     token: dir.token,
     others: () => othersNamed(options, dir),
     version,
-    kept,
+    stores,
     usage,
-    log,
-    lostAfterMs: options.lostAfterMs,
-    ground() {
-      const snapshot = (indexMax: number) => snapshots.load(indexMax);
-      const { incarnation } = identity;
-      const wanted = { journal, archive, history, payloads, log, snapshot, incarnation };
-      return onceEngineAnswers(() => ground(wanted), options);
-    },
-    halt,
-  });
-  usage.onRoom(() => wired.loop.poke());
-  opening.defer(() => wired.loop.stop());
-  opening.defer(() => wired.tail.stop());
-  opening.defer(() => wired.leadership.stop());
-  opening.defer(() => wired.absences.stop());
-  opening.defer(() => wired.series.stop());
-  opening.defer(() => wired.metrics.stop());
-  opening.defer(() => wired.peers.stop("this master stops"));
-  const { loop, copies } = wired;
-  const clears = { loop, archive, payloads, copies, logs: kept.logStore };
-  const retention = new Retention({ ...clears, clock: systemClock, log });
-  opening.defer(() => retention.stop());
-  opening.defer(() => wired.sessions.stop());
-  opening.defer(() => wired.copies.stop());
-  return {
-    ...wired,
-    files: new PeerFiles({ dir: dir.own, journalId: journal.journalId, archive }),
-    keptLogs: keptLogs(options, dir, kept.logStore, wired),
-    identity,
-    version,
-    token: dir.token,
-    journal,
-    archive,
-    payloads,
-    log,
-    isLeaving: false,
-    startedWall: systemClock.wall(),
+    dir: dir.own,
     settings: {
       strictQueues: options.strictQueues ?? false,
       allowedHosts: [...loopback, ...(options.allowHosts ?? [])],
     },
-    usage: () => usage.usage,
-  };
+    log,
+    lostAfterMs: options.lostAfterMs,
+    loadState() {
+      const snapshot = (indexMax: number) => snapshots.load(indexMax);
+      const { incarnation } = identity;
+      const wanted = { journal, archive, history, payloads, log, snapshot, incarnation };
+      return onceEngineAnswers(() => loadState(wanted), options);
+    },
+    halt,
+  });
+  usage.onRoom(() => master.loop.poke());
+  opening.defer(() => master.loop.stop());
+  opening.defer(() => master.tail.stop());
+  opening.defer(() => master.leadership.stop());
+  opening.defer(() => master.absences.stop());
+  opening.defer(() => master.series.stop());
+  opening.defer(() => master.metrics.stop());
+  opening.defer(() => master.peers.stop("this master stops"));
+  const { loop, copies } = master;
+  const clears = { loop, archive, payloads, copies, logs: stores.logStore };
+  const retention = new MasterRetention({ ...clears, clock: systemClock, log });
+  opening.defer(() => retention.stop());
+  opening.defer(() => master.sessions.stop());
+  opening.defer(() => master.copies.stop());
+  return master;
 }
 
-function watchUsage({ log }: MasterOptions, kept: KeptHere, halt: (why: Error) => void) {
-  const warnings = new EngineWarnings(kept.journal, log);
-  return new UsageWatch(kept.journal, kept.archive, {
+function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) => void) {
+  const warnings = new EngineWarnings(stores.journal, log);
+  return new UsageWatch(stores.journal, stores.archive, {
     onError: (error) => halt(error as Error),
     onLook: () => warnings.tell(),
-  });
-}
-
-function keptLogs(options: MasterOptions, dir: DataDir, store: LogStore, { loop }: Wired) {
-  const own = options.id ?? defaultId;
-  return new KeptLogs({
-    id: own,
-    store,
-    token: dir.token,
-    others: () => loop.peek((state) => otherMasters(state, own, othersNamed(options, dir))),
-    log: options.log,
   });
 }
 
@@ -287,7 +254,7 @@ function othersNamed({ join: named = [] }: MasterOptions, dir: DataDir): readonl
 
 /** Starts listening, and adds the address to this master's identity. */
 async function serve(
-  master: Wired & Master,
+  master: Master,
   host: string,
   { port = defaultPort, advertise }: Pick<MasterOptions, "port" | "advertise">,
   opening: Closer,

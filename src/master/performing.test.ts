@@ -3,7 +3,7 @@ import { createState } from "../core/state.ts";
 import { createLog } from "../lib/log.ts";
 import { noBatch } from "./loop/loop-ports.ts";
 import { perform } from "./performing.ts";
-import type { Performer } from "./performing.ts";
+import type { PerformingParts } from "./performing.ts";
 
 it("logs what the journal's engine says anew after a trim, once", async () => {
   const lines: string[] = [];
@@ -17,17 +17,17 @@ it("logs what the journal's engine says anew after a trim, once", async () => {
       notes = ["A member is old.", ...(below < 10 ? ["Nothing was freed."] : [])];
     },
   };
-  const wired = {
-    kept: { journal },
+  const master = {
+    journal,
     log: createLog({ write: (line) => void lines.push(line) }),
     loop: { leads: true, peek: (look: (seen: typeof state) => void) => look(state) },
     leadership: { applied() {} },
     sessions: { perform() {} },
-  } as unknown as Performer;
+  } as unknown as PerformingParts;
   const halts: Error[] = [];
   for (const below of [5, 6, 10, 11]) {
     const effects = [{ kind: "trim", below } as const];
-    perform(wired, { ...noBatch, index: below, wall: 0, effects }, (why) => void halts.push(why));
+    perform(master, { ...noBatch, index: below, wall: 0, effects }, (why) => void halts.push(why));
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(lines).toHaveLength(1);

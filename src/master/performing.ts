@@ -5,39 +5,37 @@ import type { Effect } from "../core/effect.ts";
 import type { State } from "../core/state.ts";
 import { EngineUnavailable } from "../journal/unavailable.ts";
 import { asError } from "../lib/as-error.ts";
-import type { Log } from "../lib/log.ts";
+import type { Master } from "./context.ts";
 import { feedArchive, ringHub } from "./feed.ts";
-import { addressesOf } from "./workers/greeting.ts";
 import type { Durable } from "./loop/loop-ports.ts";
-import type { Kept, Wired } from "./wired.ts";
+import { addressesOf } from "./workers/greeting.ts";
 
-/** The parts of a master that perform a batch. */
-export interface Performer {
-  readonly kept: {
-    readonly journal: Pick<Kept["journal"], "trim" | "notes">;
-    readonly archive: Pick<Kept["archive"], "add">;
-    readonly history: Pick<Kept["history"], "add">;
-    readonly snapshots: Pick<Kept["snapshots"], "appended">;
-  };
-  readonly loop: Wired["loop"];
-  readonly leadership: Wired["leadership"];
-  readonly peers: Wired["peers"];
-  readonly copies: Pick<Wired["copies"], "elected" | "freed">;
-  readonly sessions: Wired["sessions"];
-  readonly hub: Wired["hub"];
-  readonly log: Log;
-}
+/** The parts that perform a batch. Those on disk are narrowed to the calls that the simulator fakes. */
+export type PerformingParts = Pick<
+  Master,
+  "loop" | "leadership" | "peers" | "sessions" | "hub" | "log"
+> & {
+  readonly journal: Pick<Master["journal"], "trim" | "notes">;
+  readonly archive: Pick<Master["archive"], "add">;
+  readonly history: Pick<Master["history"], "add">;
+  readonly snapshots: Pick<Master["snapshots"], "appended">;
+  readonly copies: Pick<Master["copies"], "elected" | "freed">;
+};
 
 /** Updates the parts from a loaded state, because the batches in it were never performed. */
-export function adopted({ leadership, peers, sessions, hub }: Performer, state: State): void {
+export function adopted({ leadership, peers, sessions, hub }: PerformingParts, state: State): void {
   leadership.rebuilt(state);
   peers.followed(state.leader);
   sessions.mastersChanged(addressesOf(state));
   hub.missed();
 }
 
-export function perform(wired: Performer, durable: Durable, halt: (why: Error) => void): void {
-  const { kept, loop, leadership, peers, copies, sessions } = wired;
+export function perform(
+  master: PerformingParts,
+  durable: Durable,
+  halt: (why: Error) => void,
+): void {
+  const { loop, leadership, peers, copies, sessions } = master;
   // This is the hot path, so a single pass finds all rare effects.
   const rare = durable.effects.filter(isRare);
   loop.peek((state) => {
@@ -49,18 +47,18 @@ export function perform(wired: Performer, durable: Durable, halt: (why: Error) =
       copies.elected();
       sessions.elected(state.term, state);
       // The previous leader may have died between appending a trim and carrying it out.
-      if (state.trimIndex > 0) trim(wired, state.trimIndex, halt);
+      if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
-    feedArchive(state, durable, kept.archive);
-    ringHub(state, durable, wired.hub);
-    kept.history.add(durable.index, durable.wall, durable.bytes);
-    kept.snapshots.appended(durable);
+    feedArchive(state, durable, master.archive);
+    ringHub(state, durable, master.hub);
+    master.history.add(durable.index, durable.wall, durable.bytes);
+    master.snapshots.appended(durable);
   });
-  for (const effect of rare) housekeep(effect, durable, wired, halt);
+  for (const effect of rare) housekeep(effect, durable, master, halt);
 }
 
 /** Effects on masters and their files. A batch may have many effects, but rarely one of these. */
@@ -86,17 +84,16 @@ function isRare(effect: Effect): effect is Rare {
 function housekeep(
   effect: Rare,
   { index }: Durable,
-  wired: Performer,
+  master: PerformingParts,
   halt: (why: Error) => void,
 ): void {
-  const { loop, copies } = wired;
+  const { loop, copies } = master;
   if (effect.kind === "payloadsFreed") copies.freed(index, effect.hashes).catch(halt);
-  else if (effect.kind === "trim" && loop.leads) trim(wired, effect.below, halt);
+  else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
 }
 
 /** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */
-function trim({ kept, log }: Performer, below: number, halt: (why: Error) => void): void {
-  const { journal } = kept;
+function trim({ journal, log }: PerformingParts, below: number, halt: (why: Error) => void): void {
   const known = journal.notes ?? [];
   const tell = () => {
     const news = journal.notes?.filter((note) => !known.includes(note)) ?? [];

@@ -1,107 +1,142 @@
 // Creates the parts of a master and connects them. Their ports look up the other parts only when called.
 
+import type { State } from "../core/state.ts";
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
+import type { Master, Stores } from "./context.ts";
+import type { UsageWatch } from "./disk/usage-watch.ts";
+import { handOverIfCutOff } from "./hand-over.ts";
 import { Hub } from "./hub.ts";
 import { Absences } from "./leading/absences.ts";
-import { handOverIfCutOff } from "./leading/cut-off.ts";
+import { Disputes } from "./leading/disputes.ts";
 import { Leadership } from "./leading/leadership.ts";
 import { StoppedWriters } from "./leading/stopped-writer.ts";
+import { KeptLogs } from "./logs/kept-logs.ts";
 import { admit } from "./loop/admission.ts";
-import { Loop } from "./loop/loop.ts";
 import { headTerm, journalPorts } from "./loop/journal-ports.ts";
-import { Tail } from "./loop/tail.ts";
+import type { LoopPorts } from "./loop/loop-ports.ts";
+import { Loop } from "./loop/loop.ts";
+import { JournalTail } from "./loop/tail.ts";
 import { Metrics } from "./metrics/metrics.ts";
 import { traceQueued } from "./metrics/queued-spans.ts";
 import { Series } from "./metrics/series.ts";
 import { WorkerEnds } from "./metrics/worker-ends.ts";
-import { otherMasters, wireCopies, wirePeers } from "./peers/peer-wiring.ts";
+import { PayloadCopies } from "./payloads/payload-copies.ts";
+import { peerDial } from "./peers/peer-link.ts";
+import { Peers } from "./peers/peers.ts";
 import { namesakeAnswers } from "./peers/who-answers.ts";
 import { adopted, perform } from "./performing.ts";
-import type { The, Wired, WiringOptions } from "./wired.ts";
+import { PeerFiles } from "./recovery/peer-files.ts";
+import type { LoadedState } from "./replica/replica.ts";
 import { exitDial } from "./workers/exit-probe.ts";
 import { LogRelay } from "./workers/log-relay.ts";
-import { Sessions } from "./workers/sessions.ts";
+import { WorkerSessions } from "./workers/sessions.ts";
 
-export async function wire(options: WiringOptions): Promise<Wired> {
-  const { kept } = options;
-  const the: The = () => wired;
+export interface WiringOptions extends Pick<
+  Master,
+  "identity" | "version" | "token" | "settings" | "log"
+> {
+  /** The master's own folder. */
+  readonly dir: string;
+  readonly stores: Stores;
+  readonly usage: Pick<UsageWatch, "usage" | "dispatchMax">;
+  readonly lostAfterMs?: number | undefined;
+  readonly loadState: () => Promise<LoadedState>;
+  /** The addresses of other masters from outside the state: --join and the data directory. */
+  readonly others: () => readonly string[];
+  readonly halt: (why: Error) => void;
+}
+
+export async function wire(options: WiringOptions): Promise<Master> {
+  const { identity, version, token, settings, log, stores, dir } = options;
+  const parts = () => master;
   const metrics = new Metrics();
-  const ports = loopPorts(options, the, metrics);
-  const loop = new Loop(await options.ground(), options.identity, ports);
-  const logs = new LogRelay((worker, message) => the().sessions.sendTo(worker, message));
-  const peers = wirePeers(options, the);
-  const wired: Wired = {
-    kept,
+  const ports = loopPorts(options, parts, metrics);
+  const loop = new Loop(await options.loadState(), identity, ports);
+  const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
+  const peers = wirePeers(options, parts);
+  const others = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
+  const master: Master = {
+    ...stores,
+    identity,
+    version,
+    token,
+    settings,
+    log,
+    startedWall: systemClock.wall(),
+    isLeaving: false,
+    usage: () => options.usage.usage,
     loop,
     tail: wireTail(options, loop),
-    leadership: wireLeadership(options, loop, the),
-    stoppedWriters: wireStoppedWriters(options, loop, the),
+    leadership: wireLeadership(options, loop, parts),
+    stoppedWriters: wireStoppedWriters(options, loop, parts),
     peers,
-    copies: wireCopies(options, loop, peers),
-    sessions: wireSessions(options, loop, logs, the),
+    copies: new PayloadCopies({
+      clock: systemClock,
+      log,
+      payloads: stores.payloads,
+      token,
+      peers,
+      others,
+      index: () => loop.durableIndex,
+      named: () => loop.peek((state) => state.payloads.keys()),
+    }),
+    sessions: wireSessions(options, loop, logs, parts),
     absences: new Absences({
       clock: systemClock,
       loop,
-      own: options.identity.id,
+      own: identity.id,
       live: () => peers.live(),
     }),
     hub: new Hub(),
     logs,
-    log: options.log,
+    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, others, log }),
+    files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
     series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(systemClock),
     metrics,
   };
-  kept.journal.follow?.(() => wired.tail.look());
-  kept.snapshots.serve(loop, {
-    live: () => peers.live(),
-    addresses: () =>
-      loop.peek((state) => otherMasters(state, options.identity.id, options.others())),
-  });
-  return wired;
+  stores.journal.follow?.(() => master.tail.look());
+  stores.snapshots.serve(loop, { live: () => peers.live(), addresses: others });
+  return master;
 }
 
 /** Passes the loaded state to all parts, and allows this master to stand for election. */
-export function start(wired: Wired): void {
-  wired.leadership.start();
-  wired.loop.peek((state) => adopted(wired, state));
+export function startParts(master: Master): void {
+  master.leadership.start();
+  master.loop.peek((state) => adopted(master, state));
 }
 
-function loopPorts(
-  options: WiringOptions,
-  the: The,
-  metrics: Metrics,
-): ConstructorParameters<typeof Loop>[2] {
-  const { kept, usage, log, halt } = options;
-  const ofJournal = journalPorts(kept.journal, halt);
+function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
+  const { stores, usage, log, halt } = options;
+  const ofJournal = journalPorts(stores.journal, halt);
   return {
     clock: systemClock,
     log,
     ...ofJournal,
     append: metrics.timed(ofJournal.append),
-    look: (done) => the().tail.look(done),
+    look: (done) => parts().tail.look(done),
     perform(durable) {
-      const { loop } = the();
-      perform(the(), durable, halt);
+      const { loop } = parts();
+      perform(parts(), durable, halt);
       loop.peek((state) => {
         metrics.performed(state, durable, loop.leads);
-        the().workerEnds.performed(state, durable.effects);
+        parts().workerEnds.performed(state, durable.effects);
         if (loop.leads) traceQueued(state, durable);
       });
     },
-    rebuild: (why) => void rebuild(options, the(), why),
-    stuck: () => the().stoppedWriters?.stuck(),
-    deposed: () => the().sessions.deposed(),
-    leaderElsewhere: () => the().leadership.leaderElsewhere(),
+    rebuild: (why) => void rebuild(options, parts(), why),
+    stuck: () => parts().stoppedWriters?.stuck(),
+    deposed: () => parts().sessions.deposed(),
+    leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
-    admit: (request, turn) => admit(request, turn, (hash) => kept.payloads.has(hash)),
+    admit: (request, turn) => admit(request, turn, (hash) => stores.payloads.has(hash)),
     dispatchMax: () => usage.dispatchMax(),
-    recalling: () => the().sessions.recalls.recalling(),
+    recalling: () => parts().sessions.recalls.recalling(),
     resting() {
-      const { conditions, recalls } = the().sessions;
+      const { conditions, recalls } = parts().sessions;
       return conditions.resting(recalls.resting());
     },
   };
@@ -109,24 +144,24 @@ function loopPorts(
 
 /** Any journal error halts the master, except for an unavailable engine, which the load waits for. */
 async function rebuild(
-  { ground, log, halt }: WiringOptions,
-  wired: Wired,
+  { loadState, log, halt }: WiringOptions,
+  master: Master,
   why: string,
 ): Promise<void> {
-  const { loop } = wired;
+  const { loop } = master;
   log.warn("the state is built again", { why });
   try {
-    const grounded = await ground();
-    loop.adopt(grounded);
-    loop.peek((state) => adopted(wired, state));
+    const loaded = await loadState();
+    loop.adopt(loaded);
+    loop.peek((state) => adopted(master, state));
   } catch (error) {
     halt(asError(error));
   }
 }
 
-function wireTail({ kept, log, halt }: WiringOptions, loop: Loop): Tail {
-  const { journal } = kept;
-  return new Tail({
+function wireTail({ stores, log, halt }: WiringOptions, loop: Loop): JournalTail {
+  const { journal } = stores;
+  return new JournalTail({
     clock: systemClock,
     log,
     loop,
@@ -137,42 +172,42 @@ function wireTail({ kept, log, halt }: WiringOptions, loop: Loop): Tail {
   });
 }
 
-function wireLeadership(options: WiringOptions, loop: Loop, the: The): Leadership {
-  const { kept, log, identity } = options;
+function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master): Leadership {
+  const { stores, log, identity } = options;
   return new Leadership({
     clock: systemClock,
     log,
     loop,
     identity,
-    look: (done) => lookNow(the(), done),
-    headAt: () => the().tail.headAt,
-    live: () => the().peers.live(),
-    leaderCutMs: () => the().peers.leaderCutMs(),
+    look: (done) => lookNow(parts(), done),
+    headAt: () => parts().tail.headAt,
+    live: () => parts().peers.live(),
+    leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
       const { token } = options;
-      const asks = { token, journalId: kept.journal.journalId, identity };
+      const asks = { token, journalId: stores.journal.journalId, identity };
       void namesakeAnswers(leader.addresses, asks).then(done, () => done(false));
     },
     halt: options.halt,
-    standing: () => the().stoppedWriters?.standing(),
-    survivesStopped: () => kept.journal.engine !== "sqlite" || identity.process !== undefined,
+    standing: () => parts().stoppedWriters?.standing(),
+    survivesStopped: () => stores.journal.engine !== "sqlite" || identity.process !== undefined,
   });
 }
 
 function wireStoppedWriters(
-  { kept, log, identity }: WiringOptions,
+  { stores, log, identity }: WiringOptions,
   loop: Loop,
-  the: The,
+  parts: () => Master,
 ): StoppedWriters | undefined {
-  const { journal } = kept;
+  const { journal } = stores;
   if (journal.engine !== "sqlite") return undefined;
   return new StoppedWriters({
     clock: systemClock,
     log,
     stands: () => loop.stands,
     ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.doubts === 0,
-    silentMs: () => the().leadership.silentMs(),
-    look: (done) => lookNow(the(), done),
+    silentMs: () => parts().leadership.silentMs(),
+    look: (done) => lookNow(parts(), done),
     others: () =>
       loop.peek(({ masters }) =>
         [...masters.values()].flatMap(({ id, process: name }) =>
@@ -186,25 +221,89 @@ function wireStoppedWriters(
 }
 
 /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
-function lookNow({ tail }: Wired, done: (answered: boolean) => void): void {
+function lookNow({ tail }: Master, done: (answered: boolean) => void): void {
   const asked = systemClock.now();
   tail.look(() => done(tail.answeredAt >= asked));
 }
 
-function wireSessions(options: WiringOptions, loop: Loop, logs: LogRelay, the: The): Sessions {
-  const { kept, log, version, identity, lostAfterMs } = options;
-  return new Sessions({
+function wireSessions(
+  options: WiringOptions,
+  loop: Loop,
+  logs: LogRelay,
+  parts: () => Master,
+): WorkerSessions {
+  const { stores, log, version, identity, lostAfterMs } = options;
+  return new WorkerSessions({
     clock: systemClock,
     log,
     loop,
-    journalId: kept.journal.journalId,
+    journalId: stores.journal.journalId,
     version,
     identity,
     lostAfterMs,
-    headTerm: (done) => headTerm(kept.journal, done),
+    headTerm: (done) => headTerm(stores.journal, done),
     dial: exitDial(networkId()),
-    onBraked: (silent) => handOverIfCutOff(the(), silent),
+    onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),
     onWorkerGone: (worker) => logs.gone(worker),
   });
+}
+
+function wirePeers(options: WiringOptions, parts: () => Master): Peers {
+  const { stores, log, identity, halt } = options;
+  const disputes = new Disputes({
+    log,
+    halt,
+    loop: () => parts().loop,
+    live: () => parts().peers.live(),
+    refold: (index, done) => void stores.snapshots.refold(index).then(done, done),
+  });
+  return new Peers({
+    clock: systemClock,
+    log,
+    identity,
+    version: options.version,
+    levels: identity.levels,
+    journalId: stores.journal.journalId,
+    leads: () => (parts().loop.leads ? parts().loop.peek(({ term }) => term) : 0),
+    term: () => parts().loop.peek(({ term }) => term),
+    standing: () => ({
+      applied: parts().loop.durableIndex,
+      watermark: stores.archive.watermark,
+      snapshot: stores.snapshots.newest,
+      doubts: parts().loop.doubts,
+    }),
+    heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
+    dial: peerDial({ token: options.token, log }),
+    onLeaderGone: (term) => parts().leadership.gone(term),
+    onBell: (index) => {
+      if (index > parts().loop.appliedIndex) parts().tail.look();
+    },
+    onHello: ({ id, incarnation, addresses, levels }) => {
+      const master = { id, incarnation, addresses, levels };
+      parts().loop.request({ kind: "joinMaster", ...master }, 256, () => {});
+    },
+    onStanding: () => {
+      disputes.heard();
+      stores.snapshots.standbysMoved();
+    },
+    onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
+    fetch: (hash, from, done) => parts().copies.fetch(hash, from, done),
+    onRefused: (code, why) => {
+      log.error("the leader refuses this master", { code, why });
+      parts().leadership.refused();
+    },
+  });
+}
+
+/** The addresses of other masters: the leader's, then those in the state, then those known at startup. */
+function otherMasters(
+  { leader, masters }: State,
+  own: string,
+  named: readonly string[],
+): readonly string[] {
+  const known = [...(leader ? [leader] : []), ...masters.values()].filter(({ id }) => id !== own);
+  const addresses = new Set([...known.flatMap((master) => master.addresses), ...named]);
+  for (const address of masters.get(own)?.addresses ?? []) addresses.delete(address);
+  return [...addresses];
 }

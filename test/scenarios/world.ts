@@ -8,11 +8,12 @@ import type { Job, State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { zeroHash } from "../../src/journal/journal.ts";
 import { silentLog } from "../../src/lib/log.ts";
-import { decodeEntries } from "../../src/master/replica/codec.ts";
+import type { Durable } from "../../src/master/loop/loop-ports.ts";
 import { Loop } from "../../src/master/loop/loop.ts";
-import type { Durable, Grounded } from "../../src/master/loop/loop-ports.ts";
+import { decodeEntries } from "../../src/master/replica/codec.ts";
 import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts";
 import type { DigestCheck } from "../../src/master/replica/replay.ts";
+import type { LoadedState } from "../../src/master/replica/replica.ts";
 import type { Amounts, Labels, WorkerInfo } from "../../src/protocol/model.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";
@@ -150,7 +151,7 @@ export class World {
     this.settle();
   }
 
-  #start(grounded: Grounded): Loop {
+  #start(grounded: LoadedState): Loop {
     const { clock, journal } = this;
     const identity = {
       id: "m1",

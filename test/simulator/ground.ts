@@ -8,8 +8,8 @@ import { JournalHalt } from "../../src/journal/halt.ts";
 import { zeroHash } from "../../src/journal/journal.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import { feedArchive } from "../../src/master/feed.ts";
-import type { Grounded } from "../../src/master/loop/loop-ports.ts";
 import { DigestWitness, foldBatch } from "../../src/master/replica/replay.ts";
+import type { LoadedState } from "../../src/master/replica/replica.ts";
 import type { SimJournal } from "./journal.ts";
 import type { MasterMachine } from "./master-parts.ts";
 import type { Process } from "./process.ts";
@@ -21,7 +21,7 @@ export interface GroundOptions {
   readonly incarnation: string;
   readonly process: Process;
   readonly journal: SimJournal;
-  readonly done: (grounded: Grounded) => void;
+  readonly done: (grounded: LoadedState) => void;
   readonly halt: (why: Error) => void;
 }
 

@@ -1,7 +1,7 @@
 // One incarnation of a master: its start, its end, and its incoming connections.
 
-import type { Grounded, LoopIdentity } from "../../src/master/loop/loop-ports.ts";
-import type { Connection } from "../../src/master/workers/session-ports.ts";
+import type { LoadedState, MasterIdentity } from "../../src/master/replica/replica.ts";
+import type { WorkerConnection } from "../../src/master/workers/session-ports.ts";
 import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
 import { Ground } from "./ground.ts";
 import { SimJournal } from "./journal.ts";
@@ -17,7 +17,7 @@ const handOverMs = 2_000;
 export class MasterLife {
   readonly process: Process;
   readonly journal: SimJournal;
-  readonly identity: LoopIdentity;
+  readonly identity: MasterIdentity;
   readonly master: MasterMachine;
   /** Undefined until the state is loaded. The master accepts no connections before that. */
   parts: Parts | undefined;
@@ -40,7 +40,7 @@ export class MasterLife {
     timeline.trace(`${name} starts`);
   }
 
-  begin(wire: (grounded: Grounded) => Parts): void {
+  begin(wire: (grounded: LoadedState) => Parts): void {
     this.ground((grounded) => {
       const { index } = grounded.state;
       this.#world.timeline.trace(`${this.process.name} stands at index ${index}`);
@@ -49,7 +49,7 @@ export class MasterLife {
     });
   }
 
-  ground(done: (grounded: Grounded) => void): void {
+  ground(done: (grounded: LoadedState) => void): void {
     const { process, journal, master, identity } = this;
     const { incarnation } = identity;
     const halt = (why: Error) => master.halt(why);
@@ -103,7 +103,7 @@ export class MasterLife {
 }
 
 /** The master's end of a worker's connection. It stands in for session-server.ts. */
-class WorkerEnd implements Connection {
+class WorkerEnd implements WorkerConnection {
   readonly remote = "worker";
   readonly #life: MasterLife;
   readonly #parts: Parts;
@@ -152,7 +152,7 @@ class WorkerEnd implements Connection {
  * The kernel's name for this process. A reboot reuses the pid, and some systems report nothing. The name
  * proves nothing about earlier incarnations, so no master may rely on it.
  */
-function processOf(boots: number, life: number): Pick<LoopIdentity, "process"> {
+function processOf(boots: number, life: number): Pick<MasterIdentity, "process"> {
   if (life % 3 === 0) return {};
   return { process: { pid: 7, started: String(life), machine: `boot ${boots}` } };
 }

@@ -1,9 +1,9 @@
 // The types of a simulated master's parts. master-wiring.ts creates them.
 
 import type { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
-import type { Performer } from "../../src/master/performing.ts";
+import type { PerformingParts } from "../../src/master/performing.ts";
 import type { ReadGate } from "../../src/master/loop/read-gate.ts";
-import type { Tail } from "../../src/master/loop/tail.ts";
+import type { JournalTail } from "../../src/master/loop/tail.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
 
@@ -20,8 +20,8 @@ export interface MasterMachine {
   halt(why: Error): void;
 }
 
-export interface Parts extends Performer {
-  readonly tail: Tail;
+export interface Parts extends PerformingParts {
+  readonly tail: JournalTail;
   readonly watch: ClientWatch;
   readonly gate: ReadGate;
   begin(): void;

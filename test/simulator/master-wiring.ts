@@ -4,18 +4,19 @@
 import { silentLog } from "../../src/lib/log.ts";
 import type { Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
+import { handOverIfCutOff } from "../../src/master/hand-over.ts";
+import { Hub } from "../../src/master/hub.ts";
 import { Absences } from "../../src/master/leading/absences.ts";
 import { Disputes } from "../../src/master/leading/disputes.ts";
-import { handOverIfCutOff } from "../../src/master/leading/cut-off.ts";
-import { Hub } from "../../src/master/hub.ts";
 import { Leadership } from "../../src/master/leading/leadership.ts";
+import type { Durable } from "../../src/master/loop/loop-ports.ts";
 import { Loop } from "../../src/master/loop/loop.ts";
-import type { Durable, Grounded } from "../../src/master/loop/loop-ports.ts";
+import { ReadGate } from "../../src/master/loop/read-gate.ts";
+import { JournalTail } from "../../src/master/loop/tail.ts";
 import { Peers } from "../../src/master/peers/peers.ts";
 import { adopted, perform as performDurable } from "../../src/master/performing.ts";
-import { ReadGate } from "../../src/master/loop/read-gate.ts";
-import { Sessions } from "../../src/master/workers/sessions.ts";
-import { Tail } from "../../src/master/loop/tail.ts";
+import type { LoadedState } from "../../src/master/replica/replica.ts";
+import { WorkerSessions } from "../../src/master/workers/sessions.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
@@ -24,7 +25,7 @@ import type { World } from "./world.ts";
 /** The wait for an address that never answers. Other addresses refuse at once. */
 const namesakeMs = 500;
 
-export function wireMaster(world: World, life: MasterLife, grounded: Grounded): Parts {
+export function wireMaster(world: World, life: MasterLife, grounded: LoadedState): Parts {
   const { process, identity, master } = life;
   const { clock } = process;
   const log = world.log(process.name);
@@ -52,7 +53,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     survivesStopped: () => true,
   });
   const headTerm = headTermFor(life);
-  const sessions: Sessions = new Sessions({
+  const sessions: WorkerSessions = new WorkerSessions({
     clock,
     log,
     loop,
@@ -79,7 +80,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: Grounded): 
     loop.peek((state) => adopted(parts, state));
   };
   const parts: Parts = {
-    ...whatIsKept(life),
+    ...simulatedStores(life),
     loop,
     tail,
     leadership,
@@ -98,9 +99,9 @@ function headTermFor({ journal }: MasterLife) {
     journal.head((head) => done(head instanceof Error ? head : head.term));
 }
 
-function createTail(life: MasterLife, loop: Loop, log: Log): Tail {
+function createTail(life: MasterLife, loop: Loop, log: Log): JournalTail {
   const { process, journal, master } = life;
-  return new Tail({
+  return new JournalTail({
     clock: process.clock,
     log,
     loop,
@@ -112,20 +113,23 @@ function createTail(life: MasterLife, loop: Loop, log: Log): Tail {
 }
 
 /** Payloads and history are not simulated; snapshots are made by the world (disk.ts). */
-function whatIsKept({ journal, master }: MasterLife): Pick<Parts, "kept" | "copies" | "hub"> {
+function simulatedStores({ journal, master }: MasterLife) {
   return {
-    kept: {
-      journal: { trim: async (below) => journal.trim(below) },
-      archive: master.disk.archive,
-      history: { add: () => {} },
-      snapshots: { appended: () => {} },
-    },
+    journal: { trim: async (below: number) => journal.trim(below) },
+    archive: master.disk.archive,
+    history: { add: () => {} },
+    snapshots: { appended: () => {} },
     copies: { elected: () => {}, freed: () => Promise.resolve() },
     hub: new Hub(),
   };
 }
 
-function createLoop(world: World, life: MasterLife, grounded: Grounded, parts: () => Parts): Loop {
+function createLoop(
+  world: World,
+  life: MasterLife,
+  grounded: LoadedState,
+  parts: () => Parts,
+): Loop {
   const { process, identity, master, journal } = life;
   const halt = (why: Error) => master.halt(why);
   const loop: Loop = new Loop(grounded, identity, {

@@ -13,7 +13,7 @@ import { createState } from "../../core/state.ts";
 import { openMemoryJournal } from "../../journal/memory.ts";
 import type { MemoryJournal } from "../../journal/memory.ts";
 import { createLog } from "../../lib/log.ts";
-import type { Log, LogFields } from "../../lib/log.ts";
+import type { LogFields } from "../../lib/log.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
@@ -23,13 +23,10 @@ import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../context.ts";
-import type { LeadershipView, Master, Usage } from "../context.ts";
-import type { Standby } from "../peers/peers.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
-import type { Kept, Wired } from "../wired.ts";
+import type { Master } from "../context.ts";
 import { InlineLogs } from "../logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../logs/kept-logs.ts";
-import { PeerFiles } from "../recovery/peer-files.ts";
+import type { Standby } from "../peers/peers.ts";
 import { wire } from "../wiring.ts";
 import { createApi } from "./api.ts";
 import type { Api, ApiOptions } from "./api.ts";
@@ -119,34 +116,28 @@ export class ApiWorld {
       addresses: [] as string[],
       levels: [1, 1] as const,
     };
-    const wired = await wireWithout(identity, { journal, archive, payloads }, log);
-    const others: Others = { live: [], newsAgeMs: 0, stepsDown: [] };
-    const leadership = pretend(wired, others);
     const logs = new InlineLogs(join(folder, "logs"));
-    const master: Master = {
-      ...wired,
-      leadership,
-      peers: { followed() {}, appended() {}, live: () => others.live },
-      files: new PeerFiles({ dir: folder, journalId: journal.journalId, archive }),
-      keptLogs: new KeptLogs({
-        id,
-        store: logs,
-        token,
-        others: () => others.addresses ?? [],
-        log,
-      }),
+    // No snapshots or history are kept.
+    const unused = { history: { add() {} }, snapshots: { serve() {}, appended() {} } };
+    const wired = await wire({
       identity,
-      version: "0.0.0",
       token,
-      journal,
-      archive,
-      payloads,
-      log,
-      isLeaving: false,
-      startedWall: 1_700_000_000_000,
+      version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
-      usage: () => usage as Usage,
-    };
+      dir: folder,
+      stores: { journal, archive, payloads, logStore: logs, ...unused } as never,
+      usage: { usage, dispatchMax: () => 20_000 },
+      log,
+      others: () => [],
+      loadState: async () => ({
+        state: createState(journal.journalId),
+        hash: "0".repeat(64),
+        doubts: 0,
+      }),
+      halt: (why) => log.error("halted", { why }),
+    });
+    const others: Others = { live: [], newsAgeMs: 0, stepsDown: [] };
+    const master = withOthers(wired, others);
     const api = createApi(master, options);
     const world: ApiWorld = new ApiWorld(
       { master, api, journal, archive, logs, usage, others, logged },
@@ -347,35 +338,30 @@ export async function settled(turns = 6): Promise<void> {
   for (let i = 0; i < turns; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Wires a master without snapshots or history. Usage only limits dispatch. */
-function wireWithout(
-  identity: LoopIdentity,
-  own: Pick<Kept, "journal" | "archive" | "payloads">,
-  log: Log,
-): Promise<Wired> {
-  const { journalId } = own.journal;
-  const grounded = { state: createState(journalId), hash: "0".repeat(64), doubts: 0 };
-  return wire({
-    identity,
-    token,
-    version: "0.0.0",
-    kept: { ...own, history: { add() {} }, snapshots: { serve() {}, appended() {} } } as never,
-    usage: { dispatchMax: () => 20_000 } as never,
-    log,
-    others: () => [],
-    ground: async () => grounded,
-    halt: (why) => log.error("halted", { why }),
-  });
-}
-
-/** Fakes the leadership view from `others`. */
-function pretend({ loop }: Wired, others: Others): LeadershipView {
-  return {
+/** The master as the API sees it, with its view of the other masters taken from `others`. */
+function withOthers(master: Master, others: Others): Master {
+  const { loop, identity, logStore: store, log } = master;
+  const leadership: Partial<Master["leadership"]> = {
+    survivesStopped: () => true,
     stepDown(to, done) {
       others.stepsDown.push(to);
       done({ ok: true });
     },
     newsAgeMs: () => (loop.leads ? 0 : others.newsAgeMs),
     leaderElsewhere: () => (others.newsAgeMs <= limits.leaseMs ? "http://127.0.0.1:2" : undefined),
+  };
+  return {
+    ...master,
+    // Only the methods that the API calls.
+    leadership: leadership as Master["leadership"],
+    peers: { live: (): readonly Standby[] => others.live } as Master["peers"],
+    keptLogs: new KeptLogs({
+      id: identity.id,
+      store,
+      token,
+      others: () => others.addresses ?? [],
+      log,
+    }),
+    startedWall: 1_700_000_000_000,
   };
 }

@@ -25,7 +25,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { giveArchive } from "../archive/sqlite/archive-owner.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
-import { ground } from "../recovery/load-state.ts";
+import { loadState } from "../recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
 import type { BackupEnd } from "./backup.ts";
@@ -146,7 +146,7 @@ async function verified(dataDir: string, own: string): Promise<number> {
   const { journalId } = journal;
   await journal.verify();
   await using archive = await openArchive({ path: join(own, "archive.db"), journalId });
-  const { state, doubts } = await ground({
+  const { state, doubts } = await loadState({
     journal,
     archive,
     history: { added: Infinity } as never, // The first master starts a new history.

@@ -14,7 +14,7 @@ import { addressFile, leftAddresses, mastersDir } from "../../lib/master-address
 import { makeDatabasePrivate, makePrivateDir } from "../../lib/files/private-files.ts";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { findToken } from "./token.ts";
+import { ensureToken } from "./token.ts";
 import type { FoundToken } from "./token.ts";
 
 export interface DataDirOptions extends Patience {
@@ -62,7 +62,7 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   try {
     // A killed predecessor leaves a stale address behind.
     rmSync(addressFile(root, id), { force: true });
-    return taken({ root, id, own, journal, ...(await findToken(root, id, token)) }, lock);
+    return taken({ root, id, own, journal, ...(await ensureToken(root, id, token)) }, lock);
   } catch (error) {
     lock.release();
     throw error;

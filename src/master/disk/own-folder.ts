@@ -10,16 +10,15 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
 import type { FileLock } from "../../lib/files/file-lock.ts";
-import type { Log } from "../../lib/log.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
+import type { Log } from "../../lib/log.ts";
 import { makePlaces } from "../../payloads/payload-files.ts";
 import type { Archive } from "../archive/archive.ts";
-import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 
 export interface OwnFolderOptions {
   readonly dir: string;
   readonly archive: Pick<Archive, "copyTo" | "trouble">;
-  readonly snapshots: Pick<SnapshotKeeper, "lost">;
+  readonly snapshots: { lost(): Promise<void> };
   readonly log: Log;
   /** Publishes this master's address again. */
   readonly publish: () => void;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createState } from "../../core/state.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
-import { Retention, type RetentionOptions } from "./retention.ts";
+import { MasterRetention, type RetentionOptions } from "./retention.ts";
 
 const hour = 60 * 60_000;
 
@@ -20,7 +20,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
   } as unknown as RetentionOptions["loop"];
   const archive = { prune: async () => ({ jobs: 0 }) } as unknown as RetentionOptions["archive"];
   let wantedAt = 0;
-  const retention = new Retention({
+  const retention = new MasterRetention({
     loop,
     archive,
     clock,

@@ -29,7 +29,7 @@ const freedAtOnce = 5_000;
 /** The size of one hash in an entry. */
 const hashBytes = 70;
 
-export class Retention {
+export class MasterRetention {
   readonly #options: RetentionOptions;
   /** When an unnamed payload was first seen. */
   readonly #orphans = new Map<string, number>();

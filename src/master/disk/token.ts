@@ -27,7 +27,7 @@ const fillMs = 1_000;
 const lookMs = 10;
 
 /** A new file is written even for a given token, so that clients that read the directory are let in. */
-export async function findToken(
+export async function ensureToken(
   root: string,
   id: string,
   given: string | undefined,

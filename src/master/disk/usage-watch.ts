@@ -6,7 +6,6 @@ import { EngineUnavailable } from "../../journal/unavailable.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
-import type { Usage } from "../context.ts";
 
 /** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;
@@ -18,6 +17,12 @@ export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
   // The disk counts as full when what is left would not hold a reserve for outcomes and trims.
   const ofDisk = diskFree < limits.diskReserveBytes ? 1 : bytes / (bytes + diskFree);
   return Math.max(bytes / bytesMax, ofDisk);
+}
+
+export interface Usage {
+  readonly journalBytes: number;
+  /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
+  readonly share: number;
 }
 
 export interface UsageListeners {

@@ -26,15 +26,15 @@ import type { Leader, State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";
+import type { MasterIdentity } from "../replica/replica.ts";
 
 export interface LeadershipPorts {
   readonly clock: Clock;
   readonly log: Log;
   readonly loop: Loop;
-  readonly identity: LoopIdentity;
+  readonly identity: MasterIdentity;
   /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
   look(done: (answered: boolean) => void): void;
   /** When the tail last found nothing more in the journal. */

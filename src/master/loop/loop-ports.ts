@@ -1,25 +1,13 @@
 // The loop's contract: the ports it calls and the values it hands out.
 
 import type { Effect } from "../../core/effect.ts";
-import type { ProcessId } from "../../core/entry.ts";
 import type { Request } from "../../core/machine.ts";
 import type { Recall } from "../../core/placement/recall.ts";
 import type { Refusal } from "../../core/refusal.ts";
-import type { State } from "../../core/state.ts";
 import type { Turn } from "../../core/turn.ts";
-import type { EncodedBatch } from "../../journal/journal.ts";
-import type { AppendResult, StoredBatch } from "../../journal/journal.ts";
+import type { EncodedBatch, AppendResult, StoredBatch } from "../../journal/journal.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-
-export interface LoopIdentity {
-  readonly id: string;
-  readonly incarnation: string;
-  readonly addresses: readonly string[];
-  /** The feature levels that this master can read and write. */
-  readonly levels: readonly [min: number, max: number];
-  readonly process?: ProcessId;
-}
 
 /** A durable batch and its effects, in order. The effects are the same on every master. */
 export interface Durable {
@@ -62,14 +50,6 @@ export interface LoopPorts {
   resting(): ReadonlySet<number>;
   /** The leader's address. Undefined while no leader is known, in which case requests wait. */
   leaderElsewhere(): string | undefined;
-}
-
-/** The state exactly as of a durable batch. */
-export interface Grounded {
-  readonly state: State;
-  readonly hash: string;
-  /** Index of a batch whose digest differs from that of the rebuilt state, or 0. */
-  readonly doubts: number;
 }
 
 /** The defaults for performing when nothing was appended. */

@@ -21,11 +21,12 @@ import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { asError } from "../../lib/as-error.ts";
 import { Replica } from "../replica/replica.ts";
+import type { LoadedState, MasterIdentity } from "../replica/replica.ts";
 import { Candidacy } from "./candidacy.ts";
 import { Inbox, redirect } from "./inbox.ts";
 import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch } from "./loop-ports.ts";
-import type { Grounded, LoopIdentity, LoopPorts } from "./loop-ports.ts";
+import type { LoopPorts } from "./loop-ports.ts";
 
 export class Loop {
   readonly #replica: Replica;
@@ -37,13 +38,13 @@ export class Loop {
   /** Reads that wait for the rebuild. */
   readonly #afterRebuild: (() => void)[] = [];
   readonly #candidacy: Candidacy;
-  readonly #identity: LoopIdentity;
+  readonly #identity: MasterIdentity;
   readonly #ports: LoopPorts;
 
-  constructor(grounded: Grounded, identity: LoopIdentity, ports: LoopPorts) {
+  constructor(loaded: LoadedState, identity: MasterIdentity, ports: LoopPorts) {
     this.#identity = identity;
     this.#ports = ports;
-    this.#replica = new Replica(grounded, ports.clock, ports.log);
+    this.#replica = new Replica(loaded, ports.clock, ports.log);
     this.#inbox = new Inbox(
       ports.clock,
       () => !this.leads && !this.#halted,
@@ -185,11 +186,11 @@ export class Loop {
   }
 
   /** Replaces the lost state with the rebuilt one, and resumes everything that waited for it. */
-  adopt(grounded: Grounded): void {
+  adopt(loaded: LoadedState): void {
     if (this.#halted) return;
-    this.#replica.adopt(grounded);
+    this.#replica.adopt(loaded);
     this.#rebuilding = false;
-    this.#candidacy.followed(grounded.state.index);
+    this.#candidacy.followed(loaded.state.index);
     if (this.leads && !this.#replica.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
     for (const look of held) look();

@@ -30,7 +30,7 @@ export interface TailPorts {
 const tailMs = 200;
 const headMs = 1_000;
 
-export class Tail {
+export class JournalTail {
   readonly #ports: TailPorts;
   #reading = false;
   #again: (() => void)[] = [];

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { ApiWorld, commandSpec, settled } from "../api/api-world.fixture.ts";
 import { BoundedNames } from "./bounded-names.ts";
-import { Tally } from "./tally.ts";
+import { Histogram } from "./histogram.ts";
 
 describe("a master's metrics", () => {
   let world: ApiWorld;
@@ -100,7 +100,7 @@ describe("a master's metrics", () => {
 });
 
 test("a tally counts a value for many, in the bucket whose bound it does not pass", () => {
-  const tally = new Tally([1, 2], ["of"]);
+  const tally = new Histogram([1, 2], ["of"]);
   tally.at("a").observe(1, 3);
   tally.at("a").observe(1.5);
   tally.at("a").observe(9);

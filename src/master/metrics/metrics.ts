@@ -17,7 +17,7 @@ import { countEnds, storedBit } from "../../protocol/outcome-block.ts";
 import type { Durable, LoopPorts } from "../loop/loop-ports.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
-import type { Tally } from "./tally.ts";
+import type { Histogram } from "./histogram.ts";
 
 /** Bucket bounds in seconds, from a millisecond to an hour. */
 const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 600, 1800, 3600];
@@ -79,7 +79,7 @@ export class Metrics {
     name: "skein_journal_batches_total",
     help: "Batches that this master has appended or followed.",
   });
-  readonly #requests: Tally = this.registry.histogram(
+  readonly #requests: Histogram = this.registry.histogram(
     {
       name: "skein_http_request_duration_seconds",
       help: "Requests that were let in, from their head to the end of their answer; streams and waits included.",

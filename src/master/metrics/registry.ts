@@ -3,7 +3,7 @@
 
 import { Counter, Gauge, Registry as Backend } from "prom-client";
 import type { Metric } from "prom-client";
-import { Tally } from "./tally.ts";
+import { Histogram } from "./histogram.ts";
 
 export interface MetricInfo {
   readonly name: string;
@@ -16,9 +16,9 @@ type Named = Omit<MetricInfo, "type" | "labels"> & { readonly labels?: readonly 
 
 /** Values of labels, in the order in which the metric names them. */
 export type LabelValues = readonly string[];
-export type Sample = readonly [value: number, ...labels: string[]];
+export type GaugeSample = readonly [value: number, ...labels: string[]];
 
-export interface Counted {
+export interface MetricCounter {
   /** Labels must have few values. Never label by job or task. */
   add(count: number, ...labels: LabelValues): void;
 }
@@ -34,7 +34,7 @@ export class Registry {
   }
 
   /** Counts in its own rows, because the library allocates objects and strings on every increment. */
-  counter(named: Named): Counted {
+  counter(named: Named): MetricCounter {
     const { labels } = this.#note("counter", named);
     const rows = new Map<string, { readonly values: LabelValues; count: number }>();
     const counter: Counter = new Counter({
@@ -59,7 +59,7 @@ export class Registry {
   }
 
   /** A gauge that is read at scrape time. */
-  gauge(named: Named, read: () => Iterable<Sample>): void {
+  gauge(named: Named, read: () => Iterable<GaugeSample>): void {
     const { labels } = this.#note("gauge", named);
     const gauge: Gauge = new Gauge({
       ...named,
@@ -86,14 +86,14 @@ export class Registry {
   }
 
   /** `bounds` must ascend. Values above the last bound are counted too. */
-  histogram(named: Named, bounds: readonly number[]): Tally {
+  histogram(named: Named, bounds: readonly number[]): Histogram {
     const { labels } = this.#note("histogram", named);
-    const tally = new Tally(bounds, labels);
+    const histogram = new Histogram(bounds, labels);
     const { name, help } = named;
-    const get = async () => ({ name, help, type: "histogram", values: tally.values(name) });
+    const get = async () => ({ name, help, type: "histogram", values: histogram.values(name) });
     // The library's histogram takes one value at a time. Its registry needs only `name` and `get`.
     this.#backend.registerMetric({ name, get } as unknown as Metric);
-    return tally;
+    return histogram;
   }
 
   /** Renders all metrics in the Prometheus text format. */

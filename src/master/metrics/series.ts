@@ -7,7 +7,7 @@ import { unended } from "../../core/commands/end-job.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { SeriesView } from "../../protocol/picture-views.ts";
 
-export interface Sample {
+export interface SeriesSample {
   readonly wall: number;
   /** Totals since the cluster was created. */
   readonly succeeded: number;
@@ -32,9 +32,9 @@ export interface SeriesPorts {
 export class Series {
   readonly #ports: SeriesPorts;
   /** One sample per second, for the rates. */
-  #seconds: Sample[] = [];
+  #seconds: SeriesSample[] = [];
   /** One sample every ten seconds. */
-  #points: Sample[] = [];
+  #points: SeriesSample[] = [];
   #ticks = 0;
   #stop = () => {};
 
@@ -74,7 +74,7 @@ export class Series {
     const all = this.#points.slice(span === "15m" ? -91 : -pointsMax);
     // The first point only serves as the baseline for the differences.
     const points = all.slice(1);
-    const gained = (pick: (sample: Sample) => number) =>
+    const gained = (pick: (sample: SeriesSample) => number) =>
       points.map((point, i) => Math.max(0, pick(point) - pick(all[i] ?? point)));
     return {
       from: points[0]?.wall ?? this.#ports.clock.wall(),
@@ -90,7 +90,7 @@ export class Series {
   }
 }
 
-function sampleOf(state: State, wall: number): Sample {
+function sampleOf(state: State, wall: number): SeriesSample {
   let waiting = 0;
   let assigned = 0;
   for (const queue of state.queues.values()) {

@@ -10,10 +10,10 @@ import { cpus, isHere } from "./series.ts";
 import type { State } from "../../core/state.ts";
 import type { Master } from "../context.ts";
 import type { Metrics } from "./metrics.ts";
-import type { Sample } from "./registry.ts";
+import type { GaugeSample } from "./registry.ts";
 
 /** The parts of a master that the gauges read. */
-export type Watched = Pick<
+export type GaugeSources = Pick<
   Master,
   | "archive"
   | "identity"
@@ -30,7 +30,7 @@ export type Watched = Pick<
 
 const sameOnAll = "The same on every master that keeps up: take the greatest.";
 
-export function addStateGauges(metrics: Metrics, master: Watched): void {
+export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
   const see = <T>(read: (state: State) => T) => loop.peek(read);
   addTasks(metrics, see, () => loop.time());
@@ -69,7 +69,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
           const [more, held] = shown.get(label) ?? [0, 0];
           shown.set(label, [waiting + more, assigned + held]);
         }
-        return [...shown].flatMap(([queue, [waiting, assigned]]): Sample[] => [
+        return [...shown].flatMap(([queue, [waiting, assigned]]): GaugeSample[] => [
           [waiting, queue, "waiting"],
           [assigned, queue, "assigned"],
         ]);
@@ -85,7 +85,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
   );
 }
 
-function tasksByState(state: State): Sample[] {
+function tasksByState(state: State): GaugeSample[] {
   let ready = 0;
   let pending = 0;
   let assigned = 0;
@@ -101,7 +101,7 @@ function tasksByState(state: State): Sample[] {
   ];
 }
 
-function oldestByQueue(state: State, time: number, shown: (name: string) => string): Sample[] {
+function oldestByQueue(state: State, time: number, shown: (name: string) => string): GaugeSample[] {
   const oldest = new Map<string, number>();
   for (const name of state.queues.keys()) oldest.set(shown(name), 0);
   for (const { queue, jobs, head } of state.classes.values()) {
@@ -124,7 +124,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
           const state = shownState(worker);
           counts.set(state, (counts.get(state) ?? 0) + 1);
         }
-        return [...counts].map(([state, count]): Sample => [count, state]);
+        return [...counts].map(([state, count]): GaugeSample => [count, state]);
       }),
   );
   registry.gauge(
@@ -151,7 +151,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
   );
 }
 
-function addJournal(metrics: Metrics, master: Watched, see: See): void {
+function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   const { registry } = metrics;
   const { usage, archive } = master;
   const one = (name: string, help: string, read: () => number) =>
@@ -208,7 +208,7 @@ function addJournal(metrics: Metrics, master: Watched, see: See): void {
   );
 }
 
-function addMasters({ registry }: Metrics, master: Watched, see: See): void {
+function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void {
   const { loop, leadership, peers, identity } = master;
   registry.gauge({ name: "skein_leads", help: "1 while this master leads." }, () => [
     [loop.leads ? 1 : 0],
@@ -255,7 +255,7 @@ function addMasters({ registry }: Metrics, master: Watched, see: See): void {
   );
 }
 
-function addFiles({ registry }: Metrics, { payloads, keptLogs }: Watched): void {
+function addFiles({ registry }: Metrics, { payloads, keptLogs }: GaugeSources): void {
   registry.gauge(
     {
       name: "skein_logs_queued_bytes",
@@ -273,7 +273,7 @@ function addFiles({ registry }: Metrics, { payloads, keptLogs }: Watched): void 
 }
 
 /** Adds process metrics under their standard Prometheus names. */
-function addProcess({ registry }: Metrics, master: Watched): void {
+function addProcess({ registry }: Metrics, master: GaugeSources): void {
   const { version, journal, startedWall } = master;
   registry.gauge(
     {

@@ -3,8 +3,15 @@
 
 import { hashPattern, namePattern } from "../../protocol/ids.ts";
 import type { FromStandby, PeerMessage, ToStandby } from "../../protocol/peer-messages.ts";
-import { cut, fields, incarnationPattern, isWhole, list, text } from "../sockets/message-fields.ts";
-import { MessageError, textMax, whole, wrong } from "../sockets/message-fields.ts";
+import {
+  truncateText,
+  asFields,
+  incarnationPattern,
+  isWhole,
+  list,
+  checkText,
+} from "../sockets/message-fields.ts";
+import { MessageError, textMax, checkWhole, wrong } from "../sockets/message-fields.ts";
 import type { Fields } from "../sockets/message-fields.ts";
 
 type Checks<Message extends { readonly kind: string }> = {
@@ -22,11 +29,11 @@ const fromStandby: Checks<FromStandby> = {
     checkIdentity(message);
   },
   standing(message) {
-    for (const name of ["applied", "watermark", "snapshot", "doubts"]) whole(message, name);
+    for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
   },
   have(message) {
     checkHashes(message);
-    whole(message, "applied");
+    checkWhole(message, "applied");
   },
   hears: checkWorkers,
   goodbye: checkReason,
@@ -35,20 +42,20 @@ const fromStandby: Checks<FromStandby> = {
 const toStandby: Checks<ToStandby> = {
   welcome(message) {
     checkIdentity(message);
-    whole(message, "protocol");
-    whole(message, "term");
+    checkWhole(message, "protocol");
+    checkWhole(message, "term");
     const { leads } = message;
     if (typeof leads !== "boolean") throw wrong("leads", leads, "true or false");
   },
-  appended: (message) => whole(message, "index"),
+  appended: (message) => checkWhole(message, "index"),
   fetch(message) {
     checkHashes(message);
-    whole(message, "after");
+    checkWhole(message, "after");
   },
   whoHears: checkWorkers,
   refuse(message) {
-    text(message, "code");
-    text(message, "message", Infinity);
+    checkText(message, "code");
+    checkText(message, "message", Infinity);
   },
   goodbye: checkReason,
 };
@@ -68,7 +75,7 @@ function check<Message extends PeerMessage>(
   checks: Readonly<Record<string, (message: Fields) => void>>,
 ): readonly Message[] {
   return messages.flatMap((raw) => {
-    const message = fields(raw, "a message");
+    const message = asFields(raw, "a message");
     const kind = message["kind"];
     if (typeof kind !== "string" || !Object.hasOwn(checks, kind)) return [];
     checks[kind]?.(message);
@@ -82,8 +89,8 @@ function checkIdentity(message: Fields): void {
   if (typeof incarnation !== "string" || !incarnationPattern.test(incarnation)) {
     throw wrong("incarnation", incarnation, "letters and digits");
   }
-  text(message, "version");
-  text(message, "journalId");
+  checkText(message, "version");
+  checkText(message, "journalId");
   range(message, "levels");
   if (!Number.isFinite(wall)) throw wrong("wall", wall, "milliseconds");
 }
@@ -109,7 +116,7 @@ function checkHashes(message: Fields): void {
 }
 
 function checkWorkers(message: Fields): void {
-  whole(message, "ask");
+  checkWhole(message, "ask");
   for (const worker of names(message, "workers")) {
     if (!isWhole(worker)) throw wrong("workers", worker, "numbers of workers");
   }
@@ -122,11 +129,13 @@ function names(message: Fields, name: string): readonly unknown[] {
 }
 
 function checkReason(message: Fields): void {
-  text(message, "reason", Infinity);
+  checkText(message, "reason", Infinity);
 }
 
 function shortened<Message extends PeerMessage>(message: Message): Message {
-  if (message.kind === "goodbye") return { ...message, reason: cut(message.reason, textMax) };
-  if (message.kind === "refuse") return { ...message, message: cut(message.message, textMax) };
+  if (message.kind === "goodbye")
+    return { ...message, reason: truncateText(message.reason, textMax) };
+  if (message.kind === "refuse")
+    return { ...message, message: truncateText(message.message, textMax) };
   return message;
 }

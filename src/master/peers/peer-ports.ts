@@ -5,10 +5,10 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { peerProtocol } from "../../protocol/peer-messages.ts";
 import type { FromStandby, PeerIdentity, ToStandby } from "../../protocol/peer-messages.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
+import type { MasterIdentity } from "../replica/replica.ts";
 
 /** A standby's progress, as it last reported it. */
-export interface Standing {
+export interface StandbyProgress {
   readonly applied: number;
   /** The index up to which its archive is on disk. */
   readonly watermark: number;
@@ -18,7 +18,7 @@ export interface Standing {
   readonly doubts: number;
 }
 
-export interface Standby extends Standing {
+export interface Standby extends StandbyProgress {
   readonly id: string;
   readonly incarnation: string;
   readonly addresses: readonly string[];
@@ -63,7 +63,7 @@ export interface PeersPorts {
   readonly clock: Clock;
   readonly log: Log;
   /** `addresses` may be filled in later. They are read when hello is sent. */
-  readonly identity: LoopIdentity;
+  readonly identity: MasterIdentity;
   readonly version: string;
   readonly levels: readonly [min: number, max: number];
   readonly journalId: string;
@@ -71,7 +71,7 @@ export interface PeersPorts {
   leads(): number;
   /** The term of this master's state. */
   term(): number;
-  standing(): Standing;
+  standing(): StandbyProgress;
   /** Returns those of the workers that this master currently hears. */
   heard(workers: readonly number[]): readonly number[];
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;

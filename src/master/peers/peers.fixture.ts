@@ -4,7 +4,13 @@
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../lib/log.ts";
 import type { FromStandby, ToStandby } from "../../protocol/peer-messages.ts";
-import type { DialEvents, PeerConnection, PeersPorts, Standby, Standing } from "./peer-ports.ts";
+import type {
+  DialEvents,
+  PeerConnection,
+  PeersPorts,
+  Standby,
+  StandbyProgress,
+} from "./peer-ports.ts";
 import { Peers } from "./peers.ts";
 
 const latencyMs = 1;
@@ -104,7 +110,7 @@ export class Fellow {
   hears: readonly number[] = [];
   leads = 0;
   term = 1;
-  standing: Standing = { applied: 1, watermark: 1, snapshot: 0, doubts: 0 };
+  standing: StandbyProgress = { applied: 1, watermark: 1, snapshot: 0, doubts: 0 };
 
   constructor(net: Net, id: string, changes: Partial<PeersPorts> = {}, incarnation = `${id}1`) {
     this.id = id;

@@ -18,19 +18,9 @@ import { LeaderLink } from "./leader-link.ts";
 import type { PeerConnection, PeersPorts, Standby, WorkersHeard } from "./peer-ports.ts";
 import { Standbys } from "./standbys.ts";
 
-export type { Standby, Standing } from "./peer-ports.ts";
+export type { Standby, StandbyProgress } from "./peer-ports.ts";
 
-/** The part of `Peers` that the rest of the master uses. */
-export interface PeersView {
-  /** Points the link at the state's current leader, which may be this master or null. */
-  followed(leader: Leader | null): void;
-  /** Notifies the standbys that the journal has grown to this index. */
-  appended(index: number): void;
-  /** This leader's live standbys, sorted by id. Empty on a standby. */
-  live(): readonly Standby[];
-}
-
-export class Peers implements PeersView {
+export class Peers {
   readonly #ports: PeersPorts;
   readonly #link: LeaderLink;
   readonly #standbys: Standbys;
@@ -45,15 +35,18 @@ export class Peers implements PeersView {
     this.#cancelTick = ports.clock.after(peerTickMs, () => this.#tick());
   }
 
+  /** Points the link at the state's current leader, which may be this master or null. */
   followed(leader: Leader | null): void {
     this.#link.followed(leader);
     this.#standbys.leadsAgain();
   }
 
+  /** Notifies the standbys that the journal has grown to this index. */
   appended(index: number): void {
     this.#standbys.ring(index);
   }
 
+  /** This leader's live standbys, sorted by id. Empty on a standby. */
   live(): readonly Standby[] {
     return this.#standbys.live();
   }

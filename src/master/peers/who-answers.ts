@@ -2,9 +2,9 @@
 // another master is alive. The probe uses `/v1/status`, which every version serves.
 
 import { connect } from "node:net";
-import type { StatusView } from "../../protocol/views.ts";
 import type { JournalPosition } from "../../protocol/model.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
+import type { StatusView } from "../../protocol/views.ts";
+import type { MasterIdentity } from "../replica/replica.ts";
 import { openFromPeer, peerPositionPath } from "./peer-http.ts";
 import type { PeerGet } from "./peer-http.ts";
 
@@ -13,7 +13,7 @@ export interface Asks {
   /** Masters of other journals are ignored. */
   readonly journalId: string;
   /** The asking process. An address may lead back to it, from a container or through a proxy. */
-  readonly identity: Pick<LoopIdentity, "id" | "incarnation">;
+  readonly identity: Pick<MasterIdentity, "id" | "incarnation">;
 }
 
 export interface Answering extends Pick<StatusView, "journal" | "master"> {

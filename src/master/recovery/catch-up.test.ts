@@ -8,7 +8,7 @@ import { openJournal } from "../../journal/engines.ts";
 import { createLog, silentLog } from "../../lib/log.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
-import { ground } from "./load-state.ts";
+import { loadState } from "./load-state.ts";
 import { openHistory } from "../history/history.ts";
 import { startMaster } from "../master.ts";
 import type { RunningMaster } from "../master.ts";
@@ -126,7 +126,7 @@ async function followOn(): Promise<void> {
   const options = { dir, journal: own, archive, history, log };
   await using keeper = new SnapshotKeeper(options);
   const snapshot = (indexMax: number) => keeper.load(indexMax);
-  const { state } = await ground({ ...options, snapshot, incarnation: "x" });
+  const { state } = await loadState({ ...options, snapshot, incarnation: "x" });
   expect(state.index).toBe((await own.head()).index);
   expect(state.jobs.size).toBeGreaterThan(2);
 }

@@ -12,8 +12,8 @@ import type { StoredBatch } from "../../journal/journal.ts";
 import { zeroHash } from "../../journal/journal.ts";
 import { silentLog } from "../../lib/log.ts";
 import { encodeEntries, entriesFormat } from "../replica/codec.ts";
-import { ground } from "./load-state.ts";
-import type { GroundOptions } from "./load-state.ts";
+import { loadState } from "./load-state.ts";
+import type { LoadStateOptions } from "./load-state.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Replica } from "../replica/replica.ts";
 
@@ -52,7 +52,7 @@ class Written {
     return batch;
   }
 
-  ground(incarnation = "anew") {
+  loadState(incarnation = "anew") {
     const head = async () => {
       const { index, term, hash, batchId } = this.batches.at(-1) ?? {
         index: 0,
@@ -71,7 +71,7 @@ class Written {
       log: silentLog,
       incarnation,
     };
-    return ground(options as unknown as GroundOptions); // only the methods that loading uses
+    return loadState(options as unknown as LoadStateOptions); // only the methods that loading uses
   }
 }
 
@@ -82,26 +82,26 @@ test("who starts beside others doubts when the last digest differs, and no more 
   journal.elect("m1");
   journal.elect("m2");
   const { index } = journal.elect("m1", wrong);
-  expect(await journal.ground()).toMatchObject({ doubts: index });
+  expect(await journal.loadState()).toMatchObject({ doubts: index });
   journal.elect("m2");
-  expect(await journal.ground()).toMatchObject({ doubts: 0 });
+  expect(await journal.loadState()).toMatchObject({ doubts: 0 });
 });
 
 test("a leader that builds its state anew halts at a digest of its own, and doubts one of whoever led since", async () => {
   const journal = new Written();
   journal.elect("m2");
   journal.elect("m1", wrong);
-  await expect(journal.ground("m1a")).rejects.toThrow("replaying must give the same state");
+  await expect(journal.loadState("m1a")).rejects.toThrow("replaying must give the same state");
   // This master led, and then another one with a wrong digest was elected.
   const { index } = journal.elect("m2", wrong);
-  expect(await journal.ground("m1a")).toMatchObject({ doubts: index });
+  expect(await journal.loadState("m1a")).toMatchObject({ doubts: index });
 });
 
 test("a lone master halts at a last digest that differs", async () => {
   const journal = new Written();
   journal.elect("m1");
   journal.say(wrong);
-  await expect(journal.ground()).rejects.toThrow("replaying must give the same state");
+  await expect(journal.loadState()).rejects.toThrow("replaying must give the same state");
 });
 
 test("a follower folds anew once a term, and its doubt ends with the first digest that is its own", () => {

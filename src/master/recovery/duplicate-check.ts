@@ -17,7 +17,7 @@ import type { Loop } from "../loop/loop.ts";
 import { positionAt, whoAnswers } from "../peers/who-answers.ts";
 import type { Answering, Asks } from "../peers/who-answers.ts";
 
-export interface OriginalOptions extends Asks {
+export interface DuplicateCheckOptions extends Asks {
   readonly journal: Pick<Journal, "head">;
   readonly loop: Pick<Loop, "appliedIndex" | "peek">;
   /** Makes the tail read the journal. */
@@ -30,7 +30,7 @@ const followMs = 5_000;
 const lookMs = 20;
 
 /** @throws SkeinError `conflict`, which names the other master */
-export async function checkNobodyElse(options: OriginalOptions): Promise<void> {
+export async function checkNobodyElse(options: DuplicateCheckOptions): Promise<void> {
   const { loop, others, identity, token } = options;
   const addresses = loop.peek(({ leader, masters }) =>
     [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
@@ -43,14 +43,14 @@ export async function checkNobodyElse(options: OriginalOptions): Promise<void> {
 }
 
 /** Masters of version 0.1.0 report no incarnation, so assume the one that led that term in this journal. */
-function positionOfOlder({ journal, master }: Answering, loop: OriginalOptions["loop"]) {
+function positionOfOlder({ journal, master }: Answering, loop: DuplicateCheckOptions["loop"]) {
   const { term } = master;
   const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));
   return { term, incarnation: here?.incarnation ?? "", index: journal.index };
 }
 
 /** Whether this journal contains the position. */
-async function isOurs(position: JournalPosition, options: OriginalOptions): Promise<boolean> {
+async function isOurs(position: JournalPosition, options: DuplicateCheckOptions): Promise<boolean> {
   const { journal, loop, look } = options;
   if ((await journal.head()).index < position.index) return false;
   const until = performance.now() + followMs;

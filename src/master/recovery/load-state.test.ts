@@ -4,8 +4,8 @@ import { silentLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../context.ts";
-import { ground } from "./load-state.ts";
-import type { GroundOptions } from "./load-state.ts";
+import { loadState } from "./load-state.ts";
+import type { LoadStateOptions } from "./load-state.ts";
 
 test("what was freed while a master was away leaves its disk when it starts; what is named again stays", async () => {
   await using world = await ApiWorld.open();
@@ -16,18 +16,18 @@ test("what was freed while a master was away leaves its disk when it starts; wha
   await world.call("PUT", `/v1/payloads/${again}`, { body: source, type });
   await world.submit([1], {}, { code: { kind: "function", bundle: again } });
   const deleted: string[] = [];
-  const options: GroundOptions = {
+  const options: LoadStateOptions = {
     journal: world.journal,
     archive: new MemoryArchive(),
-    history: { added: Infinity, add: () => {} } as unknown as GroundOptions["history"],
+    history: { added: Infinity, add: () => {} } as unknown as LoadStateOptions["history"],
     payloads: { delete: async (hashes) => deleted.push(...hashes) },
     log: silentLog,
     snapshot: async () => undefined,
     incarnation: "x",
   };
-  await ground(options);
+  await loadState(options);
   expect(deleted).toEqual([freed]);
   // On a rebuild, the master has already performed these batches.
-  await ground(options);
+  await loadState(options);
   expect(deleted).toEqual([freed]);
 });

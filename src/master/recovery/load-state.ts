@@ -4,18 +4,18 @@
 import { createState } from "../../core/state.ts";
 import type { State } from "../../core/state.ts";
 import { JournalHalt } from "../../journal/halt.ts";
-import type { Journal } from "../../journal/journal.ts";
 import { zeroHash } from "../../journal/journal.ts";
+import type { Journal } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import type { Archive } from "../archive/archive.ts";
 import { feedArchive } from "../feed.ts";
 import type { History } from "../history/history.ts";
-import type { Grounded } from "../loop/loop-ports.ts";
 import { DigestWitness, foldBatch } from "../replica/replay.ts";
 import type { Difference } from "../replica/replay.ts";
+import type { LoadedState } from "../replica/replica.ts";
 
-export interface GroundOptions {
+export interface LoadStateOptions {
   readonly journal: Journal;
   readonly archive: Archive;
   readonly history: History;
@@ -28,11 +28,11 @@ export interface GroundOptions {
   readonly incarnation: string;
 }
 
-export async function ground(options: GroundOptions): Promise<Grounded> {
+export async function loadState(options: LoadStateOptions): Promise<LoadedState> {
   for (;;) {
     const before = await options.journal.trimmed();
     try {
-      return await groundOnce(options, before);
+      return await loadOnce(options, before);
     } catch (error) {
       // A trim during the read is not fatal: this or another master then has a newer snapshot.
       const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
@@ -42,7 +42,7 @@ export async function ground(options: GroundOptions): Promise<Grounded> {
   }
 }
 
-async function groundOnce(options: GroundOptions, trimmed: number): Promise<Grounded> {
+async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<LoadedState> {
   const { journal, archive, history, payloads, log } = options;
   // Prefer a snapshot no later than the archive's end, so that the archive gets every missing batch.
   let loaded = await options.snapshot(archive.added);

@@ -28,7 +28,7 @@ import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";
 import { DigestWitness, foldBatch } from "../replica/replay.ts";
 
-export interface AgreeOptions {
+export interface ReconcileOptions {
   /** The master's own folder; nothing in it is open. */
   readonly dir: string;
   readonly journal: Pick<
@@ -39,7 +39,7 @@ export interface AgreeOptions {
 }
 
 /** Returns the archive, if there is one. It had to be opened to learn its last index. */
-export async function agree(options: AgreeOptions): Promise<Archive | undefined> {
+export async function reconcileFolder(options: ReconcileOptions): Promise<Archive | undefined> {
   const { dir, journal } = options;
   const history = await OwnHistory.open(join(dir, "history"));
   await giveBack(options, history);
@@ -65,7 +65,7 @@ interface Parting {
 
 /** Rolls the folder back to the last common batch. */
 async function goBack(
-  options: AgreeOptions,
+  options: ReconcileOptions,
   { history, common, had, archived }: Parting,
 ): Promise<Archive | undefined> {
   const { dir, log } = options;
@@ -86,7 +86,7 @@ async function goBack(
 }
 
 async function openAgain(
-  { dir, journal }: AgreeOptions,
+  { dir, journal }: ReconcileOptions,
   state: State | undefined,
 ): Promise<Archive | undefined> {
   const path = join(dir, "archive.db");
@@ -104,7 +104,7 @@ function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
 
 // ── restoring lost batches ───────────────────────────────────────────────────────────────
 
-async function giveBack({ journal, log }: AgreeOptions, history: OwnHistory): Promise<void> {
+async function giveBack({ journal, log }: ReconcileOptions, history: OwnHistory): Promise<void> {
   const before = await journal.head();
   let head: Head = before;
   for (;;) {
@@ -149,7 +149,7 @@ function notTaken(first: number, last: number, why: string): JournalHalt {
 // ── finding the last common batch ────────────────────────────────────────────────────────
 
 /** The index up to which the folder is valid. A batch that one side lacks is not a difference. */
-async function lastInBoth({ journal }: AgreeOptions, history: OwnHistory): Promise<number> {
+async function lastInBoth({ journal }: ReconcileOptions, history: OwnHistory): Promise<number> {
   const head = await journal.head();
   const differs = async (index: number, of: "hash" | "previousHash") => {
     const [here, there] = [await history.batch(index), await journal.read(index)];
@@ -169,7 +169,10 @@ async function lastInBoth({ journal }: AgreeOptions, history: OwnHistory): Promi
 }
 
 /** Undefined if the snapshots and the journal do not reach back to that index. */
-async function stateAt({ dir, journal }: AgreeOptions, index: number): Promise<State | undefined> {
+async function stateAt(
+  { dir, journal }: ReconcileOptions,
+  index: number,
+): Promise<State | undefined> {
   const { journalId } = journal;
   const wanted = { journalId, indexMax: index };
   const { found } = await latestUsable(join(dir, "snapshots"), wanted);

@@ -5,7 +5,7 @@ import { dropStaleTimers } from "../../core/arm-timers.ts";
 import { digest, digestAhead, renewDigestMemory } from "../../core/digest.ts";
 import type { DigestMemory } from "../../core/digest.ts";
 import type { Effect } from "../../core/effect.ts";
-import type { Entry } from "../../core/entry.ts";
+import type { Entry, ProcessId } from "../../core/entry.ts";
 import type { State } from "../../core/state.ts";
 import type { BatchPosition } from "../../core/turn.ts";
 import { encodeBatch } from "../../journal/batch.ts";
@@ -15,9 +15,25 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { encodeEntries, entriesFormat } from "./codec.ts";
-import type { Grounded, LoopIdentity } from "../loop/loop-ports.ts";
 import { createDigestCheck, foldBatch } from "./replay.ts";
 import type { DigestCheck } from "./replay.ts";
+
+export interface MasterIdentity {
+  readonly id: string;
+  readonly incarnation: string;
+  readonly addresses: readonly string[];
+  /** The feature levels that this master can read and write. */
+  readonly levels: readonly [min: number, max: number];
+  readonly process?: ProcessId;
+}
+
+/** The state exactly as of a durable batch. */
+export interface LoadedState {
+  readonly state: State;
+  readonly hash: string;
+  /** Index of a batch whose digest differs from that of the rebuilt state, or 0. */
+  readonly doubts: number;
+}
 
 export class Replica {
   #state: State;
@@ -39,16 +55,16 @@ export class Replica {
   readonly #clock: Clock;
   readonly #log: Log;
 
-  constructor(grounded: Grounded, clock: Clock, log: Log) {
+  constructor(loaded: LoadedState, clock: Clock, log: Log) {
     this.#clock = clock;
     this.#log = log;
-    this.#state = grounded.state;
-    this.#hash = grounded.hash;
-    this.#doubts = grounded.doubts;
-    this.#foldedIn = grounded.state.term;
-    this.#memory = renewDigestMemory(grounded.state);
+    this.#state = loaded.state;
+    this.#hash = loaded.hash;
+    this.#doubts = loaded.doubts;
+    this.#foldedIn = loaded.state.term;
+    this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
-    this.#timeBase = { time: grounded.state.time, at: clock.now() };
+    this.#timeBase = { time: loaded.state.time, at: clock.now() };
   }
 
   get state(): State {
@@ -65,12 +81,12 @@ export class Replica {
     return this.#differs;
   }
 
-  adopt(grounded: Grounded): void {
-    this.#state = grounded.state;
-    this.#hash = grounded.hash;
-    this.#doubts = grounded.doubts;
-    this.#foldedIn = grounded.state.term;
-    this.#memory = renewDigestMemory(grounded.state);
+  adopt(loaded: LoadedState): void {
+    this.#state = loaded.state;
+    this.#hash = loaded.hash;
+    this.#doubts = loaded.doubts;
+    this.#foldedIn = loaded.state.term;
+    this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
     this.#differs = false;
     this.goOn();
@@ -116,7 +132,7 @@ export class Replica {
   }
 
   /** Encodes this master's `elected` for the next term, as the next batch. */
-  elected(identity: LoopIdentity, wall: number, batchId: string): EncodedBatch {
+  elected(identity: MasterIdentity, wall: number, batchId: string): EncodedBatch {
     const { index, time } = this.#state;
     const term = this.#state.term + 1;
     const { id, incarnation, levels, process } = identity;
@@ -132,7 +148,7 @@ export class Replica {
     return this.encode({ index: index + 1, term, time, wall }, [entry], batchId);
   }
 
-  isLedBy({ id, incarnation }: LoopIdentity): boolean {
+  isLedBy({ id, incarnation }: MasterIdentity): boolean {
     const { leader } = this.#state;
     return leader?.id === id && leader.incarnation === incarnation;
   }

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { ask } from "../context.ts";
-import { ground } from "../recovery/load-state.ts";
+import { loadState } from "../recovery/load-state.ts";
 import type { Loop } from "../loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
 
@@ -165,7 +165,7 @@ test("a leader that has no snapshot past the trim, nor anybody who has, makes on
   const history_ = { added: Infinity, add: () => {} };
   const snapshotOf = (indexMax: number) => keeper.load(indexMax);
   const options = { journal, archive, history: history_ as never, log, incarnation: "x" };
-  const grounded = await ground({ ...options, snapshot: snapshotOf });
+  const grounded = await loadState({ ...options, snapshot: snapshotOf });
   expect(grounded.state.index).toBe((await journal.head()).index);
 });
 

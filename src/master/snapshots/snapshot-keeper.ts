@@ -27,7 +27,7 @@ import type { Refolded } from "../leading/disputes.ts";
 import type { History } from "../history/history.ts";
 import type { Durable } from "../loop/loop-ports.ts";
 import type { Loop } from "../loop/loop.ts";
-import type { Standing } from "../peers/peer-ports.ts";
+import type { StandbyProgress } from "../peers/peer-ports.ts";
 import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
 import type { SnapshotAnswer, SnapshotAsk } from "./snapshot-wire.ts";
 import { latestUsable } from "./snapshots.ts";
@@ -50,7 +50,7 @@ export interface SnapshotKeeperOptions {
 
 export interface OtherMasters {
   /** The leader's live standbys. */
-  readonly live: () => readonly Pick<Standing, "snapshot" | "watermark">[];
+  readonly live: () => readonly Pick<StandbyProgress, "snapshot" | "watermark">[];
   /** The addresses of the other masters. */
   readonly addresses: () => readonly string[];
 }

@@ -1,7 +1,7 @@
 // Computes how far the journal may be trimmed (A5). Trimmed batches must be covered by snapshots on two
 // masters and by the archive of every live master.
 
-import type { Standing } from "../peers/peer-ports.ts";
+import type { StandbyProgress } from "../peers/peer-ports.ts";
 
 /**
  * `upTo` is the index of the leader's older snapshot. `others` is true if other masters are known, alive or
@@ -10,7 +10,7 @@ import type { Standing } from "../peers/peer-ports.ts";
 export function trimLimit(
   upTo: number,
   others: boolean,
-  live: readonly Pick<Standing, "snapshot" | "watermark">[],
+  live: readonly Pick<StandbyProgress, "snapshot" | "watermark">[],
 ): number {
   if (!others) return upTo;
   if (live.length === 0) return 0;

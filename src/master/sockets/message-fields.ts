@@ -17,11 +17,11 @@ export type Fields = Readonly<Record<string, unknown>>;
 export const textMax = 512;
 export const incarnationPattern = /^[0-9a-zA-Z]{1,64}$/;
 
-export function cut(text: string, max: number): string {
+export function truncateText(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, max - 1)}…`;
 }
 
-export function fields(value: unknown, name: string): Fields {
+export function asFields(value: unknown, name: string): Fields {
   const plain = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!plain) throw wrong(name, value, "an object");
   return value as Fields; // any object has fields, all of them unknown
@@ -33,12 +33,12 @@ export function list(of: Fields, name: string): readonly unknown[] {
   return value;
 }
 
-export function text(of: Fields, name: string, max = textMax): void {
+export function checkText(of: Fields, name: string, max = textMax): void {
   const value = of[name];
   if (typeof value !== "string" || value.length > max) throw wrong(name, value, "a short text");
 }
 
-export function whole(of: Fields, name: string): void {
+export function checkWhole(of: Fields, name: string): void {
   if (!isWhole(of[name])) throw wrong(name, of[name], "a whole number, not negative");
 }
 

@@ -5,10 +5,10 @@ import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../protocol/messages.ts";
 import type { MasterRefuse, MasterWelcome, WorkerHello } from "../../protocol/messages.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
+import type { MasterIdentity } from "../replica/replica.ts";
 
 /** Returns why this worker is incompatible, or undefined if it is not. */
-export function refusalOf(hello: WorkerHello, journalId: string): MasterRefuse | undefined {
+export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse | undefined {
   const [min, max] = hello.protocol;
   if (max < protocolVersionMin || min > protocolVersion) {
     const own = `${protocolVersionMin} to ${protocolVersion}`;
@@ -25,7 +25,7 @@ export function refusalOf(hello: WorkerHello, journalId: string): MasterRefuse |
 }
 
 export interface Greeter {
-  readonly identity: LoopIdentity;
+  readonly identity: MasterIdentity;
   readonly version: string;
   readonly journalId: string;
   /** The addresses of all known masters, possibly including this one. */

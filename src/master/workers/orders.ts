@@ -6,7 +6,7 @@ import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, MasterStart, StartRange } from "../../protocol/messages.ts";
 
-export interface Started {
+export interface AssignedRange {
   readonly job: number;
   readonly first: number;
   readonly count: number;
@@ -35,7 +35,7 @@ export function describeJob(job: Job): JobDescriptor {
  * Builds the start messages for one worker, in order, each with up to about 1 MiB of inputs. Every message
  * describes the jobs that it names, so neither side depends on what the other remembers.
  */
-export function startMessages(state: State, starts: readonly Started[]): MasterStart[] {
+export function startMessages(state: State, starts: readonly AssignedRange[]): MasterStart[] {
   const messages: MasterStart[] = [];
   let jobs: JobDescriptor[] = [];
   let ranges: StartRange[] = [];
@@ -64,7 +64,7 @@ export function startMessages(state: State, starts: readonly Started[]): MasterS
 }
 
 /** Splits a start at part boundaries, and attaches the inputs to each range. */
-function rangesOf(job: Job, start: Started): StartRange[] {
+function rangesOf(job: Job, start: AssignedRange): StartRange[] {
   const ranges: StartRange[] = [];
   const over = start.first + start.count;
   let first = start.first;

@@ -9,11 +9,11 @@ import type {
   WorkerMessage,
 } from "../../protocol/messages.ts";
 import type { WorkerInfo } from "../../protocol/model.ts";
-import type { LoopIdentity } from "../loop/loop-ports.ts";
 import type { Loop } from "../loop/loop.ts";
+import type { MasterIdentity } from "../replica/replica.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
-export interface Connection {
+export interface WorkerConnection {
   readonly remote: string;
   send(messages: readonly MasterMessage[]): void;
   close(reason: string): void;
@@ -25,7 +25,7 @@ export interface SessionsPorts {
   readonly loop: Loop;
   readonly journalId: string;
   readonly version: string;
-  readonly identity: LoopIdentity;
+  readonly identity: MasterIdentity;
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
   /** The term of the journal's last batch. */
@@ -39,8 +39,8 @@ export interface SessionsPorts {
 }
 
 /** The state of one connection. */
-export interface Session {
-  readonly connection: Connection;
+export interface WorkerSession {
+  readonly connection: WorkerConnection;
   hello: WorkerHello | null;
   worker: number;
   incarnation: string;

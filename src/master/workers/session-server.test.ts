@@ -11,7 +11,7 @@ import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { sessionPath } from "../../protocol/routes.ts";
 import { serveSessions } from "./session-server.ts";
-import type { Sessions } from "./sessions.ts";
+import type { WorkerSessions } from "./sessions.ts";
 import { serveUpgrades } from "../sockets/upgrades.ts";
 
 const received: WorkerMessage[] = [];
@@ -34,7 +34,7 @@ beforeEach(async () => {
     heard() {},
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
-  } as unknown as Sessions;
+  } as unknown as WorkerSessions;
   const checkDoor = () => undefined;
   const copies = {
     areSecure: (hashes: readonly string[]) => hashes.every((hash) => secured.has(hash)),

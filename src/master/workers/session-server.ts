@@ -6,7 +6,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
-import type { Sessions } from "./sessions.ts";
+import type { WorkerSessions } from "./sessions.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";
@@ -17,7 +17,7 @@ import { keepAlive, listenTo, Wire } from "../sockets/wire.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 
 export interface SessionServerOptions {
-  readonly sessions: Sessions;
+  readonly sessions: WorkerSessions;
   readonly clock: Clock;
   readonly log: Log;
   /** A result that is a stored payload waits until enough masters have it. */

@@ -23,20 +23,20 @@ import type {
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { Conditions } from "./conditions.ts";
-import { addressesOf, refusalOf, welcome } from "./greeting.ts";
+import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { startMessages } from "./orders.ts";
-import type { Started } from "./orders.ts";
+import type { AssignedRange } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
-import type { Connection, Session, SessionsPorts } from "./session-ports.ts";
+import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
 import { cancelMessage, drainMessage, registration, verdictMessages } from "./verdict.ts";
 
-export class Sessions {
+export class WorkerSessions {
   readonly #ports: SessionsPorts;
-  readonly #sessions = new Map<Connection, Session>();
-  readonly #bound = new Map<number, Session>();
+  readonly #sessions = new Map<WorkerConnection, WorkerSession>();
+  readonly #bound = new Map<number, WorkerSession>();
   readonly #liveness: WorkerLiveness;
   readonly recalls: Recalls;
   readonly #strangers: Strangers;
@@ -134,7 +134,7 @@ export class Sessions {
 
   /** Sends the orders of a durable batch, in order. */
   perform(state: State, effects: readonly Effect[], recalls: readonly Recall[]): void {
-    const starts = new Map<Session, Started[]>();
+    const starts = new Map<WorkerSession, AssignedRange[]>();
     for (const effect of effects) {
       if (effect.kind === "start") this.#collect(state, starts, effect);
       else if (effect.kind === "cancel") {
@@ -157,8 +157,8 @@ export class Sessions {
 
   #collect(
     state: State,
-    starts: Map<Session, Started[]>,
-    start: Started & { readonly worker: number },
+    starts: Map<WorkerSession, AssignedRange[]>,
+    start: AssignedRange & { readonly worker: number },
   ): void {
     const session = this.#bound.get(start.worker);
     if (session?.phase !== "active") return; // the verdict will resend it
@@ -169,7 +169,7 @@ export class Sessions {
     starts.set(session, list);
   }
 
-  #flush(state: State, starts: Map<Session, Started[]>): void {
+  #flush(state: State, starts: Map<WorkerSession, AssignedRange[]>): void {
     for (const [session, list] of starts) {
       session.connection.send(startMessages(state, list));
     }
@@ -183,7 +183,7 @@ export class Sessions {
 
   // ── messages from workers ──────────────────────────────────────────────────────────────
 
-  opened(connection: Connection): void {
+  opened(connection: WorkerConnection): void {
     this.#sessions.set(connection, {
       connection,
       hello: null,
@@ -196,7 +196,7 @@ export class Sessions {
   }
 
   /** Any frame, even a ping or one during registration, is a sign of life. */
-  heard(connection: Connection): void {
+  heard(connection: WorkerConnection): void {
     const session = this.#sessions.get(connection);
     if (!session) return;
     session.heardAt = this.#ports.clock.now();
@@ -208,7 +208,7 @@ export class Sessions {
     }
   }
 
-  received(connection: Connection, message: WorkerMessage): void {
+  received(connection: WorkerConnection, message: WorkerMessage): void {
     const session = this.#sessions.get(connection);
     if (!session || session.phase === "closed") return;
     if (message.kind === "hello") return this.#greet(session, message);
@@ -229,7 +229,7 @@ export class Sessions {
       this.#liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
   }
 
-  closed(connection: Connection, reason: string): void {
+  closed(connection: WorkerConnection, reason: string): void {
     const session = this.#sessions.get(connection);
     if (!session) return;
     this.#sessions.delete(connection);
@@ -241,9 +241,9 @@ export class Sessions {
     this.#liveness.confirmExit(worker, session.incarnation, reason);
   }
 
-  #greet(session: Session, hello: WorkerHello): void {
+  #greet(session: WorkerSession, hello: WorkerHello): void {
     const { journalId, loop } = this.#ports;
-    const refusal = refusalOf(hello, journalId);
+    const refusal = checkHello(hello, journalId);
     if (refusal) return this.#refuse(session, refusal.code, refusal.message);
     session.hello = hello;
     session.incarnation = hello.incarnation;
@@ -253,7 +253,7 @@ export class Sessions {
     if (loop.leads) this.#strangers.lead(session, this.#term);
   }
 
-  #refuse(session: Session, code: string, message: string): void {
+  #refuse(session: WorkerSession, code: string, message: string): void {
     session.connection.send([{ kind: "refuse", code, message }]);
     session.connection.close(message);
   }
@@ -261,7 +261,7 @@ export class Sessions {
   // ── registration ───────────────────────────────────────────────────────────────────────
 
   /** Passes the registration, its reports and the verdict through the loop, in that order (W2). */
-  #register(session: Session, message: WorkerRegister): void {
+  #register(session: WorkerSession, message: WorkerRegister): void {
     const { loop } = this.#ports;
     if (!loop.leads || message.term !== this.#term) return;
     if (this.#strangers.registers(session, message)) return;
@@ -302,7 +302,7 @@ export class Sessions {
     session?.connection.close("another life of this worker was registered");
   }
 
-  #bind(session: Session, worker: number, incarnation: string): void {
+  #bind(session: WorkerSession, worker: number, incarnation: string): void {
     const before = this.#bound.get(worker);
     if (before && before !== session) {
       before.phase = "closed";
@@ -316,7 +316,7 @@ export class Sessions {
     this.#liveness.watch(worker, this.#ports.clock.now());
   }
 
-  #settle(session: Session, message: WorkerRegister): void {
+  #settle(session: WorkerSession, message: WorkerRegister): void {
     const { log, loop } = this.#ports;
     const { worker, incarnation } = session;
     const request = { kind: "settleHeld", worker, incarnation, held: message.held } as const;
@@ -344,7 +344,7 @@ export class Sessions {
     });
   }
 
-  #report(session: Session, report: WorkerReport): void {
+  #report(session: WorkerSession, report: WorkerReport): void {
     const { worker, incarnation } = session;
     const { n, blocks, returned } = report;
     // Work that is returned with a registration may have been recalled by an earlier leader.
@@ -359,13 +359,13 @@ export class Sessions {
     });
   }
 
-  #progress({ worker, incarnation }: Session, message: WorkerProgress): void {
+  #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {
     this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
     if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
   }
 
   /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */
-  #leaves({ worker, incarnation }: Session, deadlineMs: number): void {
+  #leaves({ worker, incarnation }: WorkerSession, deadlineMs: number): void {
     const wish = { deadlineMs, exit: true, undo: false };
     this.#ports.loop.request({ kind: "drain", worker, incarnation, ...wish }, 64, () => {});
   }

@@ -11,7 +11,7 @@ import { containsPosition } from "../../core/elections.ts";
 import { isUnheardOf } from "../../core/unheard-of.ts";
 import type { WorkerRegister } from "../../protocol/messages.ts";
 import { ReadGate } from "../loop/read-gate.ts";
-import type { Session, SessionsPorts } from "./session-ports.ts";
+import type { WorkerSession, SessionsPorts } from "./session-ports.ts";
 
 export class Strangers {
   readonly #ports: SessionsPorts;
@@ -23,7 +23,7 @@ export class Strangers {
   }
 
   /** Tells a worker to register. A stranger is refused now, because it may ignore this term as too low. */
-  lead(session: Session, term: number): void {
+  lead(session: WorkerSession, term: number): void {
     const { position, term: taken = 0 } = session.hello ?? {};
     const { loop } = this.#ports;
     const isKnown = !position || loop.peek((state) => containsPosition(state, position));
@@ -32,7 +32,7 @@ export class Strangers {
   }
 
   /** Refuses a stranger's registration before any of it is decided. Returns true if it did. */
-  registers(session: Session, said: WorkerRegister): boolean {
+  registers(session: WorkerSession, said: WorkerRegister): boolean {
     const { position } = said;
     const isStrange = this.#ports.loop.peek((state) =>
       position ? !containsPosition(state, position) : isUnheardOf(state, said),
@@ -41,7 +41,7 @@ export class Strangers {
     return isStrange;
   }
 
-  #turnAway(session: Session): void {
+  #turnAway(session: WorkerSession): void {
     const { connection, hello } = session;
     this.#gate.ready({ strong: true }, (not) => {
       if (session.phase === "closed") return;

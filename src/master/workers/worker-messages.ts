@@ -19,14 +19,14 @@ import {
   storedBit,
 } from "../../protocol/outcome-block.ts";
 import {
-  cut,
-  fields,
+  truncateText,
+  asFields,
   isWhole,
   list,
   MessageError,
-  text,
+  checkText,
   textMax,
-  whole,
+  checkWhole,
   wrong,
 } from "../sockets/message-fields.ts";
 import { incarnationPattern, shown } from "../sockets/message-fields.ts";
@@ -47,7 +47,7 @@ export class WorkerMessages {
 
   /** Validates the messages of one frame. @throws MessageError */
   check(messages: readonly unknown[]): readonly WorkerMessage[] {
-    for (const message of messages) this.#message(fields(message, "a message"));
+    for (const message of messages) this.#message(asFields(message, "a message"));
     return (messages as readonly WorkerMessage[]).map(shortened);
   }
 
@@ -64,9 +64,9 @@ export class WorkerMessages {
       case "logChunk":
         return checkLogChunk(message);
       case "leaving":
-        return whole(message, "deadlineMs");
+        return checkWhole(message, "deadlineMs");
       case "goodbye":
-        return text(message, "reason", Infinity);
+        return checkText(message, "reason", Infinity);
       default: {
         const what = `a message of unknown kind: ${shown(message["kind"])}`;
         throw new MessageError(what, "protocol_version");
@@ -78,17 +78,17 @@ export class WorkerMessages {
     if (this.#life) throw new MessageError("a second hello");
     const [min, max] = list(hello, "protocol");
     if (!isWhole(min) || !isWhole(max)) throw wrong("protocol", hello["protocol"], "[min, max]");
-    text(hello, "version");
-    if (hello["journalId"] !== null) text(hello, "journalId");
+    checkText(hello, "version");
+    if (hello["journalId"] !== null) checkText(hello, "journalId");
     checkPosition(hello);
-    if (hello["term"] !== undefined) whole(hello, "term");
+    if (hello["term"] !== undefined) checkWhole(hello, "term");
     this.#life = lifeOf(hello);
   }
 
   #register(message: Fields): void {
-    whole(message, "term");
-    whole(message, "recorded");
-    const info = fields(message["info"], "info");
+    checkWhole(message, "term");
+    checkWhole(message, "recorded");
+    const info = asFields(message["info"], "info");
     checkInfo(info);
     const { id, incarnation } = lifeOf(info);
     if (id !== this.#life?.id || incarnation !== this.#life.incarnation) {
@@ -96,9 +96,9 @@ export class WorkerMessages {
     }
     checkRanges(list(message, "held"), "held");
     checkRanges(list(message, "started"), "started");
-    for (const report of list(message, "reports")) checkReport(fields(report, "reports"));
+    for (const report of list(message, "reports")) checkReport(asFields(report, "reports"));
     const { leaving } = message;
-    if (leaving !== undefined) whole(fields(leaving, "leaving"), "deadlineMs");
+    if (leaving !== undefined) checkWhole(asFields(leaving, "leaving"), "deadlineMs");
     checkPosition(message);
   }
 }
@@ -106,10 +106,10 @@ export class WorkerMessages {
 /** Older versions omit the position, and a fresh worker sends null. */
 function checkPosition({ position }: Fields): void {
   if (position === undefined || position === null) return;
-  const said = fields(position, "position");
-  whole(said, "term");
-  whole(said, "index");
-  text(said, "incarnation");
+  const said = asFields(position, "position");
+  checkWhole(said, "term");
+  checkWhole(said, "index");
+  checkText(said, "incarnation");
 }
 
 function lifeOf(of: Fields): Life {
@@ -123,19 +123,19 @@ function lifeOf(of: Fields): Life {
 
 function checkInfo(info: Fields): void {
   for (const name of ["version", "hostname", "node", "platform", "address", "pool"] as const) {
-    text(info, name);
+    checkText(info, name);
   }
-  text(info, "namespace");
-  if (info["network"] !== undefined) text(info, "network");
-  text(info, "by");
-  whole(info, "protocol");
-  whole(info, "pid");
-  for (const [name, amount] of Object.entries(fields(info["amounts"], "amounts"))) {
+  checkText(info, "namespace");
+  if (info["network"] !== undefined) checkText(info, "network");
+  checkText(info, "by");
+  checkWhole(info, "protocol");
+  checkWhole(info, "pid");
+  for (const [name, amount] of Object.entries(asFields(info["amounts"], "amounts"))) {
     if (!namePattern.test(name) || !isWhole(amount)) {
       throw wrong(`amounts.${name}`, amount, "thousandths, whole, under a name");
     }
   }
-  const labels = Object.entries(fields(info["labels"], "labels"));
+  const labels = Object.entries(asFields(info["labels"], "labels"));
   if (labels.length > limits.labelsMax) throw new MessageError("too many labels");
   for (const [name, value] of labels) {
     const fits = typeof value === "string" && value.length <= limits.labelBytesMax;
@@ -144,13 +144,13 @@ function checkInfo(info: Fields): void {
 }
 
 function checkReport(report: Fields): void {
-  whole(report, "n");
-  for (const block of list(report, "blocks")) checkBlock(fields(block, "a block"));
+  checkWhole(report, "n");
+  for (const block of list(report, "blocks")) checkBlock(asFields(block, "a block"));
   checkRanges(list(report, "returned"), "returned");
 }
 
 function checkBlock(block: Fields): void {
-  whole(block, "job");
+  checkWhole(block, "job");
   if (block["payloads"] !== undefined) {
     for (const hash of list(block, "payloads")) {
       if (typeof hash !== "string" || !hashPattern.test(hash))
@@ -177,40 +177,40 @@ function checkBlock(block: Fields): void {
 function checkProgress(progress: Fields): void {
   checkRanges(list(progress, "started"), "started");
   for (const task of list(progress, "tasks")) {
-    const of = fields(task, "tasks");
-    for (const name of ["job", "task", "attempt"]) whole(of, name);
+    const of = asFields(task, "tasks");
+    for (const name of ["job", "task", "attempt"]) checkWhole(of, name);
     const { percent, message } = of;
     if (typeof percent !== "number" || !(percent >= 0 && percent <= 100)) {
       throw wrong("percent", percent, "0 to 100");
     }
-    if (message !== undefined) text(of, "message", Infinity);
+    if (message !== undefined) checkText(of, "message", Infinity);
   }
-  const load = fields(progress["load"], "load");
+  const load = asFields(progress["load"], "load");
   for (const name of ["slotsBusy", "slots", "spoolBytes", "memoryFreeMiB", "diskFreeBytes"]) {
-    whole(load, name);
+    checkWhole(load, name);
   }
-  if (load["ailing"] !== undefined) text(load, "ailing", Infinity);
+  if (load["ailing"] !== undefined) checkText(load, "ailing", Infinity);
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {
-    const of = fields(result, "unstored");
-    for (const name of ["job", "task", "attempt"]) whole(of, name);
-    text(of, "why", Infinity);
+    const of = asFields(result, "unstored");
+    for (const name of ["job", "task", "attempt"]) checkWhole(of, name);
+    checkText(of, "why", Infinity);
   }
 }
 
 function checkLogChunk(chunk: Fields): void {
-  whole(chunk, "request");
-  whole(chunk, "offset");
+  checkWhole(chunk, "request");
+  checkWhole(chunk, "offset");
   const { bytes, end, problem } = chunk;
   if (!(bytes instanceof Uint8Array)) throw wrong("a log chunk's bytes", bytes, "bytes");
   if (typeof end !== "boolean") throw wrong("end", end, "true or false");
-  if (problem !== undefined) text(chunk, "problem", Infinity);
+  if (problem !== undefined) checkText(chunk, "problem", Infinity);
 }
 
 function checkRanges(ranges: readonly unknown[], name: string): void {
   let tasks = 0;
   for (const range of ranges) {
-    const { job, first, count, attempt } = fields(range, name);
+    const { job, first, count, attempt } = asFields(range, name);
     if (!isWhole(job) || !isWhole(first) || !isWhole(count) || !isWhole(attempt)) {
       throw wrong(name, range, "{job, first, count, attempt}");
     }
@@ -221,15 +221,16 @@ function checkRanges(ranges: readonly unknown[], name: string): void {
 
 /** Truncates human-readable text. */
 function shortened(message: WorkerMessage): WorkerMessage {
-  if (message.kind === "goodbye") return { ...message, reason: cut(message.reason, textMax) };
+  if (message.kind === "goodbye")
+    return { ...message, reason: truncateText(message.reason, textMax) };
   if (message.kind === "logChunk" && message.problem !== undefined) {
-    return { ...message, problem: cut(message.problem, limits.errorBytesMax) };
+    return { ...message, problem: truncateText(message.problem, limits.errorBytesMax) };
   }
   if (message.kind !== "progress") return message;
   const tasks = message.tasks.map((task) =>
     task.message === undefined
       ? task
-      : { ...task, message: cut(task.message, limits.errorBytesMax) },
+      : { ...task, message: truncateText(task.message, limits.errorBytesMax) },
   );
   return { ...message, tasks, load: shortenedLoad(message.load) };
 }
@@ -241,9 +242,9 @@ function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLo
   const said = unstored.slice(0, unstoredMax);
   return {
     ...load,
-    ...(ailing === undefined ? {} : { ailing: cut(ailing, textMax) }),
+    ...(ailing === undefined ? {} : { ailing: truncateText(ailing, textMax) }),
     ...(said.length === 0
       ? {}
-      : { unstored: said.map((one) => ({ ...one, why: cut(one.why, textMax) })) }),
+      : { unstored: said.map((one) => ({ ...one, why: truncateText(one.why, textMax) })) }),
   };
 }

@@ -13,7 +13,7 @@ export function survives(master: Master): string {
   }
   const live = 1 + peers.live().length;
   const words = wordsFor(journal.engine, live, journal.members?.());
-  const stopped = live > 1 && leadership.survivesStopped?.() === false;
+  const stopped = live > 1 && !leadership.survivesStopped();
   return [
     words,
     ...(stopped ? ["A leader that is stopped but not dead is not survived."] : []),

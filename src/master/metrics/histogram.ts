@@ -1,7 +1,7 @@
 // A histogram for the hot path. It allocates nothing per value, and one observation can count many times, as
 // for a range of tasks that waited equally long.
 
-export interface TallyValue {
+export interface HistogramValue {
   readonly metricName: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -28,7 +28,7 @@ export class Buckets {
   }
 }
 
-export class Tally {
+export class Histogram {
   readonly #bounds: readonly number[];
   readonly #names: readonly string[];
   readonly #rows = new Map<string, { readonly labels: readonly string[]; readonly row: Buckets }>();
@@ -49,7 +49,7 @@ export class Tally {
   }
 
   /** Returns cumulative buckets, as Prometheus expects. */
-  values(name: string): TallyValue[] {
+  values(name: string): HistogramValue[] {
     return [...this.#rows.values()].flatMap(({ labels, row }) => {
       const own = Object.fromEntries(this.#names.map((label, i) => [label, labels[i] ?? ""]));
       let count = 0;
