@@ -87,7 +87,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   }
   const { dataDir, id = defaultId, token, advertise } = options;
   if (advertise !== undefined && !(/^https?:/.test(advertise) && URL.canParse(advertise))) {
-    throw new SkeinError("usage", `"${advertise}" is no address to advertise.`, {
+    throw new SkeinError("usage", `"${advertise}" is not a valid address to advertise.`, {
       hint: "Write it as http://host:port.",
     });
   }
@@ -97,15 +97,19 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const dir = await openDataDir({ root: dataDir, id, token, onWait });
   opening.defer(() => dir.release());
   if (dir.tokenRepaired) {
-    const why = "a power cut leaves it so; programs that have the old token must be given this one";
-    options.log.warn("the token's file was empty and has a new one", {
+    const why =
+      "a power failure can cause this; programs that have the old token must be given this one";
+    options.log.warn("the token file was empty, so a new token was written", {
       file: join(dataDir, "token"),
       why,
     });
   }
   if (dir.tokenDiffers) {
     const why = "the token that was given wins; programs that read the file are refused";
-    options.log.warn("the data directory has another token", { file: join(dataDir, "token"), why });
+    options.log.warn("the data directory has a different token", {
+      file: join(dataDir, "token"),
+      why,
+    });
   }
   const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
@@ -133,7 +137,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     await handOver(master);
     await closer[Symbol.asyncDispose]().catch((error: unknown) => {
       // The journal is safe at all times, so a failed close deserves only a warning.
-      options.log.warn("this master could not close all that it had open", { error });
+      options.log.warn("this master could not close all of its files and connections", { error });
     });
   };
   return { url, token: dir.token, closed: stopped.reason, stop, [Symbol.asyncDispose]: stop };

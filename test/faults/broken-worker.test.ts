@@ -121,7 +121,7 @@ test.each<[string, Script, RegExp]>([
   ["a report before its hello", { bytes: encode([1, 0, [report({})]]) }, /must be hello/],
   ["a name with an escape", { hello: { id: "a\u001b[2J" } }, /id is/],
   ["no info", { register: (of) => ({ ...of, info: undefined }) }, /info is/],
-  ["another's id", { register: () => registerOf("worker-1", 1) }, /not what said hello/],
+  ["another's id", { register: () => registerOf("worker-1", 1) }, /does not match the hello/],
   ["attempts without end", { register: (of) => ({ ...of, held: [infinite] }) }, /held names/],
   ["garbage for outcomes", { next: [report({ blocks: [{ job: 1, bytes: noBytes }] })] }, /block/],
   ["text for outcomes", { next: [report({ blocks: [{ job: 1, bytes: "x" }] })] }, /not bytes/],

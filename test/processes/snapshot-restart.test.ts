@@ -111,7 +111,7 @@ test("where the history is gone too, new jobs have their own results, and who as
   await loseJournalsEnd(cluster);
   rmSync(join(cluster.dir, "masters", "m1", "history"), { recursive: true });
   await cluster.startMaster();
-  expect(cluster.stderr).toContain("it goes on from the last batch that both have");
+  expect(cluster.stderr).toContain("continuing from the last batch that both have");
   const fresh: Jobs = new Map();
   // As many as before: they get the numbers that the lost ones had.
   await runJobs(cluster, skein, fresh, 50);

@@ -126,7 +126,7 @@ test("masters of one directory find each other's addresses", async () => {
   first.publish("http://127.0.0.1:1");
   expect([first.others(), second.others()]).toEqual([[], ["http://127.0.0.1:1"]]);
   await expect(open("m2")).rejects.toThrow(/as m2: process/);
-  await expect(open("../m3")).rejects.toThrow(/no id of a master/);
+  await expect(open("../m3")).rejects.toThrow(/not a valid master id/);
   first.release();
   expect(second.others()).toEqual([]);
   second.release();

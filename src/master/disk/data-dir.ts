@@ -43,7 +43,7 @@ const idPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   const { root, id, token } = options;
   if (!idPattern.test(id)) {
-    throw new SkeinError("usage", `"${id}" is no id of a master.`, {
+    throw new SkeinError("usage", `"${id}" is not a valid master id.`, {
       hint: "Use up to 64 letters, digits, dots, _ and -, beginning with a letter or digit.",
     });
   }
@@ -75,7 +75,7 @@ function checkOwner(root: string, id: string): void {
   if (!foreign) return;
   const message = `Files in ${root} belong to another user, and this one may not write them: ${foreign.names}.`;
   throw new SkeinError("data_unusable", message, {
-    hint: `Give them to this user: ${foreign.todo}. Somebody has run Skein there as another user, maybe as root.`,
+    hint: `Give them to this user: ${foreign.todo}. Skein was run there as another user, possibly root.`,
   });
 }
 

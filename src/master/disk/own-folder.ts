@@ -50,11 +50,11 @@ export class OwnFolder {
     this.trouble =
       `The folder ${dir} was deleted while this master ran: payloads and logs that were only there are lost. ` +
       "Restart this master soon: until then it writes into deleted files.";
-    log.error("this master's folder was deleted: it is made anew from what this process has", {
+    log.error("this master's folder was deleted: recreating it from memory and open files", {
       dir,
     });
     this.#mending = this.#mend()
-      .catch((error: unknown) => log.error("the folder could not be made anew", { error }))
+      .catch((error: unknown) => log.error("the folder could not be recreated", { error }))
       .finally(() => (this.#mending = undefined));
   }
 
@@ -63,7 +63,7 @@ export class OwnFolder {
     makeDir(dir, 0o700);
     const lock = takeFileLock(join(dir, "lock"));
     if (!lock.taken) {
-      return halt(new Error(`the folder ${dir} was deleted, and ${lock.by} has made it anew`));
+      return halt(new Error(`the folder ${dir} was deleted, and ${lock.by} has recreated it`));
     }
     this.#lock?.release();
     this.#lock = lock;

@@ -49,7 +49,7 @@ export class MasterRetention {
     clock.after(everyMs, () => {
       if (this.#stopped) return;
       this.run()
-        .catch((error: unknown) => log.warn("nothing could be cleared away", { error }))
+        .catch((error: unknown) => log.warn("old data could not be deleted", { error }))
         .finally(() => this.#later());
     });
   }
@@ -62,7 +62,7 @@ export class MasterRetention {
       bytesMax: limits.archiveBytesMax,
       rowsMax: limits.timelineKeptRows,
     });
-    if (pruned.jobs > 0) log.info("the archive forgot old jobs", { ...pruned });
+    if (pruned.jobs > 0) log.info("old jobs were removed from the archive", { ...pruned });
     await logs.prune();
     if (loop.leads) await this.#freeOrphans();
     this.#options.copies.forgetWanted(clock.now() - orphanMs);

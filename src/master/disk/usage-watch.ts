@@ -108,7 +108,8 @@ export class EngineWarnings {
     }
     const kinds = warnings.map(({ kind }) => kind);
     for (const kind of this.#told) {
-      if (!kinds.includes(kind)) this.#log.info("a warning about the journal is over", { kind });
+      if (!kinds.includes(kind))
+        this.#log.info("a warning about the journal has cleared", { kind });
     }
     this.#told = kinds;
   }

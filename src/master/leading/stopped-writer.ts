@@ -114,7 +114,7 @@ export class StoppedWriters {
       this.#ports.kill(pid);
       log.error("a stopped master holds the journal: it is killed", { id, pid });
     } catch (error) {
-      const why = "this process may not kill it: end it by hand, or let it go on";
+      const why = "this process may not kill it: kill or resume it by hand";
       log.error(why, { id, pid, error });
     }
     this.#signalled = new Set([...this.#signalled, stop].slice(-signalledMax));

@@ -25,7 +25,7 @@ const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 6
 const shortBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
 const lagMs = 100;
 
-const byQueue = `At most ${limits.queuesShownMax} queues by their name; what is beyond them is "${other}".`;
+const byQueue = `At most ${limits.queuesShownMax} queues are named; the rest are counted as "${other}".`;
 const byLeader = "Counted by the leader: sum over all masters.";
 
 export class Metrics {
@@ -39,7 +39,7 @@ export class Metrics {
   readonly #wait = this.registry.histogram(
     {
       name: "skein_task_queue_wait_seconds",
-      help: `From when a task could start to its first assignment; not of tasks that waited for others. ${byLeader} ${byQueue}`,
+      help: `Time from a task becoming ready to its first assignment, excluding tasks with dependencies. ${byLeader} ${byQueue}`,
       labels: ["queue"],
     },
     longBounds,
@@ -47,14 +47,14 @@ export class Metrics {
   readonly #run = this.registry.histogram(
     {
       name: "skein_task_run_seconds",
-      help: `Run time of attempts that were their task's outcome, by the worker's clock; of many that end together sixteen stand for all. ${byLeader}`,
+      help: `Run time of attempts that were their task's outcome, by the worker's clock; large blocks are estimated from a sample of sixteen. ${byLeader}`,
     },
     longBounds,
   );
   readonly #dispatch = this.registry.histogram(
     {
       name: "skein_dispatch_latency_seconds",
-      help: `From a task's assignment to its order on the way to the worker: the append is in it. ${byLeader}`,
+      help: `Time from a task's assignment until its order is sent, including the append. ${byLeader}`,
     },
     shortBounds,
   );
@@ -66,13 +66,13 @@ export class Metrics {
   readonly #append = this.registry.histogram(
     {
       name: "skein_journal_append_seconds",
-      help: "From handing a batch to the journal's engine to its answer: the fsync is in it.",
+      help: "Time that the journal's engine takes to append a batch, including the fsync.",
     },
     shortBounds,
   );
   readonly #failedAppends = this.registry.counter({
     name: "skein_journal_append_failures_total",
-    help: "Appends that did not come back as appended, by what the engine said.",
+    help: "Appends that were not confirmed, by the engine's result.",
     labels: ["result"],
   });
   readonly #batches = this.registry.counter({
@@ -82,20 +82,20 @@ export class Metrics {
   readonly #requests: Histogram = this.registry.histogram(
     {
       name: "skein_http_request_duration_seconds",
-      help: "Requests that were let in, from their head to the end of their answer; streams and waits included.",
+      help: "Duration of admitted requests, from their headers to the end of the response, including streams and waits.",
       labels: ["route", "method", "code"],
     },
     shortBounds,
   );
   readonly #refused = this.registry.counter({
     name: "skein_auth_failures_total",
-    help: "Requests and sessions that were turned away at the door, by reason.",
+    help: "Requests and sessions rejected by the access checks, by reason.",
     labels: ["reason"],
   });
   readonly #lag = this.registry.histogram(
     {
       name: "skein_event_loop_lag_seconds",
-      help: `How much later than asked a timer of ${lagMs} ms fires: how long whoever asks waits for this process.`,
+      help: `How late a timer of ${lagMs} ms fires, which is how long a request waits for this process.`,
     },
     shortBounds,
   );

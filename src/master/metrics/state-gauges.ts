@@ -28,7 +28,7 @@ export type GaugeSources = Pick<
   | "version"
 >;
 
-const sameOnAll = "The same on every master that keeps up: take the greatest.";
+const sameOnAll = "The same on every master that keeps up: use the maximum.";
 
 export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
@@ -130,7 +130,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
   registry.gauge(
     {
       name: "skein_slots",
-      help: `Cpus of the workers that are there, used by tasks or free. ${sameOnAll}`,
+      help: `CPUs of the workers that are neither lost nor gone, used or free. ${sameOnAll}`,
       labels: ["state"],
     },
     () =>
@@ -169,23 +169,23 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
   one(
     "skein_journal_used_ratio",
-    "How full the journal's quota or its disk is, whichever is nearer; 1 while the archive cannot be written.",
+    "How full the journal's quota or its disk is, whichever is fuller; 1 while the archive cannot be written.",
     () => usage().share,
   );
   registry.gauge(
     {
       name: "skein_journal_warnings",
-      help: "1 for each thing that is wrong with the journal's engine although it works.",
+      help: "1 for each active warning about the journal's engine.",
       labels: ["kind"],
     },
     () => (master.journal.warnings ?? []).map(({ kind }) => [1, kind]),
   );
-  one("skein_state_bytes", "Bytes that jobs and tasks are reckoned to take in memory.", () =>
+  one("skein_state_bytes", "Estimated bytes of memory that jobs and tasks use.", () =>
     see(({ bytes }) => bytes),
   );
   one(
     "skein_snapshot_age_seconds",
-    "Since this master saw the newest snapshot named in the journal, or started.",
+    "Time since this master saw the newest snapshot in the journal, or since it started.",
     () => (performance.now() - metrics.snapshotSeenAt) / 1_000,
   );
   one(
@@ -195,7 +195,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
   one(
     "skein_archive_lag_batches",
-    "Batches that the archive of this master has not on disk yet.",
+    "Batches that this master's archive has not yet written to disk.",
     () => Math.max(0, see(({ index }) => index) - archive.watermark),
   );
   one(
@@ -216,14 +216,14 @@ function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void
   registry.gauge(
     {
       name: "skein_applied_lag_seconds",
-      help: "How old this master's state may be: since it knew that it had all of the journal.",
+      help: "How old this master's state may be: the time since it was last known to be current.",
     },
     () => [[leadership.newsAgeMs() / 1_000]],
   );
   registry.gauge(
     {
       name: "skein_masters",
-      help: "Masters as the leader sees them: live (it leads or stands by) or away. Nothing on a standby.",
+      help: "Masters as the leader sees them: live (it leads or stands by) or away. Not reported by a standby.",
       labels: ["state"],
     },
     () => {
@@ -239,7 +239,7 @@ function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void
   registry.gauge(
     {
       name: "skein_standby_lag_batches",
-      help: "How far the standby that is furthest behind is. Nothing on a standby.",
+      help: "Batches by which the slowest standby lags; 0 on a standby.",
     },
     () => {
       const index = see((state) => state.index);
@@ -278,7 +278,7 @@ function addProcess({ registry }: Metrics, master: GaugeSources): void {
   registry.gauge(
     {
       name: "skein_build_info",
-      help: "1; what runs here stands in the labels.",
+      help: "Always 1; the labels give the versions and the engine.",
       labels: ["version", "node", "engine"],
     },
     () => [[1, version, process.version, journal.engine]],

@@ -55,7 +55,7 @@ class Dialled implements PeerConnection<FromStandby> {
     listenTo(socket, this.#wire, {
       received: (messages) => events.received(messages),
       failed: (error) => {
-        log.warn("a master sent what is no frame", { remote: address, error });
+        log.warn("a master sent an invalid frame", { remote: address, error });
         this.#wire.close("a frame could not be read");
       },
       closed: () => {
@@ -111,7 +111,7 @@ function urlOf(address: string): URL | undefined {
 function nowhere(address: string, events: DialEvents): PeerConnection<FromStandby> {
   let isClosed = false;
   setImmediate(() => {
-    if (!isClosed) events.ended({ how: "failed", reason: `${address} is no address` });
+    if (!isClosed) events.ended({ how: "failed", reason: `${address} is not a valid address` });
   });
   return { remote: address, send() {}, close: () => (isClosed = true) };
 }

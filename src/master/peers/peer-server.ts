@@ -24,9 +24,9 @@ export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
       received: (messages) => peers.received(wire, messages),
       failed(error) {
         const why = error instanceof Error ? error.message : String(error);
-        log.warn("a master sent what is no frame", { remote, why });
+        log.warn("a master sent an invalid frame", { remote, why });
         const code = error instanceof MessageError ? error.code : "bad_request";
-        const message = `This master cannot take what the other says: ${why}.`;
+        const message = `This master cannot accept the other master's message: ${why}.`;
         wire.send([{ kind: "refuse", code, message }]);
         wire.close(`a frame could not be read: ${why}`);
       },

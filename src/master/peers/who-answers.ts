@@ -69,7 +69,7 @@ async function ask(address: string, token: string): Promise<Answering | undefine
   const status = (await readJson(address, "/v1/status", { token, signal })) as Partial<StatusView>;
   const { journal, master } = status;
   if (typeof journal?.id !== "string" || typeof master?.incarnation !== "string") {
-    throw new Error(`${address} is no master of Skein`);
+    throw new Error(`${address} is not a Skein master`);
   }
   return { address, journal, master };
 }

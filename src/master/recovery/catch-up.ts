@@ -60,7 +60,7 @@ export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
     };
     await took("the state", (address) => takeSnapshot(options, download, address, trimmed));
     if (existsSync(archiveFile(dir))) {
-      log.info("the archive that is here stays; it will say what it lacks", { dir });
+      log.info("keeping the existing archive, which will report its gaps", { dir });
     } else await took("the archive", (address) => takeArchive(options, download, address));
     await took("the history", (address) => takeHistory(options, download, address));
   } finally {
@@ -133,7 +133,7 @@ async function takeSnapshot(
     throw error;
   });
   if (snapshot.journalId !== journal.journalId) {
-    throw new Error(`its snapshot is of journal ${snapshot.journalId}`);
+    throw new Error(`its snapshot belongs to journal ${snapshot.journalId}`);
   }
   if (snapshot.index < trimmed) {
     throw new Error(`its snapshot is at ${snapshot.index}, the journal begins after ${trimmed}`);

@@ -64,7 +64,7 @@ async function isOurs(position: JournalPosition, options: DuplicateCheckOptions)
 function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
   const what = `Master ${master.id} at ${address} (process ${master.pid}) works for this cluster`;
   const why = `its newest batch, ${index}, is not in the journal here`;
-  const message = `${what}, and ${why}: this data directory is a copy of its own, or an older backup.`;
+  const message = `${what}, and ${why}: this data directory is a copy of that master's, or an older backup.`;
   const hint =
     "Stop that master first if this directory is to take its place. For a second cluster with the same jobs use `skein backup` and `skein restore`.";
   return new SkeinError("conflict", message, { hint });

@@ -25,7 +25,7 @@ export async function onceEngineAnswers<T>(
     signal?.throwIfAborted();
     try {
       const answer = await ask();
-      if (saidAt > -Infinity) log.info("the journal answers: this master goes on");
+      if (saidAt > -Infinity) log.info("the journal is available; this master continues");
       return answer;
     } catch (error) {
       if (!(error instanceof EngineUnavailable)) throw error;

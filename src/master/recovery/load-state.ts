@@ -51,7 +51,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
   if (state.index < trimmed) {
     throw new JournalHalt("trimmed", {
       what: `the journal begins at batch ${trimmed + 1}, the newest usable snapshot is at ${state.index}`,
-      why: "what lies between them is not here any more",
+      why: "the batches between them are no longer available",
       todo: "restore a newer snapshot into the data directory, or restore from a backup",
     });
   }
@@ -114,6 +114,6 @@ function checkHead(head: number, what: string, index: number): void {
   throw new JournalHalt("head_went_back", {
     what: `the journal ends at batch ${head}, the ${what} ${index}`,
     why: "the journal has lost what was acknowledged",
-    todo: "put back the newest copy of the journal, or begin anew from a backup with `skein restore`",
+    todo: "put back the newest copy of the journal, or start over from a backup with `skein restore`",
   });
 }

@@ -80,7 +80,7 @@ async function goBack(
   await moveAside(join(dir, "snapshots"), join(aside, "snapshots"), isLater);
   await history.cutAfter(common, join(aside, "history"));
   const words =
-    "the journal is not the one that this master followed: it goes on from the last batch that both have";
+    "the journal is not the one that this master followed: continuing from the last batch that both have";
   log.warn(words, { last: common, had, aside });
   return archive;
 }
@@ -117,13 +117,15 @@ async function giveBack({ journal, log }: ReconcileOptions, history: OwnHistory)
       // Another master may be restoring the same batch. If the head was stale, the caller retries.
       const there = await journal.read(batch.index);
       if (!there)
-        throw new EngineUnavailable(`the journal says two things of batch ${batch.index}`);
+        throw new EngineUnavailable(
+          `the journal gave conflicting answers about batch ${batch.index}`,
+        );
       if (there.hash !== batch.hash) break;
     }
     head = headOf(batch);
   }
   if (head.index === before.index) return;
-  const words = "the journal had lost batches that this master has: they are in it again";
+  const words = "the journal had lost batches that this master has: they were appended again";
   log.warn(words, { first: before.index + 1, last: head.index });
 }
 

@@ -88,7 +88,7 @@ export class DigestWitness {
 function newerVersion(index: number, { kind, v }: Pick<Entry, "kind" | "v">): JournalHalt {
   return new JournalHalt("newer_version", {
     what: `batch ${index} has an entry ${kind} of version ${v}`,
-    why: "a newer Skein wrote it, and to pass it over would make this state another",
+    why: "a newer Skein wrote it, and skipping it would make this master's state diverge",
     todo: "Run this master with the version that the others run; its files are sound",
   });
 }

@@ -33,7 +33,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
     if (!serve) {
       return rejectUpgrade(
         socket,
-        toProblem(new SkeinError("not_found", "No session lives here.")),
+        toProblem(new SkeinError("not_found", "There is no WebSocket endpoint at this path.")),
       );
     }
     sockets.handleUpgrade(request, socket, head, (webSocket) => {

@@ -72,7 +72,7 @@ test("a report that only a newer master takes is refused in words, and none behi
   say(report(3, 0));
   await once(worker, "close");
   expect(received).toMatchObject([{ kind: "report", n: 1 }]);
-  const message = "This master cannot take what the worker says: unknown end reason 60.";
+  const message = "This master cannot accept the worker's message: unknown end reason 60.";
   expect(told).toEqual([{ kind: "refuse", code: "protocol_version", message }]);
 });
 

@@ -71,11 +71,11 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
 
 function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: Log): void {
   const why = error instanceof Error ? error.message : String(error);
-  log.warn("a worker sent what is no frame", { remote: wire.remote, why });
+  log.warn("a worker sent an invalid frame", { remote: wire.remote, why });
   log.debug("where it failed", { error });
   // Refuse explicitly, or the worker would reconnect and send the same message again.
   if (error instanceof MessageError) {
-    const message = `This master cannot take what the worker says: ${why}.`;
+    const message = `This master cannot accept the worker's message: ${why}.`;
     wire.send([{ kind: "refuse", code: error.code, message }]);
   }
   wire.close(`a frame could not be read: ${why}`);

@@ -92,7 +92,7 @@ export class WorkerMessages {
     checkInfo(info);
     const { id, incarnation } = lifeOf(info);
     if (id !== this.#life?.id || incarnation !== this.#life.incarnation) {
-      throw new MessageError("what registers is not what said hello");
+      throw new MessageError("the registration does not match the hello");
     }
     checkRanges(list(message, "held"), "held");
     checkRanges(list(message, "started"), "started");
@@ -132,7 +132,7 @@ function checkInfo(info: Fields): void {
   checkWhole(info, "pid");
   for (const [name, amount] of Object.entries(asFields(info["amounts"], "amounts"))) {
     if (!namePattern.test(name) || !isWhole(amount)) {
-      throw wrong(`amounts.${name}`, amount, "thousandths, whole, under a name");
+      throw wrong(`amounts.${name}`, amount, "a whole number of thousandths with a valid name");
     }
   }
   const labels = Object.entries(asFields(info["labels"], "labels"));
