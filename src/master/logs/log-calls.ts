@@ -97,39 +97,29 @@ export interface PruneAsk {
   readonly bytesMax: number;
 }
 
+export interface LogUsage {
+  readonly segments: number;
+  readonly bytes: number;
+}
+
 export interface LogCalls {
-  open: { ask: { readonly dir: string; readonly segmentBytes: number }; answer: OpenedLogs };
-  add: {
-    ask: { readonly body: Uint8Array; readonly wall: number };
-    answer: { readonly pieces: number };
-  };
-  read: { ask: LogRead; answer: LogBytes | null };
-  extent: { ask: LogAddress; answer: LogExtent };
-  lines: { ask: LinesQuery; answer: LinesPage };
-  given: { ask: GivenQuery; answer: readonly string[] };
-  prune: { ask: PruneAsk; answer: { readonly segments: number; readonly bytes: number } };
-  usage: { ask: null; answer: { readonly segments: number; readonly bytes: number } };
-  close: { ask: null; answer: null };
+  /** Returns the files that could not be opened, each with the reason. */
+  open(dir: string, segmentBytes: number): readonly string[];
+  add(body: Uint8Array, wall: number): { readonly pieces: number };
+  read(ask: LogRead): LogBytes | null;
+  extent(address: LogAddress): LogExtent;
+  lines(query: LinesQuery): LinesPage;
+  given(query: GivenQuery): readonly string[];
+  /** Returns how much was removed. */
+  prune(ask: PruneAsk): LogUsage;
+  usage(): LogUsage;
+  close(): void;
 }
 
-export interface OpenedLogs {
-  /** The files that could not be opened, each with the reason. */
-  readonly damaged: readonly string[];
+export interface LogFailure {
+  readonly code: "invalid" | "full" | "failed";
+  readonly why: string;
 }
-
-export type LogCall = keyof LogCalls;
-
-export type ToLogThread = {
-  readonly [K in LogCall]: {
-    readonly id: number;
-    readonly call: K;
-    readonly ask: LogCalls[K]["ask"];
-  };
-}[LogCall];
-
-export type FromLogThread =
-  | { readonly id: number; readonly answer: unknown }
-  | { readonly id: number; readonly code: "invalid" | "full" | "failed"; readonly why: string };
 
 export function comparePlaces(a: LinePlace, b: LinePlace): number {
   for (const [i, own] of a.entries()) {

@@ -4,20 +4,21 @@ import { statfs } from "node:fs/promises";
 import type { Worker } from "node:worker_threads";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
+import { ThreadCaller } from "../../lib/thread-calls.ts";
 import { startThread } from "../../lib/thread.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
-  FromLogThread,
   GivenQuery,
   LinesPage,
   LinesQuery,
   LogAddress,
   LogBytes,
-  LogCall,
   LogCalls,
   LogExtent,
+  LogFailure,
   LogRead,
+  LogUsage,
 } from "./log-calls.ts";
 
 export interface LogStore extends AsyncDisposable {
@@ -32,8 +33,8 @@ export interface LogStore extends AsyncDisposable {
   /** Returns which of the given lines had already arrived at a follower's last read. */
   given(query: GivenQuery): Promise<readonly string[]>;
   /** Removes segments that exceed the age or size limit. */
-  prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
-  usage(): Promise<{ readonly segments: number; readonly bytes: number }>;
+  prune(): Promise<LogUsage>;
+  usage(): Promise<LogUsage>;
 }
 
 export interface LogStoreOptions {
@@ -56,45 +57,30 @@ export async function openLogStore(options: LogStoreOptions): Promise<LogStore> 
   }
 }
 
-interface Waiting {
-  readonly resolve: (answer: unknown) => void;
-  readonly reject: (error: Error) => void;
-}
-
 /** Logs are refused below this much free disk space, which is reserved for outcomes and the journal. */
 const diskReserve = 256 * 1024 * 1024;
 const lookMs = 2_000;
 const comeBackSeconds = 10;
 
 class ThreadLogStore implements LogStore {
-  readonly #thread: Worker;
+  readonly #thread: ThreadCaller<LogCalls, LogFailure>;
   readonly #o: LogStoreOptions;
-  readonly #waiting = new Map<number, Waiting>();
-  readonly #gone: Promise<void>;
-  #ended: Error | undefined;
-  #lastCall = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #hasRoom = true;
   #sinceLook = 0;
   waitingBytes = 0;
 
   constructor(thread: Worker, options: LogStoreOptions) {
-    this.#thread = thread;
-    this.#o = options;
-    thread.unref();
-    thread.on("message", (message: FromLogThread) => this.#hear(message));
-    thread.on("error", (error) => this.#end(error));
-    this.#gone = new Promise((resolve) => {
-      thread.once("exit", () => {
-        this.#end(new Error("the thread of the logs has ended"));
-        resolve();
-      });
+    this.#thread = new ThreadCaller(thread, {
+      decodeError,
+      onDeath: (cause) => new Error(`the log thread has stopped: ${cause.message}`, { cause }),
     });
+    this.#o = options;
   }
 
   async open(): Promise<void> {
     const { dir, segmentBytes = limits.logSegmentBytes } = this.#o;
-    const { damaged } = await this.#call("open", { dir, segmentBytes });
+    const damaged = await this.#thread.call("open", dir, segmentBytes);
     for (const why of damaged) this.#o.log.error("a segment of logs is damaged", { why });
   }
 
@@ -102,7 +88,7 @@ class ThreadLogStore implements LogStore {
     if (!(await this.#room())) throw noRoom();
     this.waitingBytes += body.length;
     try {
-      const added = await this.#call("add", { body, wall: this.#wall() });
+      const added = await this.#thread.call("add", body, this.#wall());
       this.#sinceLook += body.length;
       if (this.#sinceLook > (this.#o.segmentBytes ?? limits.logSegmentBytes)) await this.prune();
       return added;
@@ -112,37 +98,36 @@ class ThreadLogStore implements LogStore {
   }
 
   read(ask: LogRead): Promise<LogBytes | null> {
-    return this.#call("read", ask);
+    return this.#thread.call("read", ask);
   }
 
   extent(address: LogAddress): Promise<LogExtent> {
-    return this.#call("extent", address);
+    return this.#thread.call("extent", address);
   }
 
   lines(query: LinesQuery): Promise<LinesPage> {
-    return this.#call("lines", query);
+    return this.#thread.call("lines", query);
   }
 
   given(query: GivenQuery): Promise<readonly string[]> {
-    return this.#call("given", query);
+    return this.#thread.call("given", query);
   }
 
-  async prune(): Promise<{ readonly segments: number; readonly bytes: number }> {
+  async prune(): Promise<LogUsage> {
     this.#sinceLook = 0;
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
-    const pruned = await this.#call("prune", { before: this.#wall() - ms, bytesMax: bytes });
+    const pruned = await this.#thread.call("prune", { before: this.#wall() - ms, bytesMax: bytes });
     if (pruned.segments > 0) this.#o.log.info("old logs were removed", pruned);
     return pruned;
   }
 
-  usage(): Promise<{ readonly segments: number; readonly bytes: number }> {
-    return this.#call("usage", null);
+  usage(): Promise<LogUsage> {
+    return this.#thread.call("usage");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (!this.#ended) await this.#call("close", null).catch(() => {});
-    await this.#thread.terminate();
-    await this.#gone;
+    await this.#thread.call("close").catch(() => {});
+    await this.#thread[Symbol.asyncDispose]();
   }
 
   #wall(): number {
@@ -158,36 +143,11 @@ class ThreadLogStore implements LogStore {
     if (had && !this.#hasRoom) this.#o.log.warn("the disk is nearly full: no more logs are kept");
     return this.#hasRoom;
   }
+}
 
-  #call<K extends LogCall>(call: K, ask: LogCalls[K]["ask"]): Promise<LogCalls[K]["answer"]> {
-    if (this.#ended) return Promise.reject(this.#ended);
-    const id = ++this.#lastCall;
-    return new Promise((resolve, reject) => {
-      // The thread's handler of this kind is typed by the same table.
-      this.#waiting.set(id, {
-        resolve: (given) => resolve(given as LogCalls[K]["answer"]),
-        reject,
-      });
-      this.#thread.postMessage({ id, call, ask });
-    });
-  }
-
-  #hear(message: FromLogThread): void {
-    const waiting = this.#waiting.get(message.id);
-    this.#waiting.delete(message.id);
-    if (!waiting) return;
-    if ("answer" in message) waiting.resolve(message.answer);
-    else if (message.code === "invalid") waiting.reject(new SkeinError("invalid", message.why));
-    else if (message.code === "full") waiting.reject(noRoom());
-    else waiting.reject(new Error(`the logs of this master: ${message.why}`));
-  }
-
-  #end(error: Error): void {
-    if (this.#ended) return;
-    this.#ended = error;
-    for (const { reject } of this.#waiting.values()) reject(error);
-    this.#waiting.clear();
-  }
+function decodeError({ code, why }: LogFailure): Error {
+  if (code === "invalid") return new SkeinError("invalid", why);
+  return code === "full" ? noRoom() : new Error(`the logs of this master: ${why}`);
 }
 
 function noRoom(): SkeinError {

@@ -14,10 +14,10 @@
 // - The history can also request a snapshot, because a quiet cluster's few batches still expire.
 
 import { join } from "node:path";
-import type { Worker as Thread } from "node:worker_threads";
 import type { State } from "../../core/state.ts";
 import type { Journal, StoredBatch } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
+import { ThreadCaller } from "../../lib/thread-calls.ts";
 import { startThread } from "../../lib/thread.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -29,7 +29,7 @@ import type { Durable } from "../loop/loop-ports.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { StandbyProgress } from "../peers/peer-ports.ts";
 import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
-import type { SnapshotAnswer, SnapshotAsk } from "./snapshot-wire.ts";
+import type { SnapshotCalls } from "./snapshot-thread.ts";
 import { latestUsable } from "./snapshots.ts";
 import type { SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
@@ -165,8 +165,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     const { journal, archive, log } = this.#options;
     const loop = this.#loop;
     if (!loop) return;
-    const url = new URL("./snapshot-thread.ts", import.meta.url);
-    const maker = new SnapshotThread(startThread(url, { name: "snapshot" }));
+    const thread = startSnapshotThread("snapshot");
     let madeIndex = 0;
     try {
       // Start from a verified snapshot, never from a damaged file.
@@ -174,20 +173,20 @@ export class SnapshotKeeper implements AsyncDisposable {
         log.warn("no snapshot was copied", { error });
         return undefined;
       });
-      let index = await maker.begin(this.#dir, journal.journalId, from?.file ?? null);
-      if (index < (await journal.trimmed())) index = await this.#giveMemory(maker, loop);
+      let index = await thread.call("begin", journal.journalId, from?.file);
+      if (index < (await journal.trimmed())) index = await this.#giveMemory(thread, loop);
       while (index < upTo && !this.#closed) {
         const batches = (await journal.readAfter(index)).filter((batch) => batch.index <= upTo);
-        index = await maker.fold(batches);
+        index = await thread.call("fold", batches);
       }
       if (this.#closed) return;
-      const made = await maker.finish();
+      const made = await thread.call("finish", this.#dir);
       await archive.flush();
       madeIndex = this.newest = made.index;
       log.info("snapshot taken", { index: made.index, digest: made.digest });
       if (loop.leads) await ask({ loop }, { kind: "noteSnapshot", ...made });
     } finally {
-      await maker.end();
+      await thread[Symbol.asyncDispose]();
     }
     // Standbys do this too, because they may become the leader before their next snapshot.
     const older = await this.#usable(madeIndex - 1);
@@ -199,27 +198,20 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Returns the digest recorded in this batch, and the digest of the prior state rebuilt from disk (L10). */
   async refold(index: number): Promise<Refolded> {
     const { journal } = this.#options;
-    const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), {
-      name: "refold",
-    });
-    const maker = new SnapshotThread(thread);
-    try {
-      const from = await this.#usable(index - 1);
-      let at = await maker.begin(this.#dir, journal.journalId, from?.file ?? null);
-      while (at < index - 1) {
-        const batches = (await journal.readAfter(at)).filter((batch) => batch.index < index);
-        if (batches.length === 0) throw new Error(`the journal has no batch ${at + 1}`);
-        at = await maker.fold(batches);
-      }
-      const own = await maker.digest();
-      return { own, recorded: digestIn(await journal.read(index)) };
-    } finally {
-      await maker.end();
+    await using thread = startSnapshotThread("refold");
+    const from = await this.#usable(index - 1);
+    let at = await thread.call("begin", journal.journalId, from?.file);
+    while (at < index - 1) {
+      const batches = (await journal.readAfter(at)).filter((batch) => batch.index < index);
+      if (batches.length === 0) throw new Error(`the journal has no batch ${at + 1}`);
+      at = await thread.call("fold", batches);
     }
+    const own = await thread.call("digest");
+    return { own, recorded: digestIn(await journal.read(index)) };
   }
 
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
-  async #giveMemory(maker: SnapshotThread, loop: Loop): Promise<number> {
+  async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
     if (loop.doubts > 0) throw new Error("this master's state is in doubt, and it has no other");
     this.#options.log.warn("no snapshot reaches the journal: one is made of this master's memory");
     const { signal } = this.#ending;
@@ -228,7 +220,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       loop.read(encodeSnapshot, resolve);
     });
-    return maker.give(bytes);
+    return thread.call("replace", bytes);
   }
 
   /** Returns the snapshot to build on. Copies another master's if the journal starts after the local one. */
@@ -289,57 +281,9 @@ function digestIn(batch: StoredBatch | undefined): string {
   throw new Error(`there is no digest in batch ${batch.index}`);
 }
 
-/** One question at a time to the thread. */
-class SnapshotThread {
-  readonly #thread: Thread;
+type SnapshotThread = ThreadCaller<SnapshotCalls, string>;
 
-  constructor(thread: Thread) {
-    this.#thread = thread;
-    thread.unref();
-  }
-
-  async begin(dir: string, journalId: string, from: string | null): Promise<number> {
-    const answer = await this.#ask({ kind: "begin", dir, journalId, from });
-    return answer.kind === "folded" ? answer.index : 0;
-  }
-
-  async give(bytes: Uint8Array): Promise<number> {
-    const answer = await this.#ask({ kind: "give", bytes });
-    return answer.kind === "folded" ? answer.index : 0;
-  }
-
-  async fold(batches: readonly StoredBatch[]): Promise<number> {
-    const answer = await this.#ask({ kind: "fold", batches });
-    if (answer.kind !== "folded") throw new Error(`unexpected answer ${answer.kind}`);
-    return answer.index;
-  }
-
-  async digest(): Promise<string> {
-    const answer = await this.#ask({ kind: "digest" });
-    if (answer.kind !== "digest") throw new Error(`unexpected answer ${answer.kind}`);
-    return answer.digest;
-  }
-
-  async finish(): Promise<{ index: number; digest: string; file: string }> {
-    const answer = await this.#ask({ kind: "finish" });
-    if (answer.kind !== "done") throw new Error(`unexpected answer ${answer.kind}`);
-    return { index: answer.index, digest: answer.digest, file: answer.file };
-  }
-
-  async end(): Promise<void> {
-    await this.#thread.terminate();
-  }
-
-  #ask(ask: SnapshotAsk): Promise<SnapshotAnswer> {
-    return new Promise((resolve, reject) => {
-      const failed = (error: Error) => reject(error);
-      this.#thread.once("error", failed);
-      this.#thread.once("message", (answer: SnapshotAnswer) => {
-        this.#thread.off("error", failed);
-        if (answer.kind === "failed") reject(new Error(answer.why));
-        else resolve(answer);
-      });
-      this.#thread.postMessage(ask);
-    });
-  }
+function startSnapshotThread(name: string): SnapshotThread {
+  const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), { name });
+  return new ThreadCaller(thread, { decodeError: (why: string) => new Error(why) });
 }

@@ -1,52 +1,55 @@
-// The thread that makes snapshots (A4): folds the last snapshot and the batches after it, writes the file,
-// loads it again and compares. The leader's loop only hands over bytes.
+// The thread that takes snapshots, so that the leader's loop does not have to (A4). It folds the batches
+// after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
 
-import { parentPort } from "node:worker_threads";
 import { createDigestMemory, digest } from "../../core/digest.ts";
 import { createState } from "../../core/state.ts";
 import type { State } from "../../core/state.ts";
+import type { StoredBatch } from "../../journal/journal.ts";
+import { serveCalls } from "../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../replica/replay.ts";
 import { decodeSnapshot, decodeWhole, encodeSnapshot } from "./snapshot-state.ts";
-import type { SnapshotAnswer, SnapshotAsk } from "./snapshot-wire.ts";
 import { readSnapshot, writeSnapshot } from "./snapshots.ts";
 
-let dir = "";
+export interface SnapshotCalls {
+  /** Starts from a snapshot file, or from the empty state. Returns the state's index. */
+  begin(journalId: string, file: string | undefined): Promise<number>;
+  /** Replaces the state with an encoded one. Returns its index. */
+  replace(bytes: Uint8Array): number;
+  /** Applies contiguous batches. Returns the new index. */
+  fold(batches: readonly StoredBatch[]): number;
+  digest(): string;
+  /** Writes the snapshot into `dir` and verifies it. */
+  finish(dir: string): Promise<{ index: number; digest: string; file: string }>;
+}
+
 let state: State = createState("");
 
 const witness = new DigestWitness();
 
-parentPort?.on("message", (ask: SnapshotAsk) => {
-  handle(ask).then(
-    (answer) => answer && parentPort?.postMessage(answer),
-    (error: unknown) => {
-      const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      parentPort?.postMessage({ kind: "failed", why } satisfies SnapshotAnswer);
-    },
-  );
-});
-
-async function handle(ask: SnapshotAsk): Promise<SnapshotAnswer | undefined> {
-  if (ask.kind === "begin") {
-    dir = ask.dir;
-    state =
-      ask.from === null ? createState(ask.journalId) : decodeSnapshot(await readSnapshot(ask.from));
-    return { kind: "folded", index: state.index };
-  }
-  if (ask.kind === "give") {
-    state = decodeWhole(ask.bytes);
-    return { kind: "folded", index: state.index };
-  }
-  if (ask.kind === "fold") {
-    for (const batch of ask.batches) {
+const handlers: SnapshotCalls = {
+  async begin(journalId, file) {
+    state = file === undefined ? createState(journalId) : decodeSnapshot(await readSnapshot(file));
+    return state.index;
+  },
+  replace(bytes) {
+    state = decodeWhole(bytes);
+    return state.index;
+  },
+  fold(batches) {
+    for (const batch of batches) {
       if (batch.index > state.index) foldBatch(state, batch, witness.check);
     }
-    return { kind: "folded", index: state.index };
-  }
-  if (ask.kind === "digest") return { kind: "digest", digest: digestOfAll() };
-  return finish();
-}
+    return state.index;
+  },
+  digest: digestOfAll,
+  finish,
+};
 
-async function finish(): Promise<SnapshotAnswer> {
+serveCalls<SnapshotCalls, string>(handlers, {
+  encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
+});
+
+async function finish(dir: string) {
   const { journalId, index, term, time, wall } = state;
   if (witness.last) {
     const { index: at, own: found, recorded } = witness.last;
@@ -64,7 +67,7 @@ async function finish(): Promise<SnapshotAnswer> {
     bytes,
   });
   decodeSnapshot(await readSnapshot(written.file));
-  return { kind: "done", index, digest: own, file: written.file };
+  return { index, digest: own, file: written.file };
 }
 
 /** A digest from scratch: everything counts as touched. */
