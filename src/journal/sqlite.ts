@@ -22,7 +22,7 @@ import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
 import type { SqliteSettings } from "./sqlite/calls.ts";
-import { indexOf, longMs, SqliteConnections } from "./sqlite/threads.ts";
+import { indexOf, SqliteThreads } from "./sqlite/threads.ts";
 import { checkPlace } from "./sqlite/preflight.ts";
 import { WalKeeper } from "./sqlite/wal.ts";
 
@@ -41,8 +41,6 @@ export interface SqliteJournalOptions {
   };
 }
 
-/** A slower append returns `unknown`, and the caller then reads the index (J3). */
-const appendMs = 10_000;
 const batchBytesMax = 4 * 1024 * 1024;
 const inlineBytesMax = 16 * 1024;
 /** WAL_WRITE_LOCK in SQLite's file format (walformat.html, "WAL Locks"). It is held during an append. */
@@ -53,11 +51,11 @@ export async function openSqliteJournal(options: SqliteJournalOptions): Promise<
   const fileSystem = checkPlace(path, options.testing?.fileSystemType);
   const { clock = systemClock, journalId, bytesMax, testing } = options;
   const ask = { path, journalId, bytesMax, unsafeSynchronous: testing?.synchronous };
-  const connections = await SqliteConnections.open(ask, clock);
+  const threads = await SqliteThreads.open(ask, clock);
   return new SqliteJournal({
     path,
     clock,
-    connections,
+    threads,
     shared: await indexOf(path),
     bytesMax,
     inMemory: fileSystem.kind === "memory" ? fileSystem.name : undefined,
@@ -67,7 +65,7 @@ export async function openSqliteJournal(options: SqliteJournalOptions): Promise<
 interface Parts {
   readonly path: string;
   readonly clock: Clock;
-  readonly connections: SqliteConnections;
+  readonly threads: SqliteThreads;
   readonly bytesMax: number | undefined;
   readonly shared: string;
   readonly inMemory: string | undefined;
@@ -81,18 +79,18 @@ export class SqliteJournal implements Journal {
   /** The settings read back from the writer's connection. */
   readonly settings: SqliteSettings;
   readonly #parts: Parts;
-  readonly #connections: SqliteConnections;
+  readonly #threads: SqliteThreads;
   readonly #wal: WalKeeper;
   #seen = 0;
   #closed: Promise<void> | undefined;
 
   constructor(parts: Parts) {
-    const { connections, clock, shared } = parts;
+    const { threads, clock, shared } = parts;
     this.#parts = parts;
-    this.#connections = connections;
-    this.journalId = connections.opened.journalId;
-    this.settings = connections.opened.settings;
-    this.#wal = new WalKeeper({ call: (kind, ask) => connections.call(kind, ask), clock, shared });
+    this.#threads = threads;
+    this.journalId = threads.opened.journalId;
+    this.settings = threads.opened.settings;
+    this.#wal = new WalKeeper({ threads, clock, shared });
   }
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
@@ -101,11 +99,7 @@ export class SqliteJournal implements Journal {
     if (journalId !== this.journalId) throw foreignJournal(this.journalId, journalId);
     if (bytes.length > batchBytesMax) return tooLarge(bytes.length);
     try {
-      const result = await this.#connections.call(
-        "append",
-        { bytes: ownMemory(bytes), hash },
-        appendMs,
-      );
+      const result = await this.#threads.call("append", ownMemory(bytes), hash);
       if (result.kind === "appended") this.#appended(batch);
       return result;
     } catch (error) {
@@ -115,41 +109,41 @@ export class SqliteJournal implements Journal {
   }
 
   async read(index: number): Promise<StoredBatch | undefined> {
-    const raw = await this.#connections.call("read", { index });
+    const raw = await this.#threads.call("read", index);
     return raw ? decodeChecked(raw.bytes, raw.hash) : undefined;
   }
 
   async readAfter(index: number, limitBytes: number = readBytesDefault): Promise<StoredBatch[]> {
-    const raws = await this.#connections.call("readAfter", { index, limitBytes });
+    const raws = await this.#threads.call("readAfter", index, limitBytes);
     return raws.map(({ bytes, hash }) => decodeChecked(bytes, hash));
   }
 
   async head(): Promise<Head> {
-    const head = await this.#connections.call("head", null);
+    const head = await this.#threads.call("head");
     if (head.index < this.#seen) throw headWentBack(head.index, this.#seen);
     this.#seen = head.index;
     return head;
   }
 
   trimmed(): Promise<number> {
-    return this.#connections.call("trimmed", null);
+    return this.#threads.call("trimmed");
   }
 
   async trim(below: number): Promise<void> {
-    await this.#connections.call("trim", { below }, longMs);
+    await this.#threads.call("trim", below);
   }
 
   async usage(): Promise<JournalUsage> {
     const { path, bytesMax } = this.#parts;
-    await this.#connections.look();
-    const { bytes } = await this.#connections.call("usage", null);
+    await this.#threads.look();
+    const { bytes } = await this.#threads.call("usage");
     this.#wal.look();
     const { bavail, bsize } = await statfs(dirname(path));
     return { bytes, bytesMax: bytesMax ?? Number.MAX_SAFE_INTEGER, diskFree: bavail * bsize };
   }
 
   async verify(from?: number): Promise<void> {
-    await this.#connections.call("verify", { from }, longMs);
+    await this.#threads.call("verify", from);
   }
 
   get inMemory(): string | undefined {
@@ -163,7 +157,7 @@ export class SqliteJournal implements Journal {
   }
 
   get warnings(): readonly EngineWarning[] {
-    return [...this.#connections.warnings, ...this.#wal.warnings];
+    return [...this.#threads.warnings, ...this.#wal.warnings];
   }
 
   lockedBy(): readonly number[] | undefined {
@@ -178,13 +172,13 @@ export class SqliteJournal implements Journal {
   #appended({ index, bytes }: EncodedBatch): void {
     this.#seen = Math.max(this.#seen, index);
     // A commit writes whole pages: those of the batch, plus one leaf page.
-    const { pageBytes } = this.#connections.opened;
+    const { pageBytes } = this.#threads.opened;
     this.#wal.appended((Math.ceil(bytes.length / pageBytes) + 1) * pageBytes);
   }
 
   async #close(): Promise<void> {
     await this.#wal.idle();
-    await this.#connections.close(
+    await this.#threads.close(
       new JournalHalt("engine_failed", {
         what: `the journal at ${this.#parts.path} is closed`,
         why: "its owner closed it",

@@ -12,31 +12,48 @@ import { realpath } from "node:fs/promises";
 import { delay } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { programOf } from "../../lib/proc.ts";
+import { ThreadCaller, type ArgsOf, type ResultOf } from "../../lib/thread-calls.ts";
 import { startThread } from "../../lib/thread.ts";
 import { JournalHalt } from "../halt.ts";
 import type { EngineWarning } from "../journal.ts";
-import { ThreadCaller, type CallKind, type Calls, type OpenAsk, type Opened } from "./calls.ts";
+import {
+  decodeJournalError,
+  type JournalCalls,
+  type JournalFailure,
+  type OpenAsk,
+  type Opened,
+} from "./calls.ts";
 import { filesAt, othersAt, removeImpostors, type JournalFiles } from "./files.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 /** How long most calls may take. */
-export const callMs = 60_000;
+const callMs = 60_000;
 /** Effectively no limit, for trimming, verifying or copying a large journal. */
-export const longMs = 2 ** 31 - 1;
+const longMs = 2 ** 31 - 1;
+const limitsMs: Partial<Record<Method, number>> = {
+  // A slower append returns `unknown`, and the caller then reads the index (J3).
+  append: 10_000,
+  trim: longMs,
+  verify: longMs,
+  save: longMs,
+};
 /** A master that has appended within this time is the leader or is about to be. */
 const appendsMs = 5_000;
 const againMs = 200;
 /** How long the warning about deleted files remains after the recovery. */
 const toldMs = 600_000;
 
+type Method = keyof JournalCalls;
+type Thread = ThreadCaller<JournalCalls, JournalFailure>;
+
 interface Threads {
-  readonly writer: ThreadCaller;
-  readonly reader: ThreadCaller;
+  readonly writer: Thread;
+  readonly reader: Thread;
   readonly opened: Opened;
   readonly files: JournalFiles;
 }
 
-export class SqliteConnections {
+export class SqliteThreads {
   readonly #ask: OpenAsk;
   readonly #clock: Clock;
   #threads: Threads;
@@ -50,9 +67,9 @@ export class SqliteConnections {
   /** The names of deleted files, and when they were restored. Undefined if none were deleted. */
   #deleted: { readonly names: string; readonly backAt: number | undefined } | undefined;
 
-  static async open(ask: OpenAsk, clock: Clock): Promise<SqliteConnections> {
+  static async open(ask: OpenAsk, clock: Clock): Promise<SqliteThreads> {
     const threads = await openThreads(ask, clock);
-    return new SqliteConnections({ ...ask, journalId: threads.opened.journalId }, clock, threads);
+    return new SqliteThreads({ ...ask, journalId: threads.opened.journalId }, clock, threads);
   }
 
   private constructor(ask: OpenAsk, clock: Clock, threads: Threads) {
@@ -65,17 +82,16 @@ export class SqliteConnections {
     return this.#threads.opened;
   }
 
-  async call<K extends CallKind>(
-    kind: K,
-    ask: Calls[K]["ask"],
-    limitMs: number = callMs,
-  ): Promise<Calls[K]["answer"]> {
+  async call<K extends Method>(
+    method: K,
+    ...args: ArgsOf<JournalCalls[K]>
+  ): Promise<ResultOf<JournalCalls[K]>> {
     const trouble = this.#stopped ?? this.#away;
     if (trouble) throw trouble;
     this.#underWay++;
     try {
-      const answer = await this.#send(kind, ask, limitMs);
-      if (kind === "append") await this.#appended();
+      const answer = await this.#send(method, ...args);
+      if (method === "append") await this.#appended();
       return answer;
     } finally {
       this.#underWay--;
@@ -118,14 +134,14 @@ export class SqliteConnections {
     await closeThreads(this.#threads);
   }
 
-  async #send<K extends CallKind>(
-    kind: K,
-    ask: Calls[K]["ask"],
-    limitMs: number,
-  ): Promise<Calls[K]["answer"]> {
+  async #send<K extends Method>(
+    method: K,
+    ...args: ArgsOf<JournalCalls[K]>
+  ): Promise<ResultOf<JournalCalls[K]>> {
     const { writer, reader } = this.#threads;
     try {
-      return await (writerKinds.has(kind) ? writer : reader).call(kind, ask, limitMs);
+      const thread = writerMethods.has(method) ? writer : reader;
+      return await thread.callWithin(limitsMs[method] ?? callMs, method, ...args);
     } catch (error) {
       const fatal = error instanceof JournalHalt && stopping.has(error.kind);
       if (fatal) this.#stopped ??= error;
@@ -136,8 +152,7 @@ export class SqliteConnections {
   /** While the WAL is deleted, an append is only durable after a checkpoint. */
   async #appended(): Promise<void> {
     this.#appendedAt = this.#clock.now();
-    if (this.#deleted && this.#deleted.backAt === undefined)
-      await this.#send("copyLog", null, callMs);
+    if (this.#deleted && this.#deleted.backAt === undefined) await this.#send("copyLog");
   }
 
   /** Reopens the connections. If that is not possible yet, the next `look` retries. */
@@ -145,11 +160,11 @@ export class SqliteConnections {
     const names = this.#deleted?.names ?? "";
     const isAlone = othersAt(this.#ask.path)?.length === 0;
     const appends = this.#clock.now() - this.#appendedAt < appendsMs;
-    if (appends && !isAlone) return void (await this.#send("copyLog", null, callMs));
+    if (appends && !isAlone) return void (await this.#send("copyLog"));
     this.#away = new EngineUnavailable(`${names} was deleted: the journal is opened again`);
     try {
       if (this.#underWay > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
-      const { restBytes } = await this.#send("copyLog", null, callMs);
+      const { restBytes } = await this.#send("copyLog");
       // A reader blocked part of the checkpoint. Closing now would lose that part.
       if (restBytes > 0) return;
       await removeImpostors(this.#ask.path, this.#threads.files);
@@ -181,7 +196,7 @@ export class SqliteConnections {
     const { path } = this.#ask;
     this.#away = new EngineUnavailable(`${path} is gone: what it held is being saved`);
     const saved = `${path}.saved`;
-    const isSaved = await this.#send("save", { to: saved }, longMs).then(
+    const isSaved = await this.#send("save", saved).then(
       () => true,
       () => false,
     );
@@ -207,21 +222,15 @@ function stillDeleted(what: string, path: string): EngineWarning {
   };
 }
 
-const writerKinds: ReadonlySet<CallKind> = new Set<CallKind>([
-  "append",
-  "head",
-  "trim",
-  "startOver",
-]);
+const writerMethods: ReadonlySet<Method> = new Set<Method>(["append", "head", "trim", "startOver"]);
 const stopping: ReadonlySet<string> = new Set(["fsync_failed", "engine_failed"]);
 
 async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
-  const url = new URL("./journal-thread.ts", import.meta.url);
-  const writer = new ThreadCaller(startThread(url, { name: "journal" }), clock);
-  const reader = new ThreadCaller(startThread(url, { name: "journal-reads" }), clock);
+  const writer = startJournalThread("journal", clock);
+  const reader = startJournalThread("journal-reads", clock);
   try {
-    const opened = await writer.call("open", ask, callMs);
-    await reader.call("open", { ...ask, journalId: opened.journalId }, callMs);
+    const opened = await writer.callWithin(callMs, "open", ask);
+    await reader.callWithin(callMs, "open", { ...ask, journalId: opened.journalId });
     return { writer, reader, opened, files: await filesAt(ask.path) };
   } catch (error) {
     await closeThreads({ writer, reader });
@@ -229,9 +238,30 @@ async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
   }
 }
 
+function startJournalThread(name: string, clock: Clock): Thread {
+  const thread = startThread(new URL("./journal-thread.ts", import.meta.url), { name });
+  return new ThreadCaller(thread, {
+    clock,
+    decodeError: decodeJournalError,
+    timeoutError: (method, limitMs) =>
+      new EngineUnavailable(`the journal did not answer "${method}" within ${limitMs} ms`),
+    onDeath: (cause) =>
+      new JournalHalt("engine_failed", {
+        what: "the thread of the SQLite journal is gone",
+        why: cause.message,
+        todo: "Open the journal again; what was acknowledged is in it",
+        cause,
+      }),
+  });
+}
+
 async function closeThreads({ writer, reader }: Pick<Threads, "writer" | "reader">): Promise<void> {
-  await reader.close(callMs);
-  await writer.close(callMs);
+  for (const thread of [reader, writer]) {
+    await thread.callWithin(callMs, "close").catch(() => {
+      // The thread is dead or stuck. Terminating it is safe, because acknowledged batches are on disk.
+    });
+    await thread[Symbol.asyncDispose]();
+  }
 }
 
 /** The path of the WAL index, which holds SQLite's locks. SQLite resolves symlinks first. */

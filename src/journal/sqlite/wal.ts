@@ -12,12 +12,10 @@ import type { Clock } from "../../lib/clock.ts";
 import { lockReaders } from "../../lib/files/lock-holders.ts";
 import { programOf } from "../../lib/proc.ts";
 import type { EngineWarning } from "../journal.ts";
-import type { CallKind, Calls } from "./calls.ts";
-
-type Call = <K extends CallKind>(kind: K, ask: Calls[K]["ask"]) => Promise<Calls[K]["answer"]>;
+import type { SqliteThreads } from "./threads.ts";
 
 export interface WalKeeperOptions {
-  readonly call: Call;
+  readonly threads: Pick<SqliteThreads, "call">;
   readonly clock: Clock;
   /** The path of the WAL index, which holds SQLite's locks. */
   readonly shared: string;
@@ -93,11 +91,11 @@ export class WalKeeper {
   }
 
   async #startOver(): Promise<void> {
-    const { call, shared } = this.#o;
+    const { threads, shared } = this.#o;
     for (let tries = 1; ; tries++) {
-      const { walBytes, restBytes } = await call("copyLog", null);
+      const { walBytes, restBytes } = await threads.call("copyLog");
       const { isOver } =
-        restBytes > restBytesMax ? { isOver: false } : await call("startOver", null);
+        restBytes > restBytesMax ? { isOver: false } : await threads.call("startOver");
       this.#heldBytes = isOver ? 0 : walBytes;
       if (isOver) return;
       if (tries === quickTries) break;
