@@ -12,7 +12,7 @@ import { rename, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../lib/log.ts";
 import { isNoSpace } from "../lib/files/no-space.ts";
-import { renameDurably, syncFolder } from "../lib/files/whole-file.ts";
+import { syncFolder } from "../lib/files/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
@@ -63,11 +63,6 @@ export function payloadFile(places: Places, hash: PayloadHash, size: number): st
   return join(places.dir, hash.slice(0, 2), `${hash}.${size}`);
 }
 
-/** Durably gives a finished file its name. */
-export async function publish(draft: string, file: string): Promise<void> {
-  await renameDurably(draft, file);
-}
-
 export async function setAside(places: Places, file: string, why: string, log: Log): Promise<void> {
   const name = `${file.slice(file.lastIndexOf("/") + 1)}.${process.pid}.${Date.now()}`;
   await rename(file, join(places.damaged, name));
@@ -111,10 +106,6 @@ export function diskError(cause: unknown, what: string): SkeinError {
     cause,
     hint: "Look at the master's disk and its log.",
   });
-}
-
-export function codeOf(cause: unknown): string | undefined {
-  return cause instanceof Error && "code" in cause ? String(cause.code) : undefined;
 }
 
 function folderName(i: number): string {

@@ -14,10 +14,12 @@ import { existsSync } from "node:fs";
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { systemCode } from "../lib/files/no-space.ts";
+import { renameDurably } from "../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
-import { checkRoom, codeOf, diskError, makePlaces, payloadFile, publish } from "./payload-files.ts";
+import { checkRoom, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
 /** Bytes `start` … `end - 1`, as in `slice`. The range is clamped to the payload's size. */
@@ -179,7 +181,7 @@ class DiskStore implements PayloadStore {
     if (this.has(hash)) return;
     const file = payloadFile(this.#places, hash, size);
     try {
-      await publish(draft, file);
+      await renameDurably(draft, file);
     } catch (cause) {
       // The rename may have happened without being durable, so remove the file.
       await rm(file, { force: true }).catch(() => {});
@@ -283,7 +285,7 @@ class DiskStore implements PayloadStore {
     try {
       return await open(payloadFile(this.#places, hash, size), "r");
     } catch (cause) {
-      if (codeOf(cause) !== "ENOENT") throw diskError(cause, `Payload ${hash} cannot be read`);
+      if (systemCode(cause) !== "ENOENT") throw diskError(cause, `Payload ${hash} cannot be read`);
       // The file was just deleted, either by this store or by hand.
       await this.#alone(hash, () => this.#missed(hash, size));
       return undefined;

@@ -2,6 +2,7 @@
 
 import { asError } from "../../lib/as-error.ts";
 import { isSqliteNoSpace } from "../../lib/files/no-space.ts";
+import { sqliteCode, sqliteExtendedCode } from "../../lib/sqlite-code.ts";
 import { JournalHalt } from "../halt.ts";
 import type { AppendResult } from "../journal.ts";
 import { EngineUnavailable } from "../unavailable.ts";
@@ -37,9 +38,8 @@ const readOnlyMoved = 1032;
 /** Given the journal's `path`, this also detects a lack of space that SQLite reports as an I/O error. */
 export function troubleOf(error: unknown, path?: string): SqliteTrouble {
   if (path !== undefined && isSqliteNoSpace(error, path)) return "full";
-  const code = codeOf(error);
-  if (code === undefined) return "other";
-  return code === readOnlyMoved ? "io" : (troubles.get(code & 0xff) ?? "other");
+  if (sqliteExtendedCode(error) === readOnlyMoved) return "io";
+  return troubles.get(sqliteCode(error)) ?? "other";
 }
 
 /** Returns the result of a failed append. Throws if the master must stop. */
@@ -97,12 +97,6 @@ export function haltOf(error: unknown, path?: string): Error {
 
 export function describe(error: unknown): string {
   const { message } = asError(error);
-  const code = codeOf(error);
-  return code === undefined ? message : `${message}, code ${code}`;
-}
-
-function codeOf(error: unknown): number | undefined {
-  const code =
-    typeof error === "object" && error !== null && "errcode" in error ? error.errcode : undefined;
-  return typeof code === "number" ? code : undefined;
+  const code = sqliteExtendedCode(error);
+  return code === 0 ? message : `${message}, code ${code}`;
 }

@@ -1,10 +1,10 @@
 // Refuses SQLite versions and file locations that could lose acknowledged writes (J6). `connection.ts`
 // checks the connection's settings.
 
-import { accessSync, constants, existsSync, fsyncSync, openSync, closeSync } from "node:fs";
-import { mkdirSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { byNumber, fileSystemOf, type FileSystem } from "../../lib/files/file-systems.ts";
+import { syncFolderSync } from "../../lib/files/whole-file.ts";
 import { JournalHalt } from "../halt.ts";
 
 /** The first SQLite without the WAL-reset race that can corrupt a database with two writers. */
@@ -73,19 +73,9 @@ function makeFolder(folder: string): void {
   makeFolder(parent);
   try {
     mkdirSync(folder);
-    syncFolder(parent);
+    syncFolderSync(parent);
   } catch (cause) {
     if (existsSync(folder)) return; // Another master made it at the same moment.
     throw cannotLie(folder, "the directory cannot be created", { cause, todo: ownIt });
-  }
-}
-
-function syncFolder(folder: string): void {
-  if (process.platform === "win32") return;
-  const handle = openSync(folder, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
   }
 }

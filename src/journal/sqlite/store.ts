@@ -6,8 +6,9 @@
 // - No iterator is left open, because its read mark would keep the WAL from restarting.
 
 import type { DatabaseSyncInstance, StatementSyncInstance } from "@photostructure/sqlite";
-import { closeSync, fsyncSync, openSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { syncFileSync, syncFolderSync } from "../../lib/files/whole-file.ts";
 import { decodeBatch } from "../batch.ts";
 import type { EncodedBatch } from "../journal.ts";
 import { checkExtends, checkNext, gap, headOf, trimmedAway } from "../chain.ts";
@@ -151,9 +152,9 @@ export class SqliteStore {
     const draft = `${to}-${process.pid}`;
     rmSync(draft, { force: true });
     this.#db.prepare("VACUUM INTO ?").run(draft);
-    syncFile(draft);
+    syncFileSync(draft);
     renameSync(draft, to);
-    syncFile(dirname(to));
+    syncFolderSync(dirname(to));
   }
 
   usage(): { bytes: number } {
@@ -219,15 +220,6 @@ interface BytesRow {
   readonly idx: number;
   readonly hash: Uint8Array;
   readonly bytes: Uint8Array;
-}
-
-function syncFile(path: string): void {
-  const handle = openSync(path, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }
 
 function misplaced(index: number): JournalHalt {

@@ -10,6 +10,7 @@ import { accessSync, constants, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { delay } from "../abort.ts";
+import { sqliteCode, sqliteCodes } from "../sqlite-code.ts";
 import { writeWholeSync } from "./whole-file.ts";
 
 export interface FileLock {
@@ -35,7 +36,6 @@ export interface Patience {
 
 /** Held locks and their files. Without this reference, garbage collection would release the lock. */
 const held = new Map<DatabaseSyncInstance, string>();
-const busy = 5;
 const graceMsDefault = 1_000;
 /** Longer than a worker needs to finish its tasks and reports, or a master needs to hand over. */
 const endingMsMax = 30_000;
@@ -69,7 +69,7 @@ export function takeFileLock(file: string): FileLock | LockHeld {
     db.exec("BEGIN IMMEDIATE");
   } catch (error) {
     db.close();
-    if (codeOf(error) !== busy) throw error;
+    if (sqliteCode(error) !== sqliteCodes.busy) throw error;
     return { taken: false, ...holderIn(file) };
   }
   held.set(db, file);
@@ -115,9 +115,4 @@ function holderIn(file: string): Pick<LockHeld, "by" | "isEnding"> {
     // The holder has not written the file yet, or has already removed it.
     return { by: "another process", isEnding: false };
   }
-}
-
-function codeOf(error: unknown): number | undefined {
-  const code = error instanceof Error && "errcode" in error ? error.errcode : undefined;
-  return typeof code === "number" ? code & 0xff : undefined;
 }

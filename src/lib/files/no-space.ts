@@ -3,6 +3,7 @@
 
 import { closeSync, openSync, rmSync, statSync, writeSync } from "node:fs";
 import { constants } from "node:os";
+import { sqliteCode, sqliteCodes, sqliteExtendedCode } from "../sqlite-code.ts";
 
 const noSpace: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
 
@@ -18,8 +19,6 @@ export function systemCode(error: unknown): string {
   return isQuota ? "EDQUOT" : String(error.code);
 }
 
-/** SQLITE_FULL, which SQLite reports for ENOSPC but not for EDQUOT or EFBIG. */
-const full = 13;
 /** SQLITE_CANTOPEN, SQLITE_IOERR_WRITE and SQLITE_IOERR_SHMSIZE can mean a full or a failing disk. */
 const unclear: ReadonlySet<number> = new Set([14, 778, 4874]);
 /** More than a transaction writes at once. */
@@ -27,8 +26,9 @@ const triedBytes = 4 * 1024 * 1024;
 
 /** Checks an error from the database at `path`. If the code is ambiguous, a test write next to it decides. */
 export function isSqliteNoSpace(error: unknown, path: string): boolean {
-  const code = error instanceof Error && "errcode" in error ? Number(error.errcode) : 0;
-  return (code & 0xff) === full || (unclear.has(code) && !takesMore(path));
+  // SQLite reports SQLITE_FULL for ENOSPC, but not for EDQUOT or EFBIG.
+  if (sqliteCode(error) === sqliteCodes.full) return true;
+  return unclear.has(sqliteExtendedCode(error)) && !takesMore(path);
 }
 
 function takesMore(path: string): boolean {

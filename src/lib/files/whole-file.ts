@@ -78,8 +78,11 @@ export async function syncFolder(folder: string): Promise<void> {
 }
 
 export function syncFolderSync(folder: string): void {
-  if (process.platform === "win32") return;
-  const handle = openSync(folder, "r");
+  if (process.platform !== "win32") syncFileSync(folder);
+}
+
+export function syncFileSync(file: string): void {
+  const handle = openSync(file, "r");
   try {
     fsyncSync(handle);
   } finally {

@@ -9,6 +9,7 @@
 import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { sqliteCode, sqliteCodes } from "../../lib/sqlite-code.ts";
 import type { LogPiece } from "../../protocol/log-push.ts";
 import { pieceFlags } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
@@ -276,13 +277,9 @@ function configure(db: DatabaseSyncInstance): void {
 
 /** Whether the error means that the file is damaged rather than temporarily unavailable. */
 export function isDamage(error: unknown): boolean {
-  const code =
-    typeof error === "object" && error !== null && "errcode" in error ? Number(error.errcode) : 0;
-  return (code & 0xff) === sqliteCorrupt || (code & 0xff) === sqliteNotADatabase;
+  const code = sqliteCode(error);
+  return code === sqliteCodes.corrupt || code === sqliteCodes.notADatabase;
 }
-
-const sqliteCorrupt = 11;
-const sqliteNotADatabase = 26;
 
 /** The wall time of the last record. */
 function lastTime(bytes: Uint8Array, first: number): number {

@@ -117,7 +117,7 @@ class ThreadLogStore implements LogStore {
     this.#sinceLook = 0;
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
     const pruned = await this.#thread.call("prune", { before: this.#wall() - ms, bytesMax: bytes });
-    if (pruned.segments > 0) this.#o.log.info("old logs were removed", pruned);
+    if (pruned.segments > 0) this.#o.log.info("old logs were removed", { ...pruned });
     return pruned;
   }
 

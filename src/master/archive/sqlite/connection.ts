@@ -6,6 +6,7 @@
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { isSqliteNoSpace } from "../../../lib/files/no-space.ts";
+import { sqliteCode, sqliteCodes, sqliteExtendedCode } from "../../../lib/sqlite-code.ts";
 import { layouts } from "./layouts.ts";
 import type { Agreed } from "../agreed.ts";
 import { describeCause, StoreTrouble } from "../trouble.ts";
@@ -127,23 +128,22 @@ export function single(db: DatabaseSyncInstance, sql: string): unknown {
 /** Translates an SQLite error on the archive at `path` into a StoreTrouble. */
 export function archiveTrouble(cause: unknown, what: string, path: string): StoreTrouble {
   if (cause instanceof StoreTrouble) return cause;
-  const code =
-    typeof cause === "object" && cause !== null && "errcode" in cause ? Number(cause.errcode) : 0;
+  const code = sqliteExtendedCode(cause);
   const why = describeCause(cause);
   if (isSqliteNoSpace(cause, path)) {
     const todo = "Free space on this master's disk";
     return new StoreTrouble("full", { what, why, todo, cause });
   }
-  switch (code & 0xff) {
-    case 5:
+  switch (sqliteCode(cause)) {
+    case sqliteCodes.busy:
       return new StoreTrouble("in_use", {
         what,
         why: "another process has it open",
         todo: "Stop the other master that uses this data directory",
         cause,
       });
-    case 11:
-    case 26:
+    case sqliteCodes.corrupt:
+    case sqliteCodes.notADatabase:
       return new StoreTrouble("corrupt", {
         what,
         why: `its file is damaged (${why})`,
