@@ -13,7 +13,7 @@ export interface Log {
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
-export interface LogOptions {
+export interface CreateLogOptions {
   readonly level?: LogLevel;
   readonly format?: "json" | "text";
   readonly write?: (line: string) => void;
@@ -21,7 +21,7 @@ export interface LogOptions {
 
 const ranks: Record<LogLevel, number> = { debug: 0, info: 1, warn: 2, error: 3 };
 
-export function createLog(options: LogOptions = {}, fields: LogFields = {}): Log {
+export function createLog(options: CreateLogOptions = {}, fields: LogFields = {}): Log {
   const least = ranks[options.level ?? "info"];
   const write = options.write ?? ((line) => void process.stderr.write(line));
   const format = options.format === "text" ? textLine : jsonLine;

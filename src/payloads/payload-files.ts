@@ -77,7 +77,11 @@ export async function setAside(places: Places, file: string, why: string, log: L
 const smallBytes = 1024 * 1024;
 
 /** Throws if a large payload would use the disk space reserved for the rest of the master. */
-export async function checkRoom(folder: string, hash: PayloadHash, bytes: number): Promise<void> {
+export async function checkPayloadSpace(
+  folder: string,
+  hash: PayloadHash,
+  bytes: number,
+): Promise<void> {
   if (bytes <= smallBytes) return;
   const { bavail, bsize } = await statfs(folder).catch((cause: unknown) => {
     throw diskError(cause, `Payload ${hash} cannot be stored`);

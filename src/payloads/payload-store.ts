@@ -19,7 +19,7 @@ import { renameDurably } from "../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
-import { checkRoom, diskError, makePlaces, payloadFile } from "./payload-files.ts";
+import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
 /** Bytes `start` … `end - 1`, as in `slice`. The range is clamped to the payload's size. */
@@ -120,7 +120,7 @@ class DiskStore implements PayloadStore {
     if (!hashPattern.test(hash)) {
       throw new SkeinError("bad_request", "A payload is named by 64 lower-case hex digits");
     }
-    if (!this.has(hash)) await checkRoom(this.#places.incoming, hash, bytes);
+    if (!this.has(hash)) await checkPayloadSpace(this.#places.incoming, hash, bytes);
     if (!(source instanceof Uint8Array)) return this.#receive(hash, source, maxBytes);
     if (source.length > maxBytes) throw tooLarge(hash, maxBytes);
     const known = this.#fromMemory.get(hash);

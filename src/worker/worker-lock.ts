@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { waitForFileLock } from "../lib/files/file-lock.ts";
-import type { Patience } from "../lib/files/file-lock.ts";
+import type { LockWaitOptions } from "../lib/files/file-lock.ts";
 import { foreignFiles } from "../lib/files/foreign-files.ts";
 import { makePrivateDir } from "../lib/files/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -12,7 +12,10 @@ import { SkeinError } from "../protocol/errors.ts";
 const ownPaths = ["", "spool.skein", "worker.lock.db", "bundles", "logs", "results", "slots"];
 
 /** Takes the lock, or throws an error that names its holder. Dispose the result to release it. */
-export async function lockDataDir(dataDir: string, patience?: Patience): Promise<AsyncDisposable> {
+export async function lockDataDir(
+  dataDir: string,
+  patience?: LockWaitOptions,
+): Promise<AsyncDisposable> {
   const foreign = foreignFiles(dataDir, ownPaths);
   if (foreign) {
     const message = `Files of this worker belong to another user, and this one may not write them: ${foreign.names}.`;

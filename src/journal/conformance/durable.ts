@@ -10,7 +10,7 @@ import { runnableFile } from "../../lib/thread.ts";
 import type { ChildPlan } from "./child.ts";
 import type { DurableBench, JournalBench, JournalCase } from "./bench.ts";
 import type { Journal } from "../journal.ts";
-import { syncCounter, type Started, type SyncCounter } from "./sync-count.ts";
+import { syncCounter, type WrappedCommand, type SyncCounter } from "./sync-count.ts";
 
 const kills = 20;
 const commits = 50;
@@ -113,7 +113,7 @@ function startChild(
   const plan: ChildPlan = { url, options, appends };
   const file = runnableFile(new URL("./child.ts", import.meta.url));
   const args = [file, JSON.stringify(plan)];
-  const started: Started = counter?.wrap(process.execPath, args) ?? {
+  const started: WrappedCommand = counter?.wrap(process.execPath, args) ?? {
     command: process.execPath,
     args,
     env: process.env,

@@ -14,12 +14,12 @@ import { join } from "node:path";
 export interface SyncCounter {
   readonly how: "strace" | "preload";
   /** How to start a command so that its fsyncs are counted. */
-  readonly wrap: (command: string, args: readonly string[], failAfter?: number) => Started;
+  readonly wrap: (command: string, args: readonly string[], failAfter?: number) => WrappedCommand;
   /** The number of successful fsyncs so far. */
   readonly count: () => number;
 }
 
-export interface Started {
+export interface WrappedCommand {
   readonly command: string;
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;

@@ -17,14 +17,14 @@ import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
-import type { EtcdConnection, StreamOptions } from "./connection.ts";
-import { dial, foreignCluster, hiddenLeader, noLeader, type Dialled } from "./dial.ts";
+import type { EtcdConnection, GrpcStreamOptions } from "./connection.ts";
+import { dialMembers, foreignCluster, hiddenLeader, noLeader, type Dialled } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { credentials, headerOf, methods, opPut, range, statusAnswer } from "./messages.ts";
 import { tokenAnswer, txn, valueIs, type Header, type Status } from "./messages.ts";
 import type { EtcdPlace } from "./url.ts";
 
-export interface ClientOptions {
+export interface EtcdClientOptions {
   readonly place: EtcdPlace;
   readonly clock: Clock;
   readonly callMs?: number;
@@ -68,7 +68,7 @@ export class EtcdClient {
   #cancelAsk: CancelTimer = () => {};
   #stopped: JournalHalt | undefined;
 
-  constructor({ place, clock, callMs = callMsDefault }: ClientOptions) {
+  constructor({ place, clock, callMs = callMsDefault }: EtcdClientOptions) {
     this.place = place;
     this.#clock = clock;
     this.#callMs = callMs;
@@ -112,7 +112,11 @@ export class EtcdClient {
   }
 
   /** Opens a response stream. It ends with an error, at the latest when the connection closes. */
-  async stream(method: string, message: Uint8Array, options: StreamOptions): Promise<() => void> {
+  async stream(
+    method: string,
+    message: Uint8Array,
+    options: GrpcStreamOptions,
+  ): Promise<() => void> {
     const connection = await this.#connect(this.#callMs);
     const token = await this.#tokenFor(connection, this.#clock.now() + this.#callMs);
     const end = connection.stream(method, message, {
@@ -140,7 +144,7 @@ export class EtcdClient {
     const { endpoints, tls } = this.place;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
     const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
-    const found = await dial({ endpoints, tls, clock, clusterId, all: true, ask });
+    const found = await dialMembers({ endpoints, tls, clock, clusterId, all: true, ask });
     found.connection.destroy(new Error("all that was asked is answered"));
     return found.answered.map(({ connection: { endpoint }, status }) => ({ endpoint, status }));
   }
@@ -260,7 +264,7 @@ export class EtcdClient {
     const { endpoints, tls } = this.place;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
     const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
-    this.#dialling ??= dial({ endpoints, tls, clock, clusterId, all, ask })
+    this.#dialling ??= dialMembers({ endpoints, tls, clock, clusterId, all, ask })
       .then((dialled) => this.#adopt(dialled))
       .catch((error: unknown) => {
         if (error instanceof JournalHalt) this.close(error);

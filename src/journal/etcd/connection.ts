@@ -10,22 +10,22 @@ import type { SecureContextOptions } from "node:tls";
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { EngineUnavailable } from "../unavailable.ts";
-import { errorOf } from "./errors.ts";
-import { FrameReader, frame } from "./frames.ts";
+import { etcdError } from "./errors.ts";
+import { GrpcFrameReader, frame } from "./frames.ts";
 
-export interface ConnectionOptions {
+export interface EtcdConnectionOptions {
   /** Like "http://host:2379". */
   readonly endpoint: string;
   readonly tls: SecureContextOptions | undefined;
   readonly clock: Clock;
 }
 
-export interface CallOptions {
+export interface GrpcCallOptions {
   readonly limitMs: number;
   readonly token?: string | undefined;
 }
 
-export interface StreamOptions {
+export interface GrpcStreamOptions {
   readonly token?: string | undefined;
   readonly onMessage: (message: Buffer) => void;
   /** Called exactly once, however the stream ends. */
@@ -50,7 +50,7 @@ export class EtcdConnection {
   #end: (error: Error) => void = () => {};
   #reason: Error | undefined;
 
-  constructor({ endpoint, tls, clock }: ConnectionOptions) {
+  constructor({ endpoint, tls, clock }: EtcdConnectionOptions) {
     this.endpoint = endpoint;
     this.#clock = clock;
     this.ended = new Promise((resolve) => {
@@ -70,7 +70,7 @@ export class EtcdConnection {
   }
 
   /** Makes a unary call. Rejects with `EngineUnavailable`, `EtcdRefusal` or a halt. */
-  call(method: string, message: Uint8Array, options: CallOptions): Promise<Buffer> {
+  call(method: string, message: Uint8Array, options: GrpcCallOptions): Promise<Buffer> {
     const { limitMs, token } = options;
     return new Promise((resolve, reject) => {
       let answer: Buffer | undefined;
@@ -90,7 +90,7 @@ export class EtcdConnection {
   }
 
   /** Opens a response stream. Returns a function that cancels it. */
-  stream(method: string, message: Uint8Array, options: StreamOptions): () => void {
+  stream(method: string, message: Uint8Array, options: GrpcStreamOptions): () => void {
     const { token, onMessage, onEnd } = options;
     const stream = this.#request(method, token, {
       onMessage,
@@ -170,7 +170,7 @@ type Unavailable = (why: string, cause?: unknown) => EngineUnavailable;
 class Reply {
   readonly #exchange: Exchange;
   readonly #unavailable: Unavailable;
-  readonly #frames = new FrameReader();
+  readonly #frames = new GrpcFrameReader();
   #status: string | undefined;
   #message = "";
   #settled = false;
@@ -219,7 +219,7 @@ class Reply {
 
   #outcome(): Error | undefined {
     if (this.#status === undefined) return this.#unavailable("the call was cut off");
-    return this.#status === "0" ? undefined : errorOf(Number(this.#status), this.#message);
+    return this.#status === "0" ? undefined : etcdError(Number(this.#status), this.#message);
   }
 }
 

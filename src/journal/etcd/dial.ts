@@ -44,7 +44,7 @@ export interface Dialled extends Answered {
 const patienceMs = 150;
 
 /** Rejects with `EngineUnavailable` if no endpoint has a leader, and with a halt if cluster ids differ. */
-export async function dial(options: DialOptions): Promise<Dialled> {
+export async function dialMembers(options: DialOptions): Promise<Dialled> {
   const search = new Search(options);
   try {
     const chosen = await search.run();

@@ -39,7 +39,7 @@ export class EtcdRefusal extends Error {
 const transient: ReadonlySet<number> = new Set([1, 2, 4, 10, 13, 14]);
 const dataLoss = 15;
 
-export function errorOf(code: number, message: string): Error {
+export function etcdError(code: number, message: string): Error {
   if (code === dataLoss) return corruptCluster(message);
   const busy = code === 8 && /too many requests/.test(message);
   if (transient.has(code) || busy) {

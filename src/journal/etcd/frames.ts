@@ -13,7 +13,7 @@ export function frame(message: Uint8Array): Buffer {
 }
 
 /** Reassembles messages from chunks of any size. */
-export class FrameReader {
+export class GrpcFrameReader {
   readonly #chunks: Buffer[] = [];
   #size = 0;
 

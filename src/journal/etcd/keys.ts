@@ -94,13 +94,13 @@ export function encodeSlot({ hash, bytes }: EncodedBatch): Buffer {
   return Buffer.concat([Buffer.from(hash, "hex"), bytes]);
 }
 
-export interface Slot {
+export interface BatchSlot {
   readonly index: number;
   readonly hash: string;
   readonly bytes: Buffer;
 }
 
-export function decodeSlot(index: number, value: Buffer): Slot {
+export function decodeSlot(index: number, value: Buffer): BatchSlot {
   return {
     index,
     hash: value.toString("hex", 0, hashBytes),

@@ -1,7 +1,7 @@
 // The messages of etcd's gRPC API that we use, and the numbers of their fields (etcd's rpc.proto,
 // kv.proto; the same from 3.4 on).
 
-import { bytesField, fieldsOf, messageField, numberField, type Field } from "./protobuf.ts";
+import { bytesField, fieldsOf, messageField, numberField, type ProtobufField } from "./protobuf.ts";
 
 export const methods = {
   range: "/etcdserverpb.KV/Range",
@@ -183,22 +183,22 @@ export function watchEnded(answer: Buffer): string | undefined {
 
 const nothing: Buffer = Buffer.alloc(0);
 
-function manyOf(fields: readonly Field[], wanted: number): Buffer[] {
+function manyOf(fields: readonly ProtobufField[], wanted: number): Buffer[] {
   return fields.filter(({ field }) => field === wanted).map(({ bytes }) => bytes);
 }
 
-function bytesOf(fields: readonly Field[], wanted: number): Buffer {
+function bytesOf(fields: readonly ProtobufField[], wanted: number): Buffer {
   return fields.find(({ field }) => field === wanted)?.bytes ?? nothing;
 }
 
-function textOf(fields: readonly Field[], wanted: number): string {
+function textOf(fields: readonly ProtobufField[], wanted: number): string {
   return bytesOf(fields, wanted).toString();
 }
 
-function numberOf(fields: readonly Field[], wanted: number): number {
+function numberOf(fields: readonly ProtobufField[], wanted: number): number {
   return Number(fields.find(({ field }) => field === wanted)?.value ?? 0n);
 }
 
-function idOf(fields: readonly Field[], wanted: number): string {
+function idOf(fields: readonly ProtobufField[], wanted: number): string {
   return (fields.find(({ field }) => field === wanted)?.value ?? 0n).toString(16);
 }

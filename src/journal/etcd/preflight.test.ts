@@ -1,25 +1,25 @@
 import { describe, expect, it } from "vitest";
 import { EngineUnavailable } from "../unavailable.ts";
 import { EtcdRefusal } from "./errors.ts";
-import { checkVersion, refusedAtOpening, versionNotes } from "./preflight.ts";
+import { checkEtcdVersion, refusedAtOpening, versionNotes } from "./preflight.ts";
 
 describe("the version of etcd", () => {
   it("is refused where it loses what it acknowledged, or never had what is needed", () => {
     for (const version of ["3.5.0", "3.5.2", "3.3.27", "2.3.8"]) {
-      expect(() => checkVersion(version, 3)).toThrow(/cannot hold a journal/);
+      expect(() => checkEtcdVersion(version, 3)).toThrow(/cannot hold a journal/);
     }
     for (const version of ["3.4.0", "3.4.23", "3.5.3", "3.5.30", "3.6.0-rc.1", "3.7.1", "4.0.0"]) {
-      checkVersion(version, 3);
+      checkEtcdVersion(version, 3);
     }
   });
 
   it("is refused where a single member acknowledges before its log is on the disk", () => {
     for (const version of ["3.4.20", "3.5.3", "3.5.4"]) {
-      expect(() => checkVersion(version, 1)).toThrow(/with one member it can lose/);
-      checkVersion(version, 3);
+      expect(() => checkEtcdVersion(version, 1)).toThrow(/with one member it can lose/);
+      checkEtcdVersion(version, 3);
       expect(versionNotes(version, 0).join()).toContain("if it has one member");
     }
-    for (const version of ["3.4.21", "3.5.5", "3.6.0"]) checkVersion(version, 1);
+    for (const version of ["3.4.21", "3.5.5", "3.6.0"]) checkEtcdVersion(version, 1);
   });
 
   it("is noted where a full etcd takes neither reads nor trims", () => {

@@ -39,13 +39,13 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
   });
   const told = dialled.answered.map(({ status }) => status.version).filter((one) => one !== "");
   const versions = [...new Set(told)].sort(older);
-  for (const version of versions) checkVersion(version);
+  for (const version of versions) checkEtcdVersion(version);
   await client.call(methods.range, range({ key: `${client.place.prefix}journal` }), {
     linear: "read",
   });
   await checkRequestSize(client, requestBytes);
   const [members, quota] = await Promise.all([countMembers(client), findQuota(client, dialled)]);
-  for (const version of versions) checkVersion(version, members);
+  for (const version of versions) checkEtcdVersion(version, members);
   return {
     clusterId: client.clusterId,
     members,
@@ -62,7 +62,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
 }
 
 /** Throws for versions that are unsupported or can lose writes. `members` is 0 if unknown. */
-export function checkVersion(version: string, members = 0): void {
+export function checkEtcdVersion(version: string, members = 0): void {
   const why = whyNot(version, members);
   if (why === undefined) return;
   throw new JournalHalt("preflight", {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
-import { FrameReader, frame } from "./frames.ts";
+import { GrpcFrameReader, frame } from "./frames.ts";
 import { bytesField, fieldsOf, messageField, numberField } from "./protobuf.ts";
 
 describe("protobuf by hand", () => {
@@ -49,7 +49,7 @@ describe("frames of gRPC", () => {
     fc.assert(
       fc.property(messages, fc.integer({ min: 1, max: 60 }), (given, size) => {
         const bytes = Buffer.concat(given.map(frame));
-        const reader = new FrameReader();
+        const reader = new GrpcFrameReader();
         const found: Uint8Array[] = [];
         for (let at = 0; at < bytes.length; at += size) {
           found.push(...reader.push(bytes.subarray(at, at + size)));
@@ -60,7 +60,7 @@ describe("frames of gRPC", () => {
   });
 
   it("that are compressed or far too large throw", () => {
-    expect(() => new FrameReader().push(Buffer.from([1, 0, 0, 0, 0]))).toThrow("compressed");
-    expect(() => new FrameReader().push(Buffer.from([0, 255, 0, 0, 0]))).toThrow("bytes");
+    expect(() => new GrpcFrameReader().push(Buffer.from([1, 0, 0, 0, 0]))).toThrow("compressed");
+    expect(() => new GrpcFrameReader().push(Buffer.from([0, 255, 0, 0, 0]))).toThrow("bytes");
   });
 });

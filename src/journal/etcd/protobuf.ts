@@ -24,7 +24,7 @@ export function messageField(field: number, ...parts: readonly Uint8Array[]): Bu
   return Buffer.concat([varint((field << 3) | bytesType), varint(size), ...parts]);
 }
 
-export interface Field {
+export interface ProtobufField {
   readonly field: number;
   /** 0n unless it is a varint. */
   readonly value: bigint;
@@ -33,8 +33,8 @@ export interface Field {
 }
 
 /** Returns the fields of a message in order. Throws if the bytes are malformed. */
-export function fieldsOf(message: Buffer): Field[] {
-  const fields: Field[] = [];
+export function fieldsOf(message: Buffer): ProtobufField[] {
+  const fields: ProtobufField[] = [];
   let at = 0;
   const number = (): bigint => {
     const [value, next] = readVarint(message, at);

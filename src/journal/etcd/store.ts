@@ -16,7 +16,7 @@ import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdClient } from "./client.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { decodeHead, decodeId, decodeSlot, encodeHead, encodeId, encodeSlot } from "./keys.ts";
-import { JournalKeys, type Slot } from "./keys.ts";
+import { JournalKeys, type BatchSlot } from "./keys.ts";
 import { compaction, isAbsent, methods, opDelete, opPut, opRange, txn } from "./messages.ts";
 import { txnAnswer, valueIs, type RangeAnswer, type TxnAsk } from "./messages.ts";
 
@@ -198,7 +198,7 @@ export class EtcdStore {
     return index <= trimmed ? trimmedAway(index, trimmed) : gap(index, undefined);
   }
 
-  #slots(answer: RangeAnswer | undefined): Slot[] {
+  #slots(answer: RangeAnswer | undefined): BatchSlot[] {
     const values = answer?.values ?? [];
     return values.map(({ key, value }) => decodeSlot(this.#keys.indexOf(key), value));
   }
@@ -221,7 +221,7 @@ function trusted({ index, previousHash }: StoredBatch): Head {
   return { ...emptyHead, index: index - 1, hash: previousHash };
 }
 
-function decoded({ index, hash, bytes }: Slot): StoredBatch {
+function decoded({ index, hash, bytes }: BatchSlot): StoredBatch {
   const batch = decodeBatch(bytes, index);
   if (batch.hash === hash && batch.index === index) return batch;
   throw new JournalHalt("corrupt", {

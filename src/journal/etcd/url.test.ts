@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { openJournal } from "../engines.ts";
-import { errorOf, EtcdRefusal } from "./errors.ts";
+import { etcdError, EtcdRefusal } from "./errors.ts";
 import { parseEtcdUrl } from "./url.ts";
 
 describe("the URL of a journal in etcd", () => {
@@ -42,7 +42,7 @@ describe("the URL of a journal in etcd", () => {
 
 describe("what etcd answers", () => {
   const kindOf = (code: number, message: string) => {
-    const error = errorOf(code, message);
+    const error = etcdError(code, message);
     return error instanceof EtcdRefusal ? error.kind : error.name;
   };
 
@@ -69,6 +69,6 @@ describe("what etcd answers", () => {
   });
 
   it("is a halt where its members disagree", () => {
-    expect(errorOf(15, "etcdserver: corrupt cluster")).toMatchObject({ kind: "corrupt" });
+    expect(etcdError(15, "etcdserver: corrupt cluster")).toMatchObject({ kind: "corrupt" });
   });
 });

@@ -1,14 +1,14 @@
 // Creates a journal that starts at a later index, for restoring a backup. Earlier indexes count as trimmed.
 
 import type { EncodedBatch } from "../journal.ts";
-import { closeConnection, openConnection, pragma } from "./connection.ts";
+import { closeJournalDatabase, openJournalDatabase, pragma } from "./connection.ts";
 import { JournalHalt } from "../halt.ts";
 
 /** Throws if the file already holds batches. */
 export function beginSqliteJournal(path: string, first: EncodedBatch): void {
   const { journalId, index, term, batchId, hash, bytes } = first;
   const ask = { path, journalId, bytesMax: undefined, unsafeSynchronous: undefined };
-  const connection = openConnection(ask);
+  const connection = openJournalDatabase(ask);
   const { db } = connection;
   try {
     if (Number(pragma(db, "SELECT count(*) FROM batch")) > 0) {
@@ -30,6 +30,6 @@ export function beginSqliteJournal(path: string, first: EncodedBatch): void {
     db.exec("COMMIT");
     db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
   } finally {
-    closeConnection(connection);
+    closeJournalDatabase(connection);
   }
 }

@@ -11,11 +11,11 @@ import { foreignJournal } from "../chain.ts";
 import { JournalHalt } from "../halt.ts";
 import { describe, haltOf, troubleOf } from "./errors.ts";
 import { waitForOthers } from "./files.ts";
-import { cannotLie, checkVersion } from "./preflight.ts";
+import { unusablePath, checkSqliteVersion } from "./preflight.ts";
 import type { OpenAsk, SqliteSettings } from "./calls.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
-export interface Connection {
+export interface JournalDatabase {
   /** This reference keeps the database alive for its statements. */
   readonly db: DatabaseSyncInstance;
   readonly path: string;
@@ -48,7 +48,7 @@ const schema = `
   PRAGMA user_version = ${schemaVersion};
 `;
 
-export function openConnection(ask: OpenAsk): Connection {
+export function openJournalDatabase(ask: OpenAsk): JournalDatabase {
   waitForOthers(ask.path);
   for (let tries = 1; ; tries++) {
     try {
@@ -61,14 +61,14 @@ export function openConnection(ask: OpenAsk): Connection {
   }
 }
 
-export function closeConnection({ db }: Connection): void {
+export function closeJournalDatabase({ db }: JournalDatabase): void {
   if (db.isOpen) db.close();
 }
 
-function open(ask: OpenAsk): Connection {
+function open(ask: OpenAsk): JournalDatabase {
   const db = new DatabaseSync(ask.path, { timeout: busyMs });
   try {
-    checkVersion(String(pragma(db, "SELECT sqlite_version()")));
+    checkSqliteVersion(String(pragma(db, "SELECT sqlite_version()")));
     checkOwner(db, ask.path);
     const settings = configure(db, ask);
     const journalId = create(db, ask.journalId);
@@ -94,13 +94,13 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   const owner = Number(pragma(db, "PRAGMA application_id"));
   const tables = Number(pragma(db, "SELECT count(*) FROM sqlite_schema"));
   if (owner !== applicationId && tables > 0) {
-    throw cannotLie(path, "it is a SQLite database, but not a Skein journal", {
+    throw unusablePath(path, "it is a SQLite database, but not a Skein journal", {
       todo: "Choose another path; nothing was changed",
     });
   }
   const version = Number(pragma(db, "PRAGMA user_version"));
   if (version > schemaVersion) {
-    throw cannotLie(path, `its layout ${version} is newer than ${schemaVersion}`, {
+    throw unusablePath(path, `its layout ${version} is newer than ${schemaVersion}`, {
       todo: "Run the version of Skein that wrote it, or a newer one",
     });
   }
@@ -110,7 +110,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   db.exec(`PRAGMA page_size = ${pageBytesWanted}`); // Only takes effect in an empty database.
   const journalMode = String(pragma(db, "PRAGMA journal_mode = WAL"));
   if (journalMode !== "wal") {
-    throw cannotLie(ask.path, `its journal mode stayed "${journalMode}" instead of WAL`, {
+    throw unusablePath(ask.path, `its journal mode stayed "${journalMode}" instead of WAL`, {
       todo: "Put the journal on a local disk that supports shared memory (mmap)",
     });
   }
@@ -121,7 +121,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   db.exec("PRAGMA journal_size_limit = 67108864");
   const synchronous = Number(pragma(db, "PRAGMA synchronous"));
   if (synchronous !== 2 && ask.unsafeSynchronous === undefined) {
-    throw cannotLie(ask.path, `synchronous is ${synchronous} although FULL (2) was set`, {
+    throw unusablePath(ask.path, `synchronous is ${synchronous} although FULL (2) was set`, {
       todo: "This build of SQLite cannot keep what is acknowledged; use the packaged one",
     });
   }
@@ -158,7 +158,7 @@ function openTrouble(path: string, error: unknown): Error {
         { cause: error },
       );
     case "not_a_database":
-      return cannotLie(path, "the file is not a SQLite database", {
+      return unusablePath(path, "the file is not a SQLite database", {
         todo: "Choose another path; nothing was changed",
         cause: error,
       });
@@ -173,7 +173,7 @@ function openTrouble(path: string, error: unknown): Error {
 }
 
 function cannotOpen(path: string, error: unknown): JournalHalt {
-  return cannotLie(path, `SQLite cannot use it (${describe(error)})`, {
+  return unusablePath(path, `SQLite cannot use it (${describe(error)})`, {
     todo: "Check the directory, its permissions and the free space",
     cause: error,
   });

@@ -40,7 +40,7 @@ export function othersAt(path: string): readonly number[] | undefined {
 }
 
 /** Removes files that replaced this connection's WAL or index. `waitForOthers` ensures they are unused. */
-export async function removeImpostors(path: string, own: JournalFiles): Promise<void> {
+export async function removeReplacements(path: string, own: JournalFiles): Promise<void> {
   const found = await filesAt(path);
   const real = await realpath(path);
   if (found.log !== own.log) await rm(`${real}-wal`, { force: true });

@@ -7,7 +7,7 @@ import { serveCalls } from "../../lib/thread-calls.ts";
 import { decodeHeader } from "../batch.ts";
 import { JournalHalt } from "../halt.ts";
 import { readBytesDefault } from "../journal.ts";
-import { closeConnection, openConnection, type Connection } from "./connection.ts";
+import { closeJournalDatabase, openJournalDatabase, type JournalDatabase } from "./connection.ts";
 import { haltOf } from "./errors.ts";
 import { SqliteStore } from "./store.ts";
 import {
@@ -21,14 +21,14 @@ import {
 const transferBytesMin = 16 * 1024;
 
 /** This reference keeps the database alive for its statements (see connection.ts). */
-let connection: Connection | undefined;
+let connection: JournalDatabase | undefined;
 let store: SqliteStore | undefined;
 /** After an I/O error, every call except `close` fails with the same halt. */
 let stopped: JournalHalt | undefined;
 
 const handlers: JournalCalls = {
   open(ask) {
-    connection = openConnection(ask);
+    connection = openJournalDatabase(ask);
     store = new SqliteStore(connection);
     const { journalId, pageBytes, settings } = connection;
     return { journalId, pageBytes, settings };
@@ -56,7 +56,7 @@ const handlers: JournalCalls = {
   save: (to) => opened().save(to),
   usage: () => opened().usage(),
   close() {
-    if (connection) closeConnection(connection);
+    if (connection) closeJournalDatabase(connection);
   },
 };
 

@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
 import { JournalHalt } from "../halt.ts";
 import { appendTrouble, haltOf } from "./errors.ts";
-import { checkVersion } from "./preflight.ts";
+import { checkSqliteVersion } from "./preflight.ts";
 
 describe("the version of SQLite", () => {
   it("may be 3.51.3 or later", () => {
-    for (const version of ["3.51.3", "3.51.10", "3.52.0", "4.0.0"]) checkVersion(version);
+    for (const version of ["3.51.3", "3.51.10", "3.52.0", "4.0.0"]) checkSqliteVersion(version);
   });
 
   it("may not be older", () => {
     for (const version of ["3.51.2", "3.50.9", "3.9.99", "2.99.0"]) {
-      expect(() => checkVersion(version)).toThrow(/can corrupt a WAL/);
+      expect(() => checkSqliteVersion(version)).toThrow(/can corrupt a WAL/);
     }
   });
 });

@@ -10,7 +10,7 @@ import { JournalHalt } from "../halt.ts";
 /** The first SQLite without the WAL-reset race that can corrupt a database with two writers. */
 const versionMin = [3, 51, 3] as const;
 
-export function checkVersion(version: string): void {
+export function checkSqliteVersion(version: string): void {
   const parts = version.split(".").map(Number);
   const at = versionMin.findIndex((least, place) => (parts[place] ?? 0) !== least);
   if (at === -1 || (parts[at] ?? 0) > (versionMin[at] ?? 0)) return;
@@ -27,7 +27,7 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   makeFolder(folder);
   const found = fileSystemType === undefined ? fileSystemOf(folder) : byNumber(fileSystemType);
   if (found.kind === "shared") {
-    throw cannotLie(path, `${folder} is on a shared file system (${found.name})`, {
+    throw unusablePath(path, `${folder} is on a shared file system (${found.name})`, {
       todo:
         "Put the journal on a local disk; for masters on several machines use an engine " +
         "made for that",
@@ -36,7 +36,7 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   try {
     accessSync(folder, constants.W_OK | constants.X_OK);
   } catch (cause) {
-    throw cannotLie(path, `the directory ${folder} is not writable`, { cause, todo: ownIt });
+    throw unusablePath(path, `the directory ${folder} is not writable`, { cause, todo: ownIt });
   }
   if (existsSync(path)) checkFile(path);
   return found;
@@ -44,18 +44,18 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
 
 function checkFile(path: string): void {
   if (!statSync(path).isFile()) {
-    throw cannotLie(path, "it is not a regular file", { todo: "Name a file, not a directory" });
+    throw unusablePath(path, "it is not a regular file", { todo: "Name a file, not a directory" });
   }
   try {
     accessSync(path, constants.R_OK | constants.W_OK);
   } catch (cause) {
-    throw cannotLie(path, "the file is not readable and writable", { cause, todo: ownIt });
+    throw unusablePath(path, "the file is not readable and writable", { cause, todo: ownIt });
   }
 }
 
 const ownIt = "Run as a user who may write there, or choose another place";
 
-export function cannotLie(
+export function unusablePath(
   path: string,
   why: string,
   { todo, cause }: { todo: string; cause?: unknown },
@@ -76,6 +76,6 @@ function makeFolder(folder: string): void {
     syncFolderSync(parent);
   } catch (cause) {
     if (existsSync(folder)) return; // Another master made it at the same moment.
-    throw cannotLie(folder, "the directory cannot be created", { cause, todo: ownIt });
+    throw unusablePath(folder, "the directory cannot be created", { cause, todo: ownIt });
   }
 }

@@ -16,7 +16,7 @@ import { JournalHalt } from "../halt.ts";
 import { emptyHead, type AppendResult, type Head } from "../journal.ts";
 import { appendTrouble } from "./errors.ts";
 import type { CopiedLog, RawBatch } from "./calls.ts";
-import { busyMs, pragma, type Connection } from "./connection.ts";
+import { busyMs, pragma, type JournalDatabase } from "./connection.ts";
 
 /** A trim holds the write lock for one slice; this much takes a few milliseconds. */
 const sliceBytes = 4 * 1024 * 1024;
@@ -32,7 +32,7 @@ const insertNext = `
     )`;
 
 export class SqliteStore {
-  readonly #connection: Connection;
+  readonly #connection: JournalDatabase;
   readonly #db: DatabaseSyncInstance;
   readonly #insertNext: StatementSyncInstance;
   readonly #selectHead: StatementSyncInstance;
@@ -41,7 +41,7 @@ export class SqliteStore {
   readonly #selectBytes: StatementSyncInstance;
   readonly #selectTrimmed: StatementSyncInstance;
 
-  constructor(connection: Connection) {
+  constructor(connection: JournalDatabase) {
     const { db } = connection;
     this.#connection = connection;
     this.#db = db;

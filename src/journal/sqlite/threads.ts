@@ -23,7 +23,7 @@ import {
   type OpenAsk,
   type Opened,
 } from "./calls.ts";
-import { filesAt, othersAt, removeImpostors, type JournalFiles } from "./files.ts";
+import { filesAt, othersAt, removeReplacements, type JournalFiles } from "./files.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 /** How long most calls may take. */
@@ -167,7 +167,7 @@ export class SqliteThreads {
       const { restBytes } = await this.#send("copyLog");
       // A reader blocked part of the checkpoint. Closing now would lose that part.
       if (restBytes > 0) return;
-      await removeImpostors(this.#ask.path, this.#threads.files);
+      await removeReplacements(this.#ask.path, this.#threads.files);
       await closeThreads(this.#threads);
       const threads = await this.#openAgain();
       if (!threads) return;

@@ -27,7 +27,7 @@ export interface LockHeld {
   readonly isEnding: boolean;
 }
 
-export interface Patience {
+export interface LockWaitOptions {
   /** How long to wait for any holder. One that was just told to stop may not have recorded that yet. */
   readonly graceMs?: number | undefined;
   /** Called once if the holder is shutting down. */
@@ -44,7 +44,7 @@ const lookMs = 50;
 /** Takes the lock, waiting for a holder that is shutting down. Otherwise gives up after `graceMs`. */
 export async function waitForFileLock(
   file: string,
-  { graceMs = graceMsDefault, onWait }: Patience = {},
+  { graceMs = graceMsDefault, onWait }: LockWaitOptions = {},
 ): Promise<FileLock | LockHeld> {
   const begin = performance.now();
   for (let said = false; ;) {

@@ -8,7 +8,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { waitForFileLock } from "../../lib/files/file-lock.ts";
-import type { FileLock, Patience } from "../../lib/files/file-lock.ts";
+import type { FileLock, LockWaitOptions } from "../../lib/files/file-lock.ts";
 import { foreignFiles } from "../../lib/files/foreign-files.ts";
 import { addressFile, leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { makeDatabasePrivate, makePrivateDir } from "../../lib/files/private-files.ts";
@@ -17,7 +17,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { ensureToken } from "./token.ts";
 import type { FoundToken } from "./token.ts";
 
-export interface DataDirOptions extends Patience {
+export interface DataDirOptions extends LockWaitOptions {
   readonly root: string;
   readonly id: string;
   /** Defaults to the directory's token, which is created if there is none. */

@@ -1,8 +1,7 @@
 // A log store that uses real segments but no thread.
 
 import { systemClock } from "../../lib/clock.ts";
-import { givenLines } from "./given-lines.ts";
-import { jobLines } from "./job-lines.ts";
+import { givenLines, jobLines } from "./job-lines.ts";
 import type { LogStore } from "./log-store.ts";
 import { LogSegments } from "./log-segments.ts";
 

@@ -3,12 +3,19 @@
 // Lines are ordered by piece (time, task, attempt, position) and then by position within the piece. The order
 // is the same on every master, so their pages can be merged (merged-lines.ts).
 
-import type { LinePlace, LinesPage, LinesQuery, LogLine, LogPart } from "./log-calls.ts";
+import type {
+  GivenQuery,
+  LinePlace,
+  LinesPage,
+  LinesQuery,
+  LogLine,
+  DamagedRange,
+} from "./log-calls.ts";
 import { comparePlaces } from "./log-calls.ts";
-import { contains, textOf } from "./log-lines.ts";
-import type { FoundPiece, LogSegment, PiecesQuery, StoredPiece } from "./log-segment.ts";
+import { contains, lineText } from "./log-lines.ts";
+import type { CheckedPiece, LogSegment, PiecesQuery, StoredPiece } from "./log-segment.ts";
 import type { LogSegments } from "./log-segments.ts";
-import { linesOf } from "./piece-lines.ts";
+import { linesOfPiece } from "./piece-lines.ts";
 
 /** Limits on the bytes that one call scans and returns, so that other calls get a turn. */
 const lookBytesMax = 8 * 1024 * 1024;
@@ -26,7 +33,7 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
   const lines: LogLine[] = [];
   let looked = 0;
   let answered = 0;
-  const damaged: LogPart[] = [];
+  const damaged: DamagedRange[] = [];
   let upTo: LinePlace = after ?? begin;
   for (const piece of inOrder(segments, wanted, upTo)) {
     looked += piece.bytes.length;
@@ -34,26 +41,48 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
       const { task, attempt, start, bytes } = piece;
       damaged.push({ task, attempt, from: start, length: bytes.length });
       if (damaged.length < damagedMax) continue;
-      return { lines, upTo: behind(piece), damaged, came };
+      return { lines, upTo: afterPiece(piece), damaged, came };
     }
-    for (const line of linesOf(segments, job, piece)) {
+    for (const line of linesOfPiece(segments, job, piece)) {
       const place: LinePlace = [piece.at, piece.task, piece.attempt, piece.start, line.behind];
       if (comparePlaces(place, upTo) <= 0) continue;
       upTo = place;
       const at = line.at ?? piece.at;
       if (at < since || (stream !== "both" && line.stream !== stream)) continue;
       if (!contains(line, text)) continue;
-      lines.push({ place, at, stream: line.stream, text: textOf(line) });
+      lines.push({ place, at, stream: line.stream, text: lineText(line) });
       answered += line.bytes.length;
       if (lines.length >= limit || answered > answerBytesMax) return { lines, upTo, damaged, came };
     }
-    upTo = behind(piece);
+    upTo = afterPiece(piece);
     if (looked > lookBytesMax) return { lines, upTo, damaged, came };
   }
   return { lines, upTo: null, damaged, came };
 }
 
-function behind({ at, task, attempt, start }: StoredPiece): LinePlace {
+/** Returns which of the given lines had already arrived at a follower's last read. */
+export function givenLines(
+  segments: LogSegments,
+  { job, lines, came }: GivenQuery,
+): readonly string[] {
+  /** Caches the last piece, because consecutive lines often end in the same one. */
+  let last: { readonly of: string; readonly ends: ReadonlySet<number> } | undefined;
+  return lines.filter((id) => {
+    const [task = 0, attempt = 0, behind = 0] = id.split(".").map(Number);
+    return segments.all.some((segment) => {
+      const piece = segment.ending({ job, task, attempt }, behind, came);
+      if (!piece?.sound) return false;
+      const of = `${segment.number} ${task} ${attempt} ${piece.start}`;
+      if (last?.of !== of) {
+        const ends = new Set(linesOfPiece(segments, job, piece).map((line) => line.behind));
+        last = { of, ends };
+      }
+      return last.ends.has(behind);
+    });
+  });
+}
+
+function afterPiece({ at, task, attempt, start }: StoredPiece): LinePlace {
   return [at, task, attempt, start, Number.MAX_SAFE_INTEGER];
 }
 
@@ -61,10 +90,10 @@ function* inOrder(
   segments: LogSegments,
   query: PiecesQuery,
   from: LinePlace,
-): Generator<FoundPiece> {
+): Generator<CheckedPiece> {
   const heads = segments.all
     .filter((segment) => segment.newest > query.came.after && segment.has(query.job))
-    .map((segment) => new Head(segment, query, from));
+    .map((segment) => new SegmentCursor(segment, query, from));
   let last: LinePlace | undefined;
   for (;;) {
     const first = heads
@@ -81,11 +110,11 @@ function* inOrder(
 }
 
 /** A cursor over the pieces of one segment. */
-class Head {
+class SegmentCursor {
   readonly #segment: LogSegment;
   readonly #query: PiecesQuery;
   #from: LinePlace;
-  #pieces: readonly FoundPiece[] = [];
+  #pieces: readonly CheckedPiece[] = [];
   #index = 0;
 
   constructor(segment: LogSegment, query: PiecesQuery, from: LinePlace) {
@@ -95,7 +124,7 @@ class Head {
     this.#load();
   }
 
-  get piece(): FoundPiece | undefined {
+  get piece(): CheckedPiece | undefined {
     return this.#pieces[this.#index];
   }
 

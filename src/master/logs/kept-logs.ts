@@ -2,11 +2,11 @@
 
 import type { Log } from "../../lib/log.ts";
 import { getFromPeer, peerLogPaths } from "../peers/peer-http.ts";
-import type { LogAddress, LogBytes, LogExtent, LogPart, LogRead } from "./log-calls.ts";
+import type { LogAddress, LogBytes, LogExtent, DamagedRange, LogRead } from "./log-calls.ts";
 import { lineId } from "./log-calls.ts";
 import type { LogStore } from "./log-store.ts";
 import type { GatheredLines, GatherQuery, GivenAsk, MasterLines } from "./merged-lines.ts";
-import { aloneIn, merge, wordsOf } from "./merged-lines.ts";
+import { aloneIn, merge, describeDamage } from "./merged-lines.ts";
 
 export interface KeptLogsOptions {
   /** This master's id. */
@@ -79,7 +79,7 @@ export class KeptLogs {
     const pages = answers.flatMap((page) => page ?? []);
     const missing: string[] = [];
     for (const part of pages.flatMap(({ damaged }) => damaged)) {
-      if (!(await this.#has(query.job, part, new Set(silent)))) missing.push(wordsOf(part));
+      if (!(await this.#has(query.job, part, new Set(silent)))) missing.push(describeDamage(part));
     }
     const to = Object.fromEntries(pages.map(({ master, came }) => [master, came]));
     const { lines, upTo } = merge(pages, query.limit);
@@ -118,7 +118,7 @@ export class KeptLogs {
     return given;
   }
 
-  async #has(job: string, part: LogPart, silent: Set<string>): Promise<boolean> {
+  async #has(job: string, part: DamagedRange, silent: Set<string>): Promise<boolean> {
     const { task, attempt, from } = part;
     const found = await this.next({ job, task, attempt, from }, silent);
     return found !== null && found.offset === from && found.bytes.length > 0;

@@ -42,7 +42,7 @@ export interface LogLine {
 }
 
 /** A range of one master's piece ids, which rise in order of arrival. A null `upTo` means the newest. */
-export interface Came {
+export interface PieceIdRange {
   readonly after: number;
   readonly upTo: number | null;
 }
@@ -57,11 +57,11 @@ export interface LinesQuery {
   readonly grep: string;
   readonly stream: "stdout" | "stderr" | "both";
   readonly limit: number;
-  readonly came: Came;
+  readonly came: PieceIdRange;
 }
 
-/** A byte range of an attempt's log. */
-export interface LogPart {
+/** A byte range of an attempt's log that failed the CRC check. */
+export interface DamagedRange {
   readonly task: number;
   readonly attempt: number;
   readonly from: number;
@@ -73,7 +73,7 @@ export interface LinesPage {
   /** How far the scan got, or null if it reached the end. */
   readonly upTo: LinePlace | null;
   /** Ranges that were skipped because they failed the CRC check. */
-  readonly damaged: readonly LogPart[];
+  readonly damaged: readonly DamagedRange[];
   /** The id of the newest piece that this page and the following pages cover. */
   readonly came: number;
 }

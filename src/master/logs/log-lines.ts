@@ -6,7 +6,7 @@ import type { FoundRecord } from "../../protocol/log-record.ts";
 
 export type Stream = FoundRecord["stream"];
 
-export interface Line {
+export interface RawLogLine {
   readonly stream: Stream;
   /** When its last part was printed, by its worker's clock. */
   readonly at: number | undefined;
@@ -18,7 +18,7 @@ export interface Line {
   readonly behind: number;
 }
 
-interface Half {
+interface PartialLine {
   parts: Uint8Array[];
   bytes: number;
   at: number | undefined;
@@ -29,7 +29,7 @@ interface Half {
 export const lineEnd = 0x0a;
 
 export class LineCutter {
-  readonly #halves = new Map<Stream, Half>();
+  readonly #halves = new Map<Stream, PartialLine>();
   /** Streams whose first line started before the input and is skipped. */
   readonly #skipping: Set<Stream>;
 
@@ -42,8 +42,8 @@ export class LineCutter {
     return [...this.#halves.keys()];
   }
 
-  push(record: FoundRecord): Line[] {
-    const lines: Line[] = [];
+  push(record: FoundRecord): RawLogLine[] {
+    const lines: RawLogLine[] = [];
     let rest = record.bytes;
     while (rest.length > 0) {
       const at = rest.indexOf(lineEnd);
@@ -57,13 +57,18 @@ export class LineCutter {
   }
 
   /** Flushes the unfinished lines at the end of the input. */
-  rest(): Line[] {
+  rest(): RawLogLine[] {
     const lines = [...this.#halves].map(([stream, half]) => lineOf(stream, half));
     this.#halves.clear();
     return lines;
   }
 
-  #take({ stream, at, end }: FoundRecord, part: Uint8Array, behind: number, into: Line[]): void {
+  #take(
+    { stream, at, end }: FoundRecord,
+    part: Uint8Array,
+    behind: number,
+    into: RawLogLine[],
+  ): void {
     const half = this.#halves.get(stream) ?? { parts: [], bytes: 0, at, end, behind };
     half.parts.push(part);
     half.bytes += part.length;
@@ -77,20 +82,20 @@ export class LineCutter {
   }
 }
 
-function lineOf(stream: Stream, { parts, at, end, behind }: Half): Line {
+function lineOf(stream: Stream, { parts, at, end, behind }: PartialLine): RawLogLine {
   const [only] = parts;
   const bytes = parts.length === 1 && only ? only : Buffer.concat(parts);
   return { stream, at, end, behind, bytes };
 }
 
 /** Whether the line contains these exact bytes. */
-export function contains({ bytes }: Line, text: Uint8Array): boolean {
+export function contains({ bytes }: RawLogLine, text: Uint8Array): boolean {
   if (text.length === 0) return true;
   return viewOf(bytes, bytes.length).includes(viewOf(text, text.length));
 }
 
 /** Decodes a line without its newline. Invalid UTF-8 becomes U+FFFD. */
-export function textOf({ bytes }: Line): string {
+export function lineText({ bytes }: RawLogLine): string {
   const ends = bytes.at(-1) === lineEnd ? 1 : 0;
   return viewOf(bytes, bytes.length - ends).toString("utf8");
 }

@@ -27,13 +27,13 @@ export interface StoredPiece {
 export type PiecesQuery = Pick<LinesQuery, "job" | "since" | "came">;
 
 /** A stored piece with the result of its CRC check. */
-export interface FoundPiece extends StoredPiece {
+export interface CheckedPiece extends StoredPiece {
   /** False if the piece is damaged. */
   readonly sound: boolean;
 }
 
 /** The position and flags of a piece, without its bytes. */
-export interface Span {
+export interface PieceSpan {
   readonly start: number;
   readonly length: number;
   readonly flags: number;
@@ -168,21 +168,25 @@ export class LogSegment {
     return undefined;
   }
 
-  spans({ job, task, attempt }: LogAddress): readonly Span[] {
+  spans({ job, task, attempt }: LogAddress): readonly PieceSpan[] {
     const number = this.#jobNumber(job);
     if (number === undefined) return [];
-    return this.#sql.spans.all(number, task, attempt) as unknown as Span[];
+    return this.#sql.spans.all(number, task, attempt) as unknown as PieceSpan[];
   }
 
   /** Returns the span of an attempt's last piece, whose flags show whether the log ends there. */
-  lastSpan({ job, task, attempt }: LogAddress): Span | undefined {
+  lastSpan({ job, task, attempt }: LogAddress): PieceSpan | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
-    return this.#sql.lastSpan.get(number, task, attempt) as Span | undefined;
+    return this.#sql.lastSpan.get(number, task, attempt) as PieceSpan | undefined;
   }
 
   /** Returns a job's pieces in time order, starting at `from`. Fewer than `count` means there are no more. */
-  pieces({ job, since, came }: PiecesQuery, from: LinePlace, count: number): readonly FoundPiece[] {
+  pieces(
+    { job, since, came }: PiecesQuery,
+    from: LinePlace,
+    count: number,
+  ): readonly CheckedPiece[] {
     const number = this.#jobNumber(job);
     if (number === undefined) return [];
     const [at, task, attempt, start] = from;
@@ -195,7 +199,11 @@ export class LogSegment {
   }
 
   /** Returns the piece in which the line before position `behind` ends, among the pieces up to id `came`. */
-  ending({ job, task, attempt }: LogAddress, behind: number, came: number): FoundPiece | undefined {
+  ending(
+    { job, task, attempt }: LogAddress,
+    behind: number,
+    came: number,
+  ): CheckedPiece | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
     const row = this.#sql.ending.get(number, task, attempt, behind, came) as Row | undefined;

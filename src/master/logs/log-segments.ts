@@ -7,7 +7,7 @@ import { decodePieces, pieceFlags } from "../../protocol/log-push.ts";
 import type { LogPiece } from "../../protocol/log-push.ts";
 import type { LogAddress, LogBytes, LogExtent, LogRead, PruneAsk } from "./log-calls.ts";
 import { isDamage, LogSegment } from "./log-segment.ts";
-import type { Span, StoredPiece } from "./log-segment.ts";
+import type { PieceSpan, StoredPiece } from "./log-segment.ts";
 import { newParts } from "./new-parts.ts";
 
 const filePattern = /^(\d{8})\.db$/;
@@ -90,7 +90,7 @@ export class LogSegments {
     return newParts(piece, this.#spans(piece), endIsKnown);
   }
 
-  #spans(address: LogAddress): readonly Span[] {
+  #spans(address: LogAddress): readonly PieceSpan[] {
     const spans = this.#all.flatMap((segment) => segment.spans(address));
     return spans.toSorted((a, b) => a.start - b.start);
   }
@@ -124,7 +124,7 @@ export class LogSegments {
 
   /** Returns null if there are no bytes from that position on and the log's end is unknown. */
   read({ from, ...address }: LogRead): LogBytes | null {
-    const with_ = this.#all.filter((segment) => segment.has(address.job));
+    const withJob = this.#all.filter((segment) => segment.has(address.job));
     const end = this.#end(address);
     const chunks: Uint8Array[] = [];
     let offset = from;
@@ -135,7 +135,7 @@ export class LogSegments {
     while (bytes < readBytesMax) {
       const found: { readonly segment: LogSegment; readonly piece: StoredPiece } | undefined = next(
         likely,
-        with_,
+        withJob,
         address,
         to,
       );
@@ -151,7 +151,7 @@ export class LogSegments {
       to += chunk.length;
       bytes += chunk.length;
     }
-    if (chunks.length > 0) return { offset, bytes: join_(chunks), end };
+    if (chunks.length > 0) return { offset, bytes: concat(chunks), end };
     return end === null ? null : { offset: from, bytes: new Uint8Array(0), end };
   }
 
@@ -200,7 +200,7 @@ function next(
   return best;
 }
 
-function join_(chunks: readonly Uint8Array[]): Uint8Array {
+function concat(chunks: readonly Uint8Array[]): Uint8Array {
   const [only] = chunks;
   if (chunks.length === 1 && only) return only;
   const all = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));

@@ -5,8 +5,7 @@ import { asError } from "../../lib/as-error.ts";
 import { isNoSpace, isSqliteNoSpace } from "../../lib/files/no-space.ts";
 import { serveCalls } from "../../lib/thread-calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { givenLines } from "./given-lines.ts";
-import { jobLines } from "./job-lines.ts";
+import { givenLines, jobLines } from "./job-lines.ts";
 import type { LogCalls, LogFailure } from "./log-calls.ts";
 import { LogSegments } from "./log-segments.ts";
 

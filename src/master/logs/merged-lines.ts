@@ -6,7 +6,7 @@ import type {
   LinesPage,
   LinesQuery,
   LogLine,
-  LogPart,
+  DamagedRange,
 } from "./log-calls.ts";
 import { comparePlaces, lineId } from "./log-calls.ts";
 
@@ -69,7 +69,7 @@ export function aloneIn(lines: readonly LogLine[], pages: readonly Lines[]): rea
   return lines.map(({ place }) => lineId(place)).filter((id) => counts.get(id) === 1);
 }
 
-export function wordsOf({ task, attempt, from, length }: LogPart): string {
+export function describeDamage({ task, attempt, from, length }: DamagedRange): string {
   const what = `${length} bytes of task ${task}, attempt ${attempt}, from byte ${from}`;
   return `${what} are damaged, and no master that answers has them whole`;
 }

@@ -4,12 +4,12 @@
 import { crc32 } from "node:zlib";
 import type { LogPiece, LogPlace } from "../../protocol/log-push.ts";
 import { cutRecords, pieceFlags, placeFlags } from "../../protocol/log-push.ts";
-import type { Span } from "./log-segment.ts";
+import type { PieceSpan } from "./log-segment.ts";
 
 /** `spans` are the stored ranges of the log, in order. `endIsKnown` is true if its end is stored too. */
 export function newParts(
   piece: LogPiece,
-  spans: readonly Span[],
+  spans: readonly PieceSpan[],
   endIsKnown: boolean,
 ): readonly LogPiece[] {
   const to = piece.from + piece.bytes.length;

@@ -6,7 +6,7 @@ import { pieceFlags } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import type { LogAddress } from "./log-calls.ts";
 import { LineCutter, lineEnd } from "./log-lines.ts";
-import type { Line, Stream } from "./log-lines.ts";
+import type { RawLogLine, Stream } from "./log-lines.ts";
 import type { StoredPiece } from "./log-segment.ts";
 import type { LogSegments } from "./log-segments.ts";
 
@@ -15,7 +15,11 @@ const backBytesMax = 2 * limits.logLineBytesMax;
 
 const marks = { stdout: 1, stderr: 2 } as const;
 
-export function linesOf(segments: LogSegments, job: string, piece: StoredPiece): readonly Line[] {
+export function linesOfPiece(
+  segments: LogSegments,
+  job: string,
+  piece: StoredPiece,
+): readonly RawLogLine[] {
   const { task, attempt, start, flags, bytes } = piece;
   const { before, unknown } = beginning(segments, { job, task, attempt }, piece);
   const cutter = new LineCutter(unknown);

@@ -8,7 +8,7 @@ import {
 } from "../../../protocol/log-record.ts";
 import type { FoundRecord } from "../../../protocol/log-record.ts";
 import { contains, LineCutter } from "../../logs/log-lines.ts";
-import type { Line } from "../../logs/log-lines.ts";
+import type { RawLogLine } from "../../logs/log-lines.ts";
 import type { LogBody } from "./worker-log.ts";
 
 export interface LogFilter {
@@ -30,7 +30,7 @@ export class LogSearch implements LogBody {
   readonly #body: LogBody;
   readonly #reader: LogRecordReader;
   readonly #cutter = new LineCutter();
-  readonly #kept: Line[] = [];
+  readonly #kept: RawLogLine[] = [];
   #keptBytes = 0;
   /** The number of lines dropped from the tail because of its memory limit. */
   #lost = 0;
@@ -94,7 +94,7 @@ export class LogSearch implements LogBody {
     for (const line of this.#cutter.push(record)) this.#keep(line, out);
   }
 
-  #keep(line: Line, out: Uint8Array[] | undefined): void {
+  #keep(line: RawLogLine, out: Uint8Array[] | undefined): void {
     const { stream, since, tail } = this.#filter;
     if (stream !== "both" && line.stream !== stream) return;
     if ((line.at ?? since) < since || !contains(line, this.#text)) return;
@@ -119,7 +119,7 @@ export class LogSearch implements LogBody {
   }
 }
 
-function recordOf({ stream, end, bytes }: Line): Uint8Array {
+function recordOf({ stream, end, bytes }: RawLogLine): Uint8Array {
   return encodeLogPicked(stream, end, bytes);
 }
 
