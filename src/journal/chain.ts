@@ -20,7 +20,7 @@ export function checkNext(journalId: string, previous: Head, batch: StoredBatch)
   if (batch.term < previous.term) {
     throw new JournalHalt("broken_chain", {
       what: `the batch at index ${batch.index} has term ${batch.term} after ${previous.term}`,
-      why: "terms never fall, so an old leader wrote past its fence",
+      why: "terms never decrease, so an old leader wrote past its fence",
       todo: restore,
     });
   }
@@ -43,7 +43,7 @@ export function checkExpected(expected: number, batch: EncodedBatch): void {
 export function gap(wanted: number, found: number | undefined): JournalHalt {
   return new JournalHalt("gap", {
     what: `index ${wanted} is missing from the journal`,
-    why: found === undefined ? "it is below the head" : `index ${found} stands where it should be`,
+    why: found === undefined ? "it is below the head" : `index ${found} is in its place`,
     todo: restore,
   });
 }
@@ -52,7 +52,7 @@ export function trimmedAway(wanted: number, trimmed: number): JournalHalt {
   return new JournalHalt("trimmed", {
     what: `index ${wanted} was trimmed away`,
     why: `this journal begins at index ${trimmed + 1}`,
-    todo: "Load a snapshot and go on from there",
+    todo: "Load a snapshot and continue from there",
   });
 }
 

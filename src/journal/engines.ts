@@ -42,7 +42,7 @@ export function openJournal(url: string, options: OpenJournalOptions = {}): Prom
   const error = new JournalHalt("preflight", {
     what: `no journal can be opened at "${url}"`,
     why: open ? "it names no path" : `the engines are ${[...engines.keys()].join(", ")}`,
-    todo: 'Name one like "sqlite:/var/lib/skein/journal.db"',
+    todo: 'Use a URL like "sqlite:/var/lib/skein/journal.db"',
   });
   return Promise.reject(error);
 }

@@ -101,7 +101,7 @@ async function findOrCreate(client: EtcdClient, wanted: string | undefined): Pro
   });
   const made = journalIn(await client.call(methods.txn, create, { linear: "write" }), keys);
   if (made !== undefined) return made;
-  throw new EngineUnavailable(`etcd neither made nor found a journal below ${from}`);
+  throw new EngineUnavailable(`etcd neither created nor found a journal under ${from}`);
 }
 
 /** Returns the journal id, or undefined if the prefix is empty. Halts if the prefix holds other data. */
@@ -113,9 +113,9 @@ function journalIn(answer: Buffer, keys: JournalKeys): string | undefined {
   const other = values[0]?.key.toString();
   if (other === undefined) return undefined;
   throw new JournalHalt("foreign_journal", {
-    what: `no journal can be made below ${keys.all[0]} in etcd`,
+    what: `no journal can be created under ${keys.all[0]} in etcd`,
     why: `something else is there (${other})`,
-    todo: "Name a prefix of its own for this cluster",
+    todo: "Give this cluster its own prefix",
   });
 }
 
@@ -258,7 +258,7 @@ export class EtcdJournal implements Journal {
     const { client } = this.#parts;
     const metrics = client.endpoint && (await readMetrics(client.endpoint, client.place));
     if (metrics && metrics.bytesInUse !== undefined) return metrics.bytesInUse;
-    throw new EngineUnavailable("etcd does not tell how full it is: /metrics cannot be read");
+    throw new EngineUnavailable("etcd does not report its usage: /metrics cannot be read");
   }
 
   async #refusal(batch: EncodedBatch, refusal: EtcdRefusal): Promise<AppendResult> {

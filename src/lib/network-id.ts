@@ -26,5 +26,5 @@ function boot(): string {
     const args = ["-n", "kern.bootsessionuuid"];
     return execFileSync("/usr/sbin/sysctl", args, { encoding: "utf8", timeout: 1_000 }).trim();
   }
-  throw new Error(`${process.platform} has no id of a boot`);
+  throw new Error(`${process.platform} has no boot id`);
 }

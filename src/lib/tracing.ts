@@ -99,14 +99,14 @@ export function canExport(
   if (!wantsExport(env)) return false;
   const kind = env["OTEL_TRACES_EXPORTER"] ?? "";
   if (kind !== "" && kind !== "otlp") {
-    log.warn(`traces are not sent: OTEL_TRACES_EXPORTER is "${kind}", only otlp is known here`);
+    log.warn(`traces are not sent: OTEL_TRACES_EXPORTER is "${kind}", only otlp is supported`);
     return false;
   }
   const protocols = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"] as const;
   const protocol = protocols.find((name) => (env[name] ?? "") !== "");
   if (protocol !== undefined && env[protocol] === "grpc") {
-    const hint = "Name the collector's port for HTTP, mostly 4318, and unset the protocol.";
-    log.warn(`traces are not sent: ${protocol} is "grpc", only HTTP is known here`, { hint });
+    const hint = "Name the collector's port for HTTP, usually 4318, and unset the protocol.";
+    log.warn(`traces are not sent: ${protocol} is "grpc", only HTTP is supported`, { hint });
     return false;
   }
   const missing = [sdk, exporter].filter((name) => !isThere(name, resolve));

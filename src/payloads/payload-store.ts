@@ -251,7 +251,12 @@ class DiskStore implements PayloadStore {
   async #setAside(hash: PayloadHash, size: number): Promise<void> {
     if (this.#sizes.get(hash) !== size) return;
     this.#forget(hash, size);
-    await setAside(this.#places, payloadFile(this.#places, hash, size), "other hash", this.#log);
+    await setAside(
+      this.#places,
+      payloadFile(this.#places, hash, size),
+      "its hash does not match",
+      this.#log,
+    );
   }
 
   /** The payloads count as missing immediately, before their files are removed. */

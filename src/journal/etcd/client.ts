@@ -145,7 +145,7 @@ export class EtcdClient {
     const [clock, clusterId] = [this.#clock, this.#clusterId];
     const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
     const found = await dialMembers({ endpoints, tls, clock, clusterId, all: true, ask });
-    found.connection.destroy(new Error("all that was asked is answered"));
+    found.connection.destroy(new Error("the status check has finished"));
     return found.answered.map(({ connection: { endpoint }, status }) => ({ endpoint, status }));
   }
 

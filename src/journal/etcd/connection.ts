@@ -102,7 +102,7 @@ export class EtcdConnection {
 
   /** Refuses new calls and closes once the calls in flight have ended, or after `retireMs`. */
   retire(): void {
-    this.#over(new Error("another member is asked from now on"));
+    this.#over(new Error("switched to another member"));
     this.#session.close();
     this.#clock.after(retireMs, () => this.#session.destroy());
   }

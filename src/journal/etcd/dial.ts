@@ -141,7 +141,7 @@ export function foreignCluster(endpoint: string, wanted: string, found: string):
     what: `${endpoint} belongs to etcd cluster ${found}, not to ${wanted} as before`,
     why: "what one cluster acknowledges is not in the other",
     todo:
-      "Name endpoints of one etcd cluster only. If it was restored from a backup, make sure that " +
+      "List endpoints of only one etcd cluster. If it was restored from a backup, make sure that " +
       "no acknowledged work is lost with it, then restart",
   });
 }

@@ -43,7 +43,7 @@ export function etcdError(code: number, message: string): Error {
   if (code === dataLoss) return corruptCluster(message);
   const busy = code === 8 && /too many requests/.test(message);
   if (transient.has(code) || busy) {
-    return new EngineUnavailable(`etcd did not do it: ${message} (code ${code})`);
+    return new EngineUnavailable(`etcd did not complete the request: ${message} (code ${code})`);
   }
   return new EtcdRefusal(code, message);
 }
@@ -62,7 +62,7 @@ function kindOf(code: number, message: string): RefusalKind {
 export function corruptCluster(message: string): JournalHalt {
   return new JournalHalt("corrupt", {
     what: `etcd says that its members hold different data (${message})`,
-    why: "what it would answer depends on whom it is asked",
+    why: "its responses would differ from member to member",
     todo: "Find the member that differs (etcdctl endpoint hashkv), replace it, then restart",
   });
 }

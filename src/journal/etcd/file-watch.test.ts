@@ -4,7 +4,7 @@ import { clientOf, etcdLike, healthy } from "./etcd-like.fixture.ts";
 import { FileWatch } from "./file-watch.ts";
 import { bytesField, numberField } from "./protobuf.ts";
 
-it("tells when etcd's file nears its quota, whatever is in use in it, and how to make it smaller", async () => {
+it("tells when etcd's file nears its quota, counting free pages, and how to make it smaller", async () => {
   let file = 50;
   let alarm = "";
   const { port } = await etcdLike(() =>

@@ -57,15 +57,15 @@ export class FileWatch {
     const hosts = (full.length > 0 ? full : this.#files).map(({ endpoint }) => hostOf(endpoint));
     const defragment = `etcdctl --endpoints=${hosts.join()} defrag`;
     if (this.#isRefusing) {
-      const text = "etcd takes no writes: it has used up its quota, and raised its alarm NOSPACE.";
+      const text = "etcd refuses writes: it has used up its quota, and raised its alarm NOSPACE.";
       const disarm = `etcdctl --endpoints=${hosts[0]} alarm disarm`;
       return [{ kind: "file_full", text, todo: `Make room: ${defragment} && ${disarm}` }];
     }
     if (full.length === 0) return [];
     const shares = full.map(({ endpoint, share }) => `${hostOf(endpoint)} ${percent(share)}`);
     const text =
-      `etcd's file has nearly used up its quota (${shares.join(", ")}), whatever is in use in it: ` +
-      "at 100 % etcd takes no writes.";
+      `etcd's file has nearly used up its quota (${shares.join(", ")}), counting free pages: ` +
+      "at 100 % etcd refuses writes.";
     return [{ kind: "file_full", text, todo: `Defragment now: ${defragment}` }];
   }
 

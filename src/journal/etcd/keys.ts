@@ -77,7 +77,7 @@ export function decodeHead(value: Buffer): Head {
     throw new JournalHalt("corrupt", {
       what: `the head of the journal in etcd has ${value.length} bytes instead of ${headBytes}`,
       why: "something else has written to its key",
-      todo: "Keep the journal's prefix to Skein; restore etcd from a backup",
+      todo: "Let only Skein write under the journal's prefix; restore etcd from a backup",
     });
   }
   return {

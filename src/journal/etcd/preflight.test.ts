@@ -22,12 +22,12 @@ describe("the version of etcd", () => {
     for (const version of ["3.4.21", "3.5.5", "3.6.0"]) checkEtcdVersion(version, 1);
   });
 
-  it("is noted where a full etcd takes neither reads nor trims", () => {
+  it("is noted where a full etcd refuses reads and trims", () => {
     for (const version of ["3.4.19", "3.5.6"]) {
-      expect(versionNotes(version, 3).join()).toContain("neither reads nor trims");
+      expect(versionNotes(version, 3).join()).toContain("refuses reads and trims");
     }
     for (const version of ["3.4.20", "3.5.7"]) {
-      expect(versionNotes(version, 3).join()).not.toContain("neither reads nor trims");
+      expect(versionNotes(version, 3).join()).not.toContain("refuses reads and trims");
     }
   });
 
@@ -50,7 +50,7 @@ describe("a refusal of etcd when a journal is opened", () => {
 
   it("wants a person where a login is missing, a right, or space", () => {
     const { user: _, ...nobody } = place;
-    expect(refusedAtOpening(token, nobody).message).toContain("Name user and password");
+    expect(refusedAtOpening(token, nobody).message).toContain("Put a user and password");
     const denied = new EtcdRefusal(7, "etcdserver: permission denied");
     expect(refusedAtOpening(denied, place).message).toContain('user "me"');
     const full = new EtcdRefusal(8, "etcdserver: mvcc: database space exceeded");

@@ -56,7 +56,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
       ...versions.flatMap((version) => versionNotes(version, members)),
       ...memberNotes(members),
       ...dialled.troubles.map(troubleNote),
-      ...(quota === undefined ? ["etcd does not tell its quota: 2 GiB are assumed."] : []),
+      ...(quota === undefined ? ["etcd does not report its quota: assuming 2 GiB."] : []),
     ],
   };
 }
@@ -78,7 +78,7 @@ function whyNot(version: string, members: number): string | undefined {
     return "3.5.0 to 3.5.2 can lose acknowledged writes when a member is killed";
   }
   return members === 1 && losesAlone(version)
-    ? "with one member it can lose acknowledged writes when the power fails (mended in 3.4.21 and 3.5.5)"
+    ? "with one member it can lose acknowledged writes when the power fails (fixed in 3.4.21 and 3.5.5)"
     : undefined;
 }
 
@@ -95,13 +95,13 @@ export function versionNotes(version: string, members = 0): string[] {
   }
   if (isIn(version, [3, 4, 0], [3, 4, 20]) || isIn(version, [3, 5, 0], [3, 5, 7])) {
     notes.push(
-      `etcd ${version} takes neither reads nor trims once its quota is used up, so that the cluster stands ` +
+      `etcd ${version} refuses reads and trims once its quota is used up, so that the cluster stands ` +
         `still until somebody defragments it by hand; ${advice}`,
     );
   }
   if (notes.length > 0) return notes;
   if (isIn(version, [3, 4, 0], [3, 5, 0]))
-    return [`etcd ${version} is of an old series; ${advice}`];
+    return [`etcd ${version} belongs to an old release series; ${advice}`];
   // These releases fixed stale reads after a pause, and a race between reads and leader changes.
   const known = isIn(version, [3, 5, 0], [3, 5, 28]) || isIn(version, [3, 6, 0], [3, 6, 9]);
   return known ? [`etcd ${version} has known bugs; ${advice}`] : [];
@@ -122,9 +122,9 @@ function isBefore(version: string, [major, minor, patch]: Version): boolean {
 }
 
 function memberNotes(members: number): string[] {
-  if (members === 0) return ["etcd does not tell this user how many members it has."];
+  if (members === 0) return ["etcd does not report its member count to this user."];
   if (members >= membersWanted) return [];
-  const lives = "the journal is there only while all of them are: use 3 or 5.";
+  const lives = "the journal is unavailable if any member is down: use 3 or 5.";
   return [`etcd has ${members} member${members === 1 ? "" : "s"}; ${lives}`];
 }
 
@@ -138,7 +138,7 @@ function notEtcd(error: unknown): unknown {
   const refusal = all.find((one) => one instanceof EtcdRefusal);
   if (refusal) return refusal;
   return new JournalHalt("preflight", {
-    what: "what answers at the endpoints of this journal cannot be talked to as etcd",
+    what: "the endpoints of this journal do not accept etcd requests",
     why: error.message,
     todo: "Check host and port (etcd's client port is 2379), etcd:// or etcds://, and certificates",
     cause: error,
@@ -177,7 +177,7 @@ export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPla
   }
   if (refusal.kind === "no_space") {
     return new JournalHalt("preflight", {
-      what: `no journal can be made below ${prefix} in etcd`,
+      what: `no journal can be created under ${prefix} in etcd`,
       why: "its quota is used up",
       todo: "Make room (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
       cause: refusal,
@@ -186,7 +186,7 @@ export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPla
   return new JournalHalt("preflight", {
     what: `etcd does not let ${user ? `user "${user.name}"` : "us"} read ${prefix}`,
     why: refusal.message,
-    todo: "Name user and password in the URL, and grant them readwrite on this prefix",
+    todo: "Put a user and password in the URL, and grant them readwrite on this prefix",
     cause: refusal,
   });
 }
@@ -202,7 +202,7 @@ async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void
     if (!(error instanceof EtcdRefusal)) throw error;
     if (error.kind === "no_space") return; // A full etcd can still be opened, and `usage` reports it.
     throw new JournalHalt("preflight", {
-      what: `etcd does not take a request of ${bytes} bytes below ${client.place.prefix}`,
+      what: `etcd does not accept a request of ${bytes} bytes below ${client.place.prefix}`,
       why: error.message,
       todo:
         error.kind === "too_large"
@@ -232,7 +232,7 @@ async function findQuota(client: EtcdClient, { status, connection }: Dialled) {
   });
   if (isHidden && metrics?.bytesInUse === undefined) {
     throw new JournalHalt("preflight", {
-      what: "etcd does not tell this user how full it is",
+      what: "etcd does not report its usage to this user",
       why: "submits must be refused before etcd's quota is used up (its status and /metrics are closed)",
       todo: "Let this host read /metrics of the client port, or grant the user the role root",
     });

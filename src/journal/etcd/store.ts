@@ -234,8 +234,8 @@ function decoded({ index, hash, bytes }: BatchSlot): StoredBatch {
 function occupied(index: number, slots: number): JournalHalt {
   return new JournalHalt("corrupt", {
     what: `the head is at index ${index - 1} and yet index ${index} cannot be written`,
-    why: slots > 0 ? "a batch stands there already" : "the compares of etcd contradict each other",
-    todo: "Keep the journal's prefix to Skein; restore etcd from a backup",
+    why: slots > 0 ? "a batch is already stored there" : "etcd's comparisons contradict each other",
+    todo: "Let only Skein write under the journal's prefix; restore etcd from a backup",
   });
 }
 

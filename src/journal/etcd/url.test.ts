@@ -26,7 +26,7 @@ describe("the URL of a journal in etcd", () => {
       ["me:secret@a:notaport/skein", "is not host:port"],
       ["me@a:1/skein", "the user has no password"],
       ["me:%zz@a:1/skein", "percent-encoding"],
-      ["a:1/skein?retry=3", "none of ca, cert, key"],
+      ["a:1/skein?retry=3", "not one of ca, cert, key"],
       ["a:1/skein?ca=/not/there", "cannot be read"],
     ] as const) {
       expect(() => parseEtcdUrl(rest, false), rest).toThrow(why);

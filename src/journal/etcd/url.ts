@@ -20,12 +20,12 @@ export interface EtcdPlace {
 }
 
 const files = ["ca", "cert", "key"] as const;
-const example = 'Name one like "etcd://a:2379,b:2379,c:2379/skein"';
+const example = 'Use a URL like "etcd://a:2379,b:2379,c:2379/skein"';
 
 /** `rest` is what follows "etcd://" or "etcds://". Never quoted in an error: it may hold a password. */
 export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
   const found = /^(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#]*)?(?:\?([^#]*))?$/.exec(rest);
-  if (!found) throw wrong("it is not a URL of etcd");
+  if (!found) throw wrong("it is not an etcd URL");
   const [, login, hosts = "", path = "", query = ""] = found;
   const tls = tlsOf(query);
   const scheme = secure || tls ? "https" : "http";
@@ -59,7 +59,7 @@ function tlsOf(query: string): SecureContextOptions | undefined {
   const tls: { ca?: Buffer; cert?: Buffer; key?: Buffer } = {};
   for (const [name, path] of given) {
     const file = files.find((one) => one === name);
-    if (!file) throw wrong(`"${name}" is none of ${files.join(", ")}`);
+    if (!file) throw wrong(`"${name}" is not one of ${files.join(", ")}`);
     tls[file] = contents(file, path);
   }
   if (!tls.cert !== !tls.key) throw wrong("cert and key go together");
@@ -70,7 +70,7 @@ function contents(name: string, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
-    throw wrong(`the file of ${name} cannot be read (${path})`, cause);
+    throw wrong(`the ${name} file cannot be read (${path})`, cause);
   }
 }
 
@@ -83,6 +83,6 @@ function decoded(text: string): string {
 }
 
 function wrong(why: string, cause?: unknown): JournalHalt {
-  const what = "no journal can be opened at this URL of etcd";
+  const what = "no journal can be opened at this etcd URL";
   return new JournalHalt("preflight", { what, why, todo: example, cause });
 }

@@ -122,7 +122,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   const synchronous = Number(pragma(db, "PRAGMA synchronous"));
   if (synchronous !== 2 && ask.unsafeSynchronous === undefined) {
     throw unusablePath(ask.path, `synchronous is ${synchronous} although FULL (2) was set`, {
-      todo: "This build of SQLite cannot keep what is acknowledged; use the packaged one",
+      todo: "This build of SQLite can lose acknowledged writes; use the packaged one",
     });
   }
   return { version: String(pragma(db, "SELECT sqlite_version()")), journalMode, synchronous };

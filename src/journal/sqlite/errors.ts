@@ -74,11 +74,13 @@ export function haltOf(error: unknown, path?: string): Error {
   switch (troubleOf(error, path)) {
     case "busy":
     case "full":
-      return new EngineUnavailable(`the journal cannot do it now (${describe(error)})`, { cause });
+      return new EngineUnavailable(`the journal is temporarily unavailable (${describe(error)})`, {
+        cause,
+      });
     case "io":
       return new JournalHalt("fsync_failed", {
         what: `SQLite could not read or write the journal (${describe(error)})`,
-        why: "what the disk now holds is not known until the journal is opened again (J5)",
+        why: "the data on disk is unknown until the journal is reopened",
         todo: "Check the disk and its free space, then restart this master",
         cause,
       });

@@ -123,7 +123,7 @@ export class SqliteThreads {
     const what = `${names} was deleted or replaced while this master used it.`;
     if (backAt === undefined) return [stillDeleted(what, this.#ask.path)];
     if (this.#clock.now() - backAt > toldMs) return [];
-    const text = `${what} All that it held was saved.`;
+    const text = `${what} All of its data was saved.`;
     const todo = "Leave the files beside journal.db alone: they are a part of it.";
     return [{ kind: "files_restored", text, todo }];
   }
@@ -201,11 +201,11 @@ export class SqliteThreads {
       () => false,
     );
     const todo = isSaved
-      ? `Put it back, or take what was saved of it: mv ${saved} ${path}. Then restart this master`
+      ? `Put it back, or use the saved copy: mv ${saved} ${path}. Then restart this master`
       : "Put it back, then restart this master";
     this.#stopped ??= new JournalHalt("engine_failed", {
       what: `the journal at ${path} is no longer the file that was opened`,
-      why: isReplaced ? "another file stands in its place" : "it was deleted or moved away",
+      why: isReplaced ? "another file has replaced it" : "it was deleted or moved away",
       todo,
     });
     return this.#stopped;
@@ -217,7 +217,7 @@ function stillDeleted(what: string, path: string): EngineWarning {
   const who = others.join("; ") || `see fuser -v ${path}`;
   return {
     kind: "files_deleted",
-    text: `${what} It is made again as soon as all who have the journal open have closed it.`,
+    text: `${what} It will be recreated once every process has closed the journal.`,
     todo: `Masters do so by themselves within seconds; end any other program (${who}).`,
   };
 }
@@ -249,7 +249,7 @@ function startJournalThread(name: string, clock: Clock): Thread {
       new JournalHalt("engine_failed", {
         what: "the thread of the SQLite journal is gone",
         why: cause.message,
-        todo: "Open the journal again; what was acknowledged is in it",
+        todo: "Open the journal again; it has every acknowledged batch",
         cause,
       }),
   });

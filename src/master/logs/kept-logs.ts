@@ -51,7 +51,7 @@ export class KeptLogs {
         if (best && follows(best, ask)) return best;
       } catch (error) {
         silent.add(address);
-        this.#o.log.info("a master did not answer for a log", { address, error });
+        this.#o.log.info("a master did not answer a log request", { address, error });
       }
     }
     return best;

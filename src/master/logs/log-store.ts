@@ -81,7 +81,7 @@ class ThreadLogStore implements LogStore {
   async open(): Promise<void> {
     const { dir, segmentBytes = limits.logSegmentBytes } = this.#o;
     const damaged = await this.#thread.call("open", dir, segmentBytes);
-    for (const why of damaged) this.#o.log.error("a segment of logs is damaged", { why });
+    for (const why of damaged) this.#o.log.error("a log segment is damaged", { why });
   }
 
   async add(body: Uint8Array): Promise<{ readonly pieces: number }> {
@@ -152,7 +152,7 @@ function decodeError({ code, why }: LogFailure): Error {
 
 function noRoom(): SkeinError {
   return new SkeinError("overloaded", "This master has no room for logs.", {
-    hint: "Free space on its disk. Workers keep what tasks print, and push it then.",
+    hint: "Free space on its disk. Workers keep what tasks print, and push it once there is room.",
     retryAfter: comeBackSeconds,
   });
 }

@@ -157,7 +157,7 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    this.#ending.abort(new Error("the master ends"));
+    this.#ending.abort(new Error("the master is stopping"));
     await this.#making;
   }
 
@@ -213,7 +213,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
     if (loop.doubts > 0) throw new Error("this master's state is in doubt, and it has no other");
-    this.#options.log.warn("no snapshot reaches the journal: one is made of this master's memory");
+    this.#options.log.warn("no snapshot reaches the journal: taking one from this master's memory");
     const { signal } = this.#ending;
     const bytes = await new Promise<Uint8Array>((resolve, reject) => {
       // A stopped loop never runs the read.
@@ -274,7 +274,7 @@ export class SnapshotKeeper implements AsyncDisposable {
 }
 
 function digestIn(batch: StoredBatch | undefined): string {
-  if (!batch) throw new Error("the journal has not got that batch");
+  if (!batch) throw new Error("the journal does not have that batch");
   for (const entry of decodeEntries(batch.bytes, batch.format)) {
     if ("digest" in entry && entry.kind !== "snapshotTaken") return entry.digest;
   }

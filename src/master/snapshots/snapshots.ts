@@ -144,7 +144,7 @@ export async function readSnapshot(file: string): Promise<Snapshot> {
     const hash = hasher.digest();
     if (!all.subarray(0, magic.length).equals(magic)) throw unknownKind(file, all);
     if (!hash.equals(all.subarray(size - hashBytes))) {
-      throw corrupt(file, "its hash is not that of its bytes");
+      throw corrupt(file, "its hash does not match its bytes");
     }
     return { ...parse(file, all), hash: hash.toString("hex") };
   } catch (cause) {
@@ -213,12 +213,12 @@ export async function latestUsable(
 
 function checkHeader(file: SnapshotFile, snapshot: Snapshot, journalId?: string): void {
   if (snapshot.index !== file.index) {
-    throw corrupt(file.file, `it is of index ${snapshot.index}`);
+    throw corrupt(file.file, `it has index ${snapshot.index}`);
   }
   if (journalId === undefined || snapshot.journalId === journalId) return;
   throw new StoreTrouble("foreign", {
     what: `Snapshot ${basename(file.file)} is not used`,
-    why: `it is of journal ${snapshot.journalId}, not of ${journalId}`,
+    why: `it belongs to journal ${snapshot.journalId}, not to ${journalId}`,
     todo: "Give this master its own data directory",
   });
 }
@@ -270,7 +270,7 @@ function corrupt(file: string, why: string): StoreTrouble {
 
 function unknownKind(file: string, all: Buffer): StoreTrouble {
   const start = all.toString("latin1", 0, magic.length);
-  if (!/^SKEINSN\d$/.test(start)) return corrupt(file, "it does not begin as a snapshot does");
+  if (!/^SKEINSN\d$/.test(start)) return corrupt(file, "it has no snapshot header");
   return new StoreTrouble("version", {
     what: `Snapshot ${basename(file)} is not read`,
     why: `its format ${start} is not ${magic.toString()}`,
