@@ -239,7 +239,8 @@ async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
 }
 
 function startJournalThread(name: string, clock: Clock): Thread {
-  const thread = startThread(new URL("./journal-thread.ts", import.meta.url), { name });
+  // The path must also resolve from conformance/child.ts, whose bundle includes this file (lib/thread.ts).
+  const thread = startThread(new URL("../sqlite/journal-thread.ts", import.meta.url), { name });
   return new ThreadCaller(thread, {
     clock,
     decodeError: decodeJournalError,
