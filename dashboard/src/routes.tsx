@@ -24,7 +24,7 @@ function NotHere() {
     <div className="page">
       <h1>There is nothing here</h1>
       <p>
-        This address belongs to no screen. <Link to="/">Overview</Link>
+        No page has this address. <Link to="/">Overview</Link>
       </p>
     </div>
   );

@@ -106,7 +106,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       await page.getByText("Cancel 2 jobs?").waitFor();
       ids.push(await more());
       await page.getByRole("button", { name: "Cancel 2 jobs" }).click();
-      await page.getByText("3 jobs fit, not 2: nothing was done.").waitFor();
+      await page.getByText("3 jobs match, not 2: nothing was done.").waitFor();
       await page.getByRole("button", { name: "Cancel 3 jobs" }).click();
       await page.getByText("3 done, 0 not.").waitFor();
       expect(await states(ids)).toEqual(["cancelled", "cancelled", "cancelled"]);

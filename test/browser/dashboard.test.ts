@@ -79,7 +79,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(await page.evaluate(() => document.cookie)).toBe("");
     const second = await dashboard.stranger();
     await second.goto(url);
-    await second.getByText("is used up").waitFor();
+    await second.getByText("already used").waitFor();
     // A new login URL differs only in its fragment.
     await second.goto((await dashboard.client.loginCode()).url);
     await second.getByRole("navigation").waitFor();
@@ -97,7 +97,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["logs", `/jobs/${failed}?tab=logs`, "<b>bold</b> red"],
     ["task", `/jobs/${failed}/0`, "Input and result"],
     ["workers", "/workers", "all active"],
-    ["worker", "/workers/w1", "What it is"],
+    ["worker", "/workers/w1", "Details"],
     ["queues", "/queues", "weight"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
@@ -292,7 +292,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.goto(at("/queues"));
     await page.getByRole("button", { name: "Pause default" }).click();
-    await page.getByLabel("Why, for the others").fill("licence server is down");
+    await page.getByLabel("Reason (shown to others)").fill("licence server is down");
     await page.getByRole("dialog").getByRole("button", { name: "Pause" }).click();
     await page.getByText("licence server is down").waitFor();
     const [queue] = (await dashboard.client.queues()).items;
@@ -462,7 +462,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.clock.fastForward(60_000);
     await page.evaluate(() => fetch("/livez"));
     expect(asked).toBe(0);
-    await page.getByRole("button", { name: "Go on" }).first().click();
+    await page.getByRole("button", { name: "Resume" }).first().click();
     await expect.poll(() => asked).toBe(1);
     await page.clock.fastForward(60_000);
     await expect.poll(() => asked).toBeGreaterThan(1);

@@ -42,7 +42,7 @@ export function Events() {
   const flag = filterOption(filter);
   useCli([
     { does: "This list", command: `skein events${flag}` },
-    { does: "And what happens next", command: `skein events -f${flag}` },
+    { does: "Follow new events", command: `skein events -f${flag}` },
   ]);
   const chosen = valuesOf(filter, "kind");
   const set = (names: readonly string[]) => {
@@ -143,7 +143,7 @@ const columns: readonly Column<EventView>[] = [
   {
     id: "of",
     from: 560,
-    head: "Of",
+    head: "Subject",
     width: "140px",
     cell: ({ job, worker, queue, master }) =>
       job !== undefined ? (

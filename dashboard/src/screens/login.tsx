@@ -34,7 +34,7 @@ export function LoginNeeded({ why }: { readonly why?: string }) {
   return (
     <main className="door" id="main">
       <h1>Skein</h1>
-      <p>{why ?? "This browser is not logged in to this master, or its week is over."}</p>
+      <p>{why ?? "This browser is not logged in to this master, or its session has expired."}</p>
       <p>On a machine that has the cluster’s token, run:</p>
       <p>
         <Command text="skein ui" />

@@ -16,7 +16,7 @@ export function Masters() {
   const status = useStatus();
   useCli([
     { does: "This list", command: "skein master list" },
-    { does: "Give the lead to another", command: "skein master step-down" },
+    { does: "Hand over to another master", command: "skein master step-down" },
     { does: "Start another", command: "skein master --id m2 --join http://HOST:7420" },
   ]);
   if (masters.error && !masters.data) return <Trouble error={masters.error} what="The masters" />;
@@ -124,14 +124,14 @@ function StepDown(props: {
   return (
     <>
       <button type="button" onClick={() => setAsks(true)}>
-        Give the lead away
+        Step down
       </button>
       <Dialog
-        title={`Let another lead instead of ${leader}`}
+        title={`Choose a leader to replace ${leader}`}
         open={asks}
         onClose={() => setAsks(false)}
       >
-        <p>Submits wait for a moment; nothing that runs is touched.</p>
+        <p>Submits wait for a moment; running tasks are not affected.</p>
         {trouble === undefined ? null : (
           <p className="tone-bad" role="alert">
             {trouble}
@@ -139,7 +139,7 @@ function StepDown(props: {
         )}
         <footer>
           <button type="button" onClick={() => setAsks(false)}>
-            Leave it
+            Go back
           </button>
           {ready.map(({ id }) => (
             <button key={id} type="button" className="primary" onClick={() => void send(id)}>

@@ -19,7 +19,7 @@ export function Overview() {
   useCli([
     { does: "The cluster in one screen", command: "skein status" },
     { does: "The same, live", command: "skein watch" },
-    { does: "Jobs that run", command: "skein job list --state running" },
+    { does: "Running jobs", command: "skein job list --state running" },
     { does: "Workers", command: "skein worker list" },
   ]);
   if (overview.error && !overview.data)
@@ -58,7 +58,7 @@ export function Overview() {
         >
           <Running jobs={data.running} />
         </Card>
-        <Card title="Wants attention">
+        <Card title="Needs attention">
           <AttentionList items={data.attention} />
         </Card>
       </div>
@@ -179,7 +179,7 @@ const nothing: SeriesView = {
 function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
   if (jobs.length === 0) {
     return (
-      <Empty why="Nothing runs now.">
+      <Empty why="Nothing is running.">
         <Command text="skein run -- echo hi" />
       </Empty>
     );

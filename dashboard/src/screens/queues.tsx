@@ -153,9 +153,11 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
             void set({ paused: true, ...(reason === "" ? {} : { pausedReason: reason }) });
           }}
         >
-          <p>What runs goes on; nothing new starts. {count(queue.waiting)} tasks wait.</p>
+          <p>
+            Running tasks continue, but no new ones start. {count(queue.waiting)} tasks are waiting.
+          </p>
           <label className="field">
-            Why, for the others
+            Reason (shown to others)
             <input
               maxLength={200}
               value={reason}
@@ -165,7 +167,7 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
           {refusal}
           <footer>
             <button type="button" onClick={() => setAsks(false)}>
-              Leave it
+              Go back
             </button>
             <button type="submit" className="primary">
               Pause

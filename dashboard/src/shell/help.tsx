@@ -9,7 +9,7 @@ export const keyHelp: readonly (readonly [keys: string, does: string])[] = [
   ["j  ·  k", "next · previous row"],
   ["Enter  ·  x", "open · choose the row"],
   ["c", "this screen as commands"],
-  ["p", "pause, go on"],
+  ["p", "pause, resume"],
   ["t", "theme: system, light, dark"],
   ["?", "this help"],
 ];
@@ -39,7 +39,7 @@ export function HelpDialog(props: {
           checked={keysOn}
           onChange={(event) => onKeys(event.target.checked)}
         />
-        Single keys do something
+        Enable single-key shortcuts
       </label>
     </Dialog>
   );

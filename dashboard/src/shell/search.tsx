@@ -83,7 +83,7 @@ function Search({ onClose }: { readonly onClose: () => void }) {
         ))}
       </ul>
       {hits.length === 0 ? (
-        <p className="dim">Nothing has this name. An id has 4 hex digits at least.</p>
+        <p className="dim">Nothing has this name. An id needs at least 4 hex digits.</p>
       ) : null}
     </div>
   );

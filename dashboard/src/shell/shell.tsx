@@ -69,7 +69,7 @@ function Frame() {
   return (
     <div className="frame">
       <a className="skip" href="#main">
-        To the content
+        Skip to content
       </a>
       <Nav />
       <header className="top">
@@ -82,7 +82,7 @@ function Frame() {
         <Tool icon="terminal" label="CLI: this screen as commands" onClick={actions.c} text="CLI" />
         <Tool
           icon={paused ? "play" : "pause"}
-          label={paused ? "Go on" : "Pause"}
+          label={paused ? "Resume" : "Pause"}
           onClick={actions.p}
         />
         <Tool icon="theme" label={`Theme: ${theme}`} onClick={actions.t} />
@@ -150,12 +150,12 @@ function Nav() {
   );
 }
 
-const levelWords = { ok: "Healthy", warn: "Look here", bad: "In trouble" } as const;
+const levelWords = { ok: "Healthy", warn: "Warning", bad: "In trouble" } as const;
 
 function Verdict() {
   const { data } = useOverview();
   const isTold = useRouterState({ select: (state) => state.location.pathname === "/" });
-  if (!data) return <span className="verdict dim">Asking …</span>;
+  if (!data) return <span className="verdict dim">Loading …</span>;
   return (
     <Link to="/" className={`verdict level-${data.level}`} title={data.verdict}>
       <span className="dot" aria-hidden="true" />
@@ -172,9 +172,9 @@ function Freshness({ paused }: { readonly paused: boolean }) {
   );
   const now = useNow();
   const ageMs = Math.max(0, now - at);
-  const answered = `Answered by ${master}, resting on batch ${index} of the journal`;
+  const answered = `Answered by ${master}, as of batch ${index} of the journal`;
   const title = tick
-    ? `${answered}. Batch ${tick.index}, term ${tick.term}, told by ${tick.master}, which ${tick.leads ? "leads" : "stands by"}; its news is at most ${duration(tick.ageMs)} old`
+    ? `${answered}. Batch ${tick.index}, term ${tick.term}, reported by ${tick.master}, which ${tick.leads ? "leads" : "stands by"}; its state is at most ${duration(tick.ageMs)} old`
     : answered;
   if (at === 0) return null;
   const isStale = cutSince !== undefined || ageMs > 6_000;
@@ -198,14 +198,14 @@ function Banner({ paused }: { readonly paused: boolean }) {
       {isCut ? (
         <p className="banner">
           <b>No master answers.</b> What you see is {duration(Math.max(0, now - at))} old. The
-          cluster may well go on: this page asks again by itself.
+          cluster may still be running. This page keeps retrying.
         </p>
       ) : null}
       {paused && !isCut ? (
         <p className="banner calm">
-          <b>Paused.</b> Nothing on this page moves.{" "}
+          <b>Paused.</b> This page is not updating.{" "}
           <button type="button" onClick={() => setPaused(false)}>
-            Go on
+            Resume
           </button>
         </p>
       ) : null}

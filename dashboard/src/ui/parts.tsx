@@ -171,7 +171,7 @@ export function Refused({ error }: { readonly error: SkeinError }) {
 export function Loading({ what }: { readonly what: string }) {
   return (
     <p className="dim loading" role="status">
-      Asking for {what} …
+      Loading {what} …
     </p>
   );
 }

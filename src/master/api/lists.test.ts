@@ -242,7 +242,7 @@ describe("a cursor", () => {
     const tasks = `/v1/jobs/${String(job?.["id"])}/tasks`;
     expect(problem(await list(tasks, { filter: "label.n=1", cursor }))).toContain(other);
     for (const bad of ["AAAA", "ü", "-1", "x".repeat(5_000)]) {
-      expect(problem(await jobs("", { cursor: bad }))).toContain("none that a list has given");
+      expect(problem(await jobs("", { cursor: bad }))).toContain("not a valid cursor");
     }
   });
 

@@ -40,7 +40,7 @@ describe("a bulk cancel", () => {
       items: [b, a].map((id) => ({ id, ok: true })),
     });
     const wrong = await cancel({ filter, expectedCount: 3 });
-    expect(problem(wrong)).toContain("409 count_differs 2 jobs fit, not 3: nothing was done.");
+    expect(problem(wrong)).toContain("409 count_differs 2 jobs match, not 3: nothing was done.");
     expect((await world.get(`/v1/jobs/${a}`)).json["state"]).toBe("waiting");
     const done = await cancel({ filter, expectedCount: 2, reason: "not needed" });
     expect(done.json).toMatchObject({ matched: 2, done: 2, dryRun: false });
@@ -53,7 +53,7 @@ describe("a bulk cancel", () => {
 
   test("is refused without a filter, with a bad one, and with fields that do not exist", async () => {
     await world.submit([1], {}, gpu);
-    expect(problem(await cancel({ filter: " " }))).toContain("422 invalid filter: an empty one");
+    expect(problem(await cancel({ filter: " " }))).toContain("422 invalid filter: an empty filter");
     expect((await cancel({})).status).toBe(422);
     expect(problem(await cancel({ filter: "stat:open" }))).toContain("Did you mean state?");
     expect((await cancel({ filter: "state:waiting", expected: 1 })).status).toBe(422);
@@ -186,14 +186,14 @@ describe("tasks of all jobs", () => {
     expect((await tasks("state:failed,ready", { cursor })).names).toEqual([`${a}/0`]);
     const on = await tasks("worker:w1");
     expect([on.names, on.answer.json["total"]]).toEqual([[`${a}/1`], 1]);
-    expect(on.answer.json["partial"]).toContain("that have ended are not looked at");
+    expect(on.answer.json["partial"]).toContain("omits ended tasks");
     expect((await tasks("worker:w1 state:failed")).answer.json).toMatchObject({ total: 0 });
     expect((await tasks("worker:w1 state:assigned")).answer.json["partial"]).toBeUndefined();
     expect((await tasks("worker:w2")).answer.json).toMatchObject({ items: [], total: 0 });
   });
 
   test("are refused without one", async () => {
-    const text = "400 bad_request filter: tasks of all jobs are asked by state or worker.";
+    const text = "400 bad_request filter: a search across all jobs needs a state or a worker.";
     expect(problem(await list("/v1/tasks"))).toContain(text);
     expect(problem(await list("/v1/tasks", { filter: "!state:failed" }))).toContain(text);
   });

@@ -81,7 +81,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
           ))}
         </ul>
       </div>
-      <p className="note">A full line waits for the whole job, a dashed one task for task.</p>
+      <p className="note">A solid line waits for the whole job, and a dashed line task by task.</p>
     </div>
   );
 }

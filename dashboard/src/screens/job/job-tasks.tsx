@@ -122,7 +122,7 @@ const columns: readonly Column<TaskView>[] = [
   {
     id: "says",
     from: 560,
-    head: "What it says",
+    head: "Message",
     width: "minmax(120px, 3fr)",
     cell: ({ progress, message, reason }) =>
       progress === null ? (

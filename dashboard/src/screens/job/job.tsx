@@ -56,7 +56,7 @@ export function Job() {
     { does: "This job", command: `skein job get ${id}` },
     { does: "Its tasks", command: `skein task list ${id}` },
     { does: "Its results", command: `skein results ${id}` },
-    { does: "A new job of what did not succeed", command: `skein job retry ${id}` },
+    { does: "Retry the tasks that did not succeed", command: `skein job retry ${id}` },
     { does: "Cancel it", command: `skein job cancel ${id}` },
   ]);
   if (job.error && !job.data) return <Trouble error={job.error} what={`Job ${id}`} />;
@@ -258,12 +258,12 @@ function Actions({ job }: { readonly job: JobView }) {
       ) : null}
       <Dialog title="Cancel this job" open={asks} onClose={() => setAsks(false)}>
         <p>
-          {plural(left, "task")} of {count(job.tasks)} have not ended. What runs is stopped, what
-          waits never starts.
+          {plural(left, "task")} of {count(job.tasks)} have not ended. Running tasks are stopped,
+          and waiting tasks never start.
         </p>
         <footer>
           <button type="button" onClick={() => setAsks(false)}>
-            Leave it
+            Go back
           </button>
           <button type="button" className="danger" disabled={isBusy} onClick={() => void cancel()}>
             Cancel {plural(left, "task")}

@@ -39,7 +39,7 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
       {data ? <Lines lines={lines} empty={empty} /> : error ? null : <Loading what="output" />}
       {hasNextPage ? (
         <button type="button" disabled={isFetchingNextPage} onClick={() => void fetchNextPage()}>
-          {isFetchingNextPage ? "Looking …" : "Look further"}
+          {isFetchingNextPage ? "Loading …" : "Load more"}
         </button>
       ) : null}
     </section>
@@ -58,7 +58,7 @@ function Find({ onFind }: { readonly onFind: (text: string) => void }) {
       <input
         type="search"
         aria-label="Find in the output of all tasks"
-        placeholder="Find, and Enter"
+        placeholder="Find (press Enter)"
         maxLength={1_000}
         value={draft}
         onChange={(event) => {

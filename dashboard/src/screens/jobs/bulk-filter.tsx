@@ -48,10 +48,10 @@ export function ConfirmFilter(props: {
               ? "Counting …"
               : verb === "retry"
                 ? `Submit ${plural(matched, "new job")} of the tasks that did not succeed?`
-                : `Cancel ${jobs}? What runs is stopped, what waits never starts.`}
+                : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start.`}
           </p>
           <p className="dim">
-            All that fit <code>{filter}</code>
+            All jobs that match <code>{filter}</code>
           </p>
         </>
       )}
@@ -62,7 +62,7 @@ export function ConfirmFilter(props: {
       )}
       <footer>
         <button type="button" onClick={close}>
-          {outcome ? "Close" : "Leave it"}
+          {outcome ? "Close" : "Go back"}
         </button>
         {outcome ? null : (
           <button
@@ -84,7 +84,7 @@ function Outcome({ outcome }: { readonly outcome: BulkView }) {
   return (
     <>
       <p role="status">
-        {count(outcome.done)} done, {count(failed.length)} not.
+        {count(outcome.done)} done, {count(failed.length)} failed.
       </p>
       <ul className="outcomes">
         {failed.map(({ id, message }) => (

@@ -63,12 +63,12 @@ export function BulkBar(props: {
         <div className="bulk" role="region" aria-label="Chosen jobs">
           <b>
             {all
-              ? `All ${plural(total, "job")}${filter === "" ? "" : " that fit the filter"} chosen`
+              ? `All ${plural(total, "job")}${filter === "" ? "" : " that match the filter"} chosen`
               : `${plural(chosen.length, "job")} chosen`}
           </b>
           {!all && total > chosen.length ? (
             <button type="button" className="plain" onClick={() => setAll(true)}>
-              Choose all {count(total)} {filter === "" ? "" : "that fit the filter"}
+              Choose all {count(total)} {filter === "" ? "" : "that match the filter"}
             </button>
           ) : null}
           <span className="grow" />
@@ -125,12 +125,12 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   const question =
     verb === "retry"
       ? `Submit ${plural(jobs.length, "new job")} of the tasks that did not succeed?`
-      : `Cancel ${plural(jobs.length, "job")}? What runs is stopped, what waits never starts.`;
+      : `Cancel ${plural(jobs.length, "job")}? Running tasks are stopped, and waiting tasks never start.`;
   return (
     <Dialog title={verbNames[verb]} open onClose={close}>
       {outcomes ? (
         <p role="status">
-          {count(outcomes.length - failed.length)} done, {count(failed.length)} not.
+          {count(outcomes.length - failed.length)} done, {count(failed.length)} failed.
         </p>
       ) : (
         <>
@@ -150,7 +150,7 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
       </ul>
       <footer>
         <button type="button" onClick={close}>
-          {outcomes ? "Close" : "Leave it"}
+          {outcomes ? "Close" : "Go back"}
         </button>
         {outcomes ? null : (
           <button

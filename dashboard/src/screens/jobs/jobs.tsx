@@ -106,9 +106,9 @@ function cliOf(filter: string) {
   const flag = filterOption(filter);
   return [
     { does: "This list", command: `skein job list${flag}` },
-    { does: "The same for programs", command: `skein job list${flag} --json` },
+    { does: "The same as JSON", command: `skein job list${flag} --json` },
     {
-      does: "New jobs of what failed in them",
+      does: "Retry their failed tasks",
       command: `skein job retry${filterOption(filter || everything.retry)}`,
     },
     {
@@ -251,7 +251,7 @@ function Chips(props: { readonly filter: string; readonly setFilter: (filter: st
           key={text}
           type="button"
           className="chip on"
-          aria-label={`Take away ${text}`}
+          aria-label={`Remove ${text}`}
           onClick={() => setFilter(without(filter, text))}
         >
           <bdi>{text}</bdi> <span aria-hidden="true">×</span>
@@ -283,7 +283,7 @@ function Chips(props: { readonly filter: string; readonly setFilter: (filter: st
 function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear: () => void }) {
   if (filter !== "") {
     return (
-      <Empty why={`No job fits “${filter}”.`}>
+      <Empty why={`No job matches “${filter}”.`}>
         <button type="button" onClick={onClear}>
           Show all jobs
         </button>

@@ -72,10 +72,8 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
           />
         </Card>
       ) : null}
-      <Card title="Do it again here" wide>
-        <p className="dim">
-          Its input as the task got it, and all there is to know, for a terminal:
-        </p>
+      <Card title="Reproduce it locally" wide>
+        <p className="dim">This command prints the task’s exact input and all its details:</p>
         <Command text={`skein task get ${id} --json`} />
       </Card>
     </div>

@@ -32,14 +32,14 @@ export function Worker() {
     { does: "This worker", command: `skein worker get ${id}` },
     { does: "Let it take nothing new", command: `skein worker cordon ${id}` },
     { does: "Let it take work again", command: `skein worker uncordon ${id}` },
-    { does: "Let it finish, and end", command: `skein worker drain ${id}` },
+    { does: "Let it finish, then exit", command: `skein worker drain ${id}` },
     { does: "Forget it, when it is lost or gone", command: `skein worker remove ${id}` },
     { does: "All workers", command: "skein worker list" },
   ]);
   if (worker.error instanceof SkeinError && worker.error.code === "not_found") {
     return (
       <div className="page">
-        <Empty why={`No worker of the name ${id} is known.`}>
+        <Empty why={`There is no worker named ${id}.`}>
           <Link to="/workers">All workers</Link>
         </Empty>
       </div>
@@ -92,7 +92,7 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
             slot.
           </p>
         </Card>
-        <Card title="What it is">
+        <Card title="Details">
           <dl className="facts tall">
             <Fact name="Host">
               <Name text={worker.hostname} />
@@ -200,8 +200,8 @@ function Actions({ worker }: { readonly worker: WorkerDetailView }) {
       </Dialog>
       <Dialog title={`Forget ${id}`} open={asks === "forget"} onClose={close}>
         <p>
-          It is {state}. Forgotten, it is in no list any more; if it comes back, it joins as a new
-          one.
+          It is {state}. Forgetting it removes it from all lists. If it comes back, it joins as a
+          new one.
         </p>
         <Choice verb="Forget" onLeave={close} onGo={() => void send(forget)} />
       </Dialog>
@@ -217,7 +217,7 @@ function Choice(props: {
   return (
     <footer>
       <button type="button" onClick={props.onLeave}>
-        Leave it
+        Go back
       </button>
       <button type="button" className="primary" onClick={props.onGo}>
         {props.verb}

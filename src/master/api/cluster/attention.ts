@@ -68,7 +68,7 @@ function ofMaster(master: Master): ClusterProblem[] {
   const alone = master.copies.waitingInVain;
   if (alone > 0) {
     const what = alone === 1 ? "1 large value waits" : `${alone} large values wait`;
-    const text = `${what} for a second master, and no standby takes a copy: look at their disks.`;
+    const text = `${what} for a second master, and no standby accepts a copy. Check their disks.`;
     problems.push(bad(text, "skein master list", "/masters"));
   }
   const { share } = master.usage();
@@ -91,7 +91,7 @@ function ofEngine({ journal }: Master): ClusterProblem[] {
 function standsBy(master: Master): string {
   const leader = freshLeader(master);
   if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
-  return "No master is known to lead: nothing is taken or started.";
+  return "No master is known to lead: no work is accepted or started.";
 }
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
@@ -99,7 +99,7 @@ function standsBy(master: Master): string {
 function ofWorkers(state: State, time: number): ClusterProblem[] {
   const problems: ClusterProblem[] = [];
   if (state.brakeUntil > time) {
-    const text = "Many workers fell silent at once: their work waits, at most a minute.";
+    const text = "Many workers fell silent at once: their work is held for up to a minute.";
     problems.push(bad(text, null, "/workers"));
   }
   const workers = [...state.workers.values()];
@@ -113,7 +113,7 @@ function ofWorkers(state: State, time: number): ClusterProblem[] {
   }
   const lost = idsOf("lost");
   if (lost.length > 0) {
-    const text = `${beingWorkers(lost)} lost: what ran there starts elsewhere.`;
+    const text = `${beingWorkers(lost)} lost: unfinished tasks restart elsewhere.`;
     const hint = `skein worker remove ${lost.slice(0, 5).join(" ")}`;
     problems.push(warn(text, hint, placeOf(lost)));
   }

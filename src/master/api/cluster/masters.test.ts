@@ -119,7 +119,7 @@ describe("POST /v1/masters/step-down", () => {
     world.others.live = [standby("m2")];
     for (const to of ["m3", "m1"]) {
       const { status, json } = await stepDown({ to });
-      expect([status, json["hint"]]).toEqual([409, "These stand by: m2."]);
+      expect([status, json["hint"]]).toEqual([409, "Live standbys: m2."]);
     }
     expect(world.others.stepsDown).toEqual([]);
   });

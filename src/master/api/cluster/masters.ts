@@ -96,12 +96,12 @@ function checkedTarget({ peers, identity }: Master, to: string | undefined): str
   const live = peers.live().map(({ id }) => id);
   if (live.length === 0) {
     throw new SkeinError("conflict", `${identity.id} leads, and no other master stands by.`, {
-      hint: "Start one: `skein master --id m2`, or stop this one if nobody is to lead.",
+      hint: "Start one: `skein master --id m2`, or stop this one if you want no leader.",
     });
   }
   if (to === undefined || live.includes(to)) return to ?? null;
-  const what = to === identity.id ? "leads already" : "is no master that stands by now";
+  const what = to === identity.id ? "is already the leader" : "is not a live standby";
   throw new SkeinError("conflict", `${to} ${what}.`, {
-    hint: `These stand by: ${live.join(", ")}.`,
+    hint: `Live standbys: ${live.join(", ")}.`,
   });
 }

@@ -50,7 +50,7 @@ export async function handleQueue(
 
 function noSuchQueue(name: string): SkeinError {
   return new SkeinError("not_found", `There is no queue ${name}.`, {
-    hint: "`skein queue list` shows them; a queue begins with its first job.",
+    hint: "`skein queue list` shows them; a queue is created by its first job.",
   });
 }
 

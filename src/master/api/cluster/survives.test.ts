@@ -31,13 +31,13 @@ test.each([
   [
     words("sqlite", 1, undefined, false),
     "Can lose 1 of 2 masters, and no machine: all masters share one disk. " +
-      "A leader that is stopped but not dead is not survived.",
+      "The cluster cannot replace a leader that is stopped but not dead.",
   ],
   [words("etcd", 1, 3), "Can lose 1 of 2 masters and 1 of 3 etcd members."],
   [
     words("etcd", 2, 5),
-    "Can lose 2 of 3 masters and 2 of 5 etcd members. Of their disks 1: a stored payload is on 2 of them.",
+    "Can lose 2 of 3 masters and 2 of 5 etcd members. Can lose 1 of their disks: a stored payload is on 2 of them.",
   ],
   [words("etcd", 0, 1), "Can lose no master and no etcd member."],
-  [words("etcd", 1, 0), "Can lose 1 of 2 masters; of etcd's members nothing is known."],
+  [words("etcd", 1, 0), "Can lose 1 of 2 masters; the number of etcd members is unknown."],
 ])("%s", (said, expected) => expect(said).toBe(expected));

@@ -8,7 +8,7 @@ export function survives(master: Master): string {
   if (journal.engine === "memory") return "Nothing survives: the journal is in memory.";
   if (!loop.leads) {
     const leader = freshLeader(master);
-    if (!leader) return "Nobody is known to lead: what can be lost is not known now.";
+    if (!leader) return "No master is known to lead, so fault tolerance is unknown.";
     return `This master stands by: ${leader.id}, which leads, knows what can be lost.`;
   }
   const live = 1 + peers.live().length;
@@ -16,7 +16,7 @@ export function survives(master: Master): string {
   const stopped = live > 1 && !leadership.survivesStopped();
   return [
     words,
-    ...(stopped ? ["A leader that is stopped but not dead is not survived."] : []),
+    ...(stopped ? ["The cluster cannot replace a leader that is stopped but not dead."] : []),
     ...(journal.inMemory === undefined
       ? []
       : [`All is lost at a reboot: the journal is in memory (${journal.inMemory}).`]),
@@ -31,9 +31,9 @@ function wordsFor(engine: string, live: number, members: number | undefined): st
       : `Can lose ${masters}, and no machine: all masters share one disk.`;
   }
   // A stored payload is on the disks of two masters, if there are two.
-  const disks = live > 2 ? " Of their disks 1: a stored payload is on 2 of them." : "";
+  const disks = live > 2 ? " Can lose 1 of their disks: a stored payload is on 2 of them." : "";
   // An engine that does not reveal its members reports 0.
-  if (!members) return `Can lose ${masters}; of ${engine}'s members nothing is known.${disks}`;
+  if (!members) return `Can lose ${masters}; the number of ${engine} members is unknown.${disks}`;
   const lost = Math.floor((members - 1) / 2);
   const which = lost === 0 ? "no" : `${lost} of ${members}`;
   return `Can lose ${masters} and ${which} ${engine} member${members > 1 ? "s" : ""}.${disks}`;

@@ -224,7 +224,9 @@ describe("a position that cannot be gone on from", () => {
     async (last) => {
       await world.register("w1");
       const stream = await open("/v1/events", { "last-event-id": encodeURI(last) });
-      expect(await messagesUntil(stream, "reset")).toMatch(/why":"Last-Event-ID is no position/);
+      expect(await messagesUntil(stream, "reset")).toMatch(
+        /why":"Last-Event-ID is not a valid position/,
+      );
     },
   );
 
@@ -253,13 +255,13 @@ describe("a position that cannot be gone on from", () => {
     await world.master.archive.prune({ rowsMax: 3 });
     const seen = follow({ after: first?.id ?? "" });
     await expect.poll(() => only(seen, "reset").length).toBe(1);
-    expect(only(seen, "reset")[0]?.data["why"]).toContain("rows between are gone");
+    expect(only(seen, "reset")[0]?.data["why"]).toContain("some rows are gone");
     await world.register("later");
     await expect
       .poll(() => rowsIn(seen).map(({ text }) => text))
       .toEqual(["Worker later has joined"]);
     const { json } = await world.get("/v1/events");
-    expect(json["partial"]).toContain("are not all here");
+    expect(json["partial"]).toContain("old rows are pruned");
   });
 });
 

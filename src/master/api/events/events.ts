@@ -49,7 +49,7 @@ async function list(
 }
 
 function partialText(floor: Position): string {
-  return `Rows up to batch ${floor.index} are not all here: older ones are pruned in time.`;
+  return `Rows up to batch ${floor.index} may be missing, because old rows are pruned.`;
 }
 
 async function follow(
@@ -119,18 +119,18 @@ async function startAt(
   asked: Asked,
 ): Promise<Begin> {
   const now = () => afterIndex(master.archive.added);
-  if ("garbage" in asked) return { from: now(), why: "Last-Event-ID is no position." };
+  if ("garbage" in asked) return { from: now(), why: "Last-Event-ID is not a valid position." };
   const { at } = asked;
   if (at === undefined) return { from: now() };
   if (query.journal !== undefined && query.journal !== master.journal.journalId) {
-    return { from: now(), why: `The position is of journal ${query.journal}, not of this one.` };
+    return { from: now(), why: `The position belongs to another journal, ${query.journal}.` };
   }
   const atLeast = at.n === 0 ? at.index - 1 : at.index;
   try {
     if (atLeast > master.archive.added) await reads.ready({ atLeast });
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    const why = `There is no batch ${atLeast} here: this master stands at ${master.archive.added}.`;
+    const why = `There is no batch ${atLeast} here: this master is at batch ${master.archive.added}.`;
     return { from: now(), why };
   }
   return { from: at };

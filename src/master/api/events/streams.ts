@@ -60,7 +60,7 @@ export class EventStreams {
         archive,
         pushed: () => this.#at,
         values: () => this.#present(wanted),
-        failed: (error) => this.#master.log.warn("a stream of events is cut", { error }),
+        failed: (error) => this.#master.log.warn("an event stream was aborted", { error }),
       },
       at,
     );
@@ -76,7 +76,7 @@ export class EventStreams {
   /** @throws SkeinError `overloaded` */
   checkRoom(): void {
     if (this.#viewers.size < limits.viewersMax) return;
-    const text = `${limits.viewersMax} streams of events are read here already.`;
+    const text = `This master already serves ${limits.viewersMax} event streams.`;
     throw new SkeinError("overloaded", text, { retryAfter: 5 });
   }
 

@@ -33,7 +33,7 @@ export async function parseTopics(
     if (topic) topics.add(topic);
     else if (word.startsWith(jobPrefix)) {
       if (jobs.size >= limits.viewerJobsMax) {
-        const most = `topics: at most ${limits.viewerJobsMax} jobs are followed one by one`;
+        const most = `topics: at most ${limits.viewerJobsMax} jobs can be followed individually`;
         throw new SkeinError("bad_request", most, { hint: 'Follow "jobs" instead.' });
       }
       // oxlint-disable-next-line no-await-in-loop -- few, and the first that is wrong is named

@@ -69,7 +69,7 @@ export class Viewer {
       if (body.over) return;
       if (isBefore(this.#at, floor)) {
         this.#at = through.index > floor.index ? through : floor;
-        const why = "The timeline is kept from a later time on: rows between are gone.";
+        const why = "The timeline was pruned past this position, so some rows are gone.";
         await body.write(reset({ why, index: archive.added }, this.#at));
         continue;
       }

@@ -155,7 +155,11 @@ function tooLate({ method }: FastifyRequest, ms: number): SkeinError {
   const details = { retryAfter: 1 };
   return method === "GET" || method === "HEAD"
     ? new SkeinError("stalled", `The journal has not answered for ${seconds} s.`, details)
-    : new SkeinError("outcome_unknown", `Not known to be done after ${seconds} s.`, details);
+    : new SkeinError(
+        "outcome_unknown",
+        `The outcome is still unknown after ${seconds} s.`,
+        details,
+      );
 }
 
 function parse(

@@ -43,7 +43,7 @@ export class BodyStream {
 
   /** Writes without waiting, so the caller must watch `waiting`. Returns false when the buffer is full. */
   push(bytes: Uint8Array): boolean {
-    if (this.#over) throw new ReaderGone("nobody reads any more");
+    if (this.#over) throw new ReaderGone("the reader has disconnected");
     this.#head();
     this.#busy = true;
     return bytes.length === 0 || this.#response.write(bytes);
@@ -55,7 +55,7 @@ export class BodyStream {
       const done = () => {
         this.#response.off("drain", done);
         this.#onStop.delete(done);
-        if (this.#over) reject(new ReaderGone("nobody reads any more"));
+        if (this.#over) reject(new ReaderGone("the reader has disconnected"));
         else resolve();
       };
       this.#response.on("drain", done);

@@ -72,7 +72,7 @@ function checkHost(request: IncomingMessage, hosts: ReadonlySet<string>): Why | 
   if (host !== undefined && hosts.has(hostname(host))) return undefined;
   return {
     code: "wrong_host",
-    message: `The Host header ${shown(host)} is none of this master's.`,
+    message: `The Host header ${shown(host)} is not a name of this master.`,
   };
 }
 
@@ -89,7 +89,7 @@ function checkOrigin(request: IncomingMessage, others: () => readonly string[]):
   const unsafe = upgrade !== undefined || !safeMethods.has(request.method ?? "");
   if (own && !(unsafe && site === "cross-site")) return undefined;
   const from = origin === undefined ? "another site" : shown(origin);
-  return { code: "forbidden_origin", message: `A web page of ${from} sent this request.` };
+  return { code: "forbidden_origin", message: `A web page from ${from} sent this request.` };
 }
 
 function originHost(origin: string): string | undefined {

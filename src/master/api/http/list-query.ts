@@ -60,13 +60,13 @@ function readCursor(
   const [, of = "", wall = "", at = ""] =
     /^([0-9a-f]{12})\.([0-9a-z]{1,11})\.(.*)$/s.exec(text) ?? [];
   if (of === "") {
-    throw new SkeinError("bad_request", "cursor: this is none that a list has given.", {
-      hint: "Use the nextCursor of the page before, as it is.",
+    throw new SkeinError("bad_request", "cursor: this is not a valid cursor.", {
+      hint: "Use the nextCursor of the previous page, unchanged.",
     });
   }
   if (of !== bond || !place.test(at)) {
     throw new SkeinError("bad_request", "cursor: it belongs to another query.", {
-      hint: "Keep address, filter and sort as they were on the page before, or begin without a cursor.",
+      hint: "Use the same path, filter and sort as for the previous page, or start without a cursor.",
     });
   }
   return { wall: Number.parseInt(wall, 36), place: at };

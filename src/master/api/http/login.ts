@@ -105,7 +105,7 @@ export class Login {
       return true;
     }
     if (request.headers["content-type"]?.split(";", 1)[0] !== "application/json") {
-      refuse(new SkeinError("unsupported_media", "A login is application/json."));
+      refuse(new SkeinError("unsupported_media", "A login must be application/json."));
       return true;
     }
     readBody(request).then((text) => this.#answer(text, response, refuse), refuse);
@@ -116,8 +116,8 @@ export class Login {
     const code = codeIn(text);
     const session = code === undefined ? undefined : this.open(code);
     if (!session) {
-      const message = "This login code is none, is used up, or is older than a minute.";
-      const hint = "`skein ui` makes another, for the master that it names.";
+      const message = "This login code is invalid, already used, or older than a minute.";
+      const hint = "Run `skein ui` for a new code. It works only at the master that created it.";
       return refuse(new SkeinError("unauthorized", message, { hint }));
     }
     const { cookie, key, expires } = session;
@@ -170,7 +170,8 @@ async function readBody(request: IncomingMessage): Promise<string> {
   // A request without an encoding yields buffers.
   for await (const piece of request as AsyncIterable<Buffer>) {
     size += piece.length;
-    if (size > bodyBytesMax) throw new SkeinError("too_large", "This is no login code.");
+    if (size > bodyBytesMax)
+      throw new SkeinError("too_large", "The body is too large for a login.");
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString();

@@ -57,7 +57,9 @@ function operation(name: RouteName, route: Route): Json {
     responses: {
       [route.status ?? 200]: answerOf(route),
       ...(name === "payload" ? { 206: { description: "The range asked for" } } : {}),
-      ...(hasTag(route) ? { 304: { description: "What If-None-Match names is still so" } } : {}),
+      ...(hasTag(route)
+        ? { 304: { description: "The ETag in If-None-Match is still current" } }
+        : {}),
       default: {
         description: "A problem",
         content: { [problemType]: { schema: { $ref: "#/components/schemas/Problem" } } },
@@ -68,19 +70,19 @@ function operation(name: RouteName, route: Route): Json {
 
 const listTexts: Readonly<Record<string, string>> = {
   filter:
-    "Terms with spaces between, all of which hold: state:failed,cancelled !queue:night created>2h",
-  fields: "Names of an item's fields with commas between; all unless given.",
-  cursor: "The nextCursor of the page before, with the same query.",
-  limit: "At most so many items.",
-  wait: "Milliseconds until the answer comes in any case.",
+    "Space-separated terms, all of which must match: state:failed,cancelled !queue:night created>2h",
+  fields: "Comma-separated names of the item fields to return. Defaults to all.",
+  cursor: "The nextCursor of the previous page, with the same query.",
+  limit: "The maximum number of items.",
+  wait: "The longest time to wait, in milliseconds.",
 };
 
 const readTexts: Readonly<Record<string, string>> = {
   atLeast:
-    "Answer when this batch is applied here (the Skein-Index of an earlier answer): at once, or within 5 s; " +
-    "else 503 stalled.",
+    "Wait up to 5 s until this master has applied this batch (the Skein-Index of an earlier response). " +
+    "Otherwise the response is 503 stalled.",
   strong:
-    "Only the leader answers, after the journal has said that it still leads; else 503 not_leading.",
+    "Only the leader responds, after the journal confirms that it still leads. Others return 503 not_leading.",
 };
 
 function parametersIn(
@@ -120,14 +122,14 @@ function headersOf(name: RouteName, route: Route): Json[] {
   });
   if (keyed.has(name)) {
     const text =
-      "The same key and body give the same job, however often they are sent, for a day. A text of your own, " +
-      `at most 255 characters; what begins with ${clientKeyPrefix} is for Skein's own clients.`;
+      "For one day, repeating the same key and body returns the same job. Use any string of " +
+      `at most 255 characters. The prefix ${clientKeyPrefix} is reserved for Skein's own clients.`;
     return [header("Idempotency-Key", text)];
   }
   if (name === "payload") return [header("Range", "One range of bytes.")];
   if (!hasTag(route)) return [];
-  const known = header("If-None-Match", "The ETag of an answer that the client has.");
-  const wait = header("Prefer", "wait=30 waits so many seconds for the end, as ?wait does.");
+  const known = header("If-None-Match", "The ETag of a response that the client has.");
+  const wait = header("Prefer", "wait=30 waits up to 30 seconds for the job to end, like ?wait.");
   return name === "job" ? [known, wait] : [known];
 }
 
@@ -142,8 +144,8 @@ function requestBody(route: Route): Json | undefined {
 function bodySchema(route: Route, type: string): Json {
   if (type === "application/json" && route.body) return jsonSchema(route.body, "input");
   if (type === "application/octet-stream") return { type: "string", format: "binary" };
-  const head = route.body ? "First the object of the JSON body without `inputs`; then" : "For each";
-  return { type: "string", description: `${head} one line of JSON an input.` };
+  const head = route.body ? "First the JSON body without `inputs`, then one" : "One";
+  return { type: "string", description: `${head} line of JSON per input.` };
 }
 
 function answerOf(route: Route): Json {
@@ -168,9 +170,10 @@ function isText(type: string): boolean {
 /** The headers that show how fresh a response is. */
 const stampHeaders: Json = Object.fromEntries(
   Object.entries({
-    "Skein-Term": "The term of the leader that this master has applied last",
+    "Skein-Term": "The last term that this master has applied",
     "Skein-Index": "The last batch of the journal that it has applied",
-    "Skein-Age-Ms": "How old its news may be, in ms; of a leader: since its last good append",
+    "Skein-Age-Ms":
+      "How stale its state may be, in ms. On a leader, the time since its last append",
   }).map(([name, description]) => [name, { description, schema: { type: "integer" } }]),
 );
 
@@ -191,9 +194,9 @@ const problemSchema: Json = {
     hint: { type: "string", description: "What to do" },
     retryable: { type: "boolean" },
     instance: { type: "string", description: "The request's id, as in the master's log" },
-    leader: { type: "string", description: "Of not_leading: the address of the one that leads" },
-    job: { type: "string", description: "Of key_reused: the job that the key stands for" },
-    bundle: { type: "string", description: "Of key_reused: the hash of that job's bundle" },
+    leader: { type: "string", description: "For not_leading: the leader's address" },
+    job: { type: "string", description: "For key_reused: the job that the key stands for" },
+    bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
     errors: {
       type: "array",
       items: {

@@ -20,7 +20,7 @@ export class PoisonedBodies {
     if (this.#until.size === 0) return;
     const until = this.#until.get(hash("sha256", body)) ?? 0;
     if (until <= this.#clock.now()) return;
-    throw new SkeinError("request_poisonous", "The master stumbled at this very request before.");
+    throw new SkeinError("request_poisonous", "This request recently caused an internal error.");
   }
 
   /** Remembers the body if `error` is an internal error. */

@@ -55,7 +55,7 @@ export function readiness(master: Probed): Check[] {
   const lag = `its state may be ${seconds(ageMs)} old, more than ${seconds(limits.readyLagMs)}`;
   return [
     { name: "leader", trouble: stopped ?? (leader ? undefined : "no master is known to lead") },
-    { name: "state", trouble: loop.rebuilding ? "it is built again" : undefined },
+    { name: "state", trouble: loop.rebuilding ? "it is being rebuilt" : undefined },
     { name: "lag", trouble: ageMs < limits.readyLagMs ? undefined : lag },
     {
       name: "archive",

@@ -94,17 +94,17 @@ export class Reads {
     if (not.kind === "not leading") return notLeading(this.#master);
     if (not.kind === "behind") return tooFar(not.index, not.applied);
     const { cause } = not;
-    return new SkeinError("stalled", "The journal does not say who leads.", { cause });
+    return new SkeinError("stalled", "The journal could not confirm the leader.", { cause });
   }
 }
 
 function olderCopy(seen: number, index: number): SkeinError {
-  const what = `An older copy of this cluster's data was put back: its journal stands at batch ${index}`;
+  const what = `An older copy of this cluster's data was put back: its journal ends at batch ${index}`;
   return new SkeinError("older_copy", `${what}, and you have seen more, up to batch ${seen}.`);
 }
 
 function tooFar(index: number, applied: number): SkeinError {
   const seconds = limits.atLeastMs / 1_000;
-  const message = `Batch ${index} is not applied here after ${seconds} s: this master stands at ${applied}.`;
+  const message = `Batch ${index} is not applied here after ${seconds} s: this master is at batch ${applied}.`;
   return new SkeinError("stalled", message, { hint: "Ask another master; it may have it." });
 }

@@ -116,13 +116,13 @@ function about(version: string): string {
   return `<h1>Skein API</h1><section id="s-about" aria-labelledby="s-about-title">
 <h2 id="s-about-title">About</h2>
 <p>Version ${escape(version)}. Every master answers every route; a change that reaches a standby is answered with
-the leader's address. The same as a document: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
-<p>Every request carries the cluster's token. Answers say what they rest on: <code>Skein-Term</code>,
-<code>Skein-Index</code>, <code>Skein-Age-Ms</code>; a GET may ask for more by <code>atLeast=INDEX</code> or
+the leader's address. For programs: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
+<p>Every request carries the cluster's token. Response headers show how fresh the data is: <code>Skein-Term</code>,
+<code>Skein-Index</code>, <code>Skein-Age-Ms</code>; a GET can ask for fresher data with <code>atLeast=INDEX</code> or
 <code>strong=true</code>. Its <code>ETag</code> sent back as <code>If-None-Match</code> makes it answer 304 when
 nothing has changed.</p>
 <pre><code>curl -H "Authorization: Bearer $SKEIN_TOKEN" "$SKEIN_URL/v1/jobs?filter=state:failed&amp;limit=20"</code></pre>
-<p>Lists answer <code>{items, total, nextCursor}</code>. <code>nextCursor</code>, sent as <code>cursor</code> with the
+<p>Lists return <code>{items, total, nextCursor}</code>. <code>nextCursor</code>, sent as <code>cursor</code> with the
 same query, is the next page; <code>fields=id,state</code> leaves out the rest; <code>partial</code> says why
 something is not shown, or not counted.</p></section>`;
 }
@@ -133,9 +133,9 @@ function filters(): string {
     return `<tr><th scope="row">${resource}</th><td>${names.join(" ")}</td></tr>`;
   });
   return `<section id="s-filters" aria-labelledby="s-filters-title"><h2 id="s-filters-title">Filters</h2>
-<p>Terms with spaces between; all must hold. <code>state:failed,cancelled</code> is any of them,
-<code>!queue:night</code> is not, <code>label.team=film</code> is a label, <code>created&gt;2h</code> is younger than
-two hours, <code>created&lt;2026-11-21T00:00:00Z</code> earlier than that. A value with spaces or commas stands in
+<p>Terms are separated by spaces, and all must match. <code>state:failed,cancelled</code> matches either,
+<code>!queue:night</code> negates, <code>label.team=film</code> is a label, <code>created&gt;2h</code> is younger than
+two hours, <code>created&lt;2026-11-21T00:00:00Z</code> earlier than that. A value with spaces or commas needs
 quotes.</p><div class="wide"><table><thead><tr><th scope="col">list</th><th scope="col">fields</th></tr></thead>
 <tbody>${rows.join("")}</tbody></table></div></section>`;
 }
@@ -156,7 +156,7 @@ function errors(): string {
 <p>Problem documents (RFC 9457): <code>detail</code> says what happened, <code>hint</code> what to do,
 <code>errors</code> which fields, <code>instance</code> is the request's id in the master's log.</p>
 <div class="wide"><table><thead><tr><th scope="col">code</th><th scope="col">status</th>
-<th scope="col">what, why, and what to do</th><th scope="col">again?</th></tr></thead>
+<th scope="col">what, why, and what to do</th><th scope="col">retryable</th></tr></thead>
 <tbody>${rows.join("")}</tbody></table></div></section>`;
 }
 
@@ -175,7 +175,7 @@ function article({ method, path, operation }: Entry): string {
     .filter(([status]) => status !== "default")
     .flatMap(([status, { content = {} }]) =>
       Object.entries(content).map(
-        ([type, { schema }]) => `<h4>Answer ${status}: ${escape(type)}</h4>${schemaHtml(schema)}`,
+        ([type, { schema }]) => `<h4>Response ${status}: ${escape(type)}</h4>${schemaHtml(schema)}`,
       ),
     );
   return `<article id="${operationId}" aria-labelledby="${operationId}-title">

@@ -56,9 +56,9 @@ function notHttp(code: string | undefined): [line: string, why: string] {
     return ["431 Request Header Fields Too Large", why];
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    return ["408 Request Timeout", "The request did not come in time."];
+    return ["408 Request Timeout", "The request timed out."];
   }
-  return ["400 Bad Request", "This is no HTTP request."];
+  return ["400 Bad Request", "This is not a valid HTTP request."];
 }
 
 export function closeServer(server: Server): Promise<void> {

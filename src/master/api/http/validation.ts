@@ -33,9 +33,7 @@ function sentenceOf(what: string, issue: Issue): string {
   if (issue.code === "unrecognized_keys") {
     const names = issue.keys.map((key) => [...path, key].join("."));
     const isOurs = !issue.message.startsWith("Unrecognized");
-    return isOurs
-      ? `${what}: ${detail}`
-      : `${what} has a field that is not known: ${names.join(", ")}.`;
+    return isOurs ? `${what}: ${detail}` : `${what} has an unknown field: ${names.join(", ")}.`;
   }
   if (path.length === 0) return `${what}: ${detail}`;
   const says = /^(must|is) /.test(detail) ? ` ${detail}` : `: ${detail}`;
@@ -52,7 +50,7 @@ function bound(which: string, limit: number, origin: string): string {
 const kinds: Readonly<Record<string, string>> = {
   int: "a whole number",
   number: "a number",
-  string: "a text",
+  string: "a string",
   boolean: "true or false",
   array: "a list",
   object: "an object",
@@ -66,7 +64,7 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
     detail: detailOf(issue),
   }));
   const [first] = error.issues;
-  const message = first ? sentenceOf(what, first) : `${what} does not fit.`;
+  const message = first ? sentenceOf(what, first) : `${what} is not valid.`;
   return new SkeinError(code, message, { fields });
 }
 

@@ -59,8 +59,8 @@ async function fittingJobs(
   states: readonly JobView["state"][],
 ): Promise<readonly JobView[]> {
   if (filter.trim() === "") {
-    throw new SkeinError("invalid", "filter: an empty one would be all jobs.", {
-      hint: "Say which jobs; of all of them: state:unfinished, or state:failed,cancelled.",
+    throw new SkeinError("invalid", "filter: an empty filter would match all jobs.", {
+      hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
     });
   }
   const fitting: JobView[] = [];
@@ -78,15 +78,19 @@ async function fittingJobs(
 
 function checkCount(count: number, expected: number | undefined): void {
   if (expected !== undefined && count !== expected) {
-    const message = `${count} jobs fit, not ${expected}: nothing was done.`;
-    const hint = `Look at what fits now; then expect ${count}.`;
+    const message = `${count} jobs match, not ${expected}: nothing was done.`;
+    const hint = `Check which jobs match now, then expect ${count}.`;
     throw new SkeinError("count_differs", message, { hint });
   }
   if (count <= limits.bulkJobsMax) return;
   const most = limits.bulkJobsMax.toLocaleString("en-US");
-  throw new SkeinError("too_large", `${count} jobs fit; at most ${most} are changed at once.`, {
-    hint: "Narrow the filter, for example by created<1h.",
-  });
+  throw new SkeinError(
+    "too_large",
+    `${count} jobs match; at most ${most} can be changed at once.`,
+    {
+      hint: "Narrow the filter, for example by created<1h.",
+    },
+  );
 }
 
 function planned(jobs: readonly JobView[]): BulkView {

@@ -63,7 +63,7 @@ export async function seeJob<T>(
   });
   if (seen) return seen.value;
   const [row] = await master.archive.job(number);
-  if (!row) throw new SkeinError("not_found", "The job has left the archive too.");
+  if (!row) throw new SkeinError("not_found", "The job is no longer in the archive.");
   return seeRow(row);
 }
 

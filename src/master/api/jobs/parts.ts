@@ -22,7 +22,10 @@ export async function handlePart(
   context.poisoned.check(bytes);
   const payloads = query.payloads ? query.payloads.split(",") : [];
   if (!payloads.every((hash) => hashPattern.test(hash))) {
-    throw new SkeinError("bad_request", "payloads: hashes of 64 hex digits, with commas between");
+    throw new SkeinError(
+      "bad_request",
+      "payloads: expected comma-separated hashes of 64 hex digits",
+    );
   }
   await securePayloads(master, payloads);
   const input = toPart(bytes, payloads);
@@ -53,7 +56,7 @@ async function archivedPart(
   }
   const found = await context.master.archive.inputs(job, first, input.count);
   if (Buffer.compare(found.bytes, input.bytes) === 0) return { tasks };
-  throw new SkeinError("part_differs", `Job ${id} has other inputs from task ${first} on.`);
+  throw new SkeinError("part_differs", `Job ${id} has different inputs from task ${first} on.`);
 }
 
 export async function handleClose(context: ApiContext, call: Call<"close">): Promise<JobView> {

@@ -118,7 +118,7 @@ class ResultLines {
       if (!stuck) continue;
       this.#body.begin();
       await this.#bell.heard();
-      if (this.#body.over) throw new ReaderGone("nobody reads any more");
+      if (this.#body.over) throw new ReaderGone("the reader has disconnected");
     }
   }
 

@@ -69,7 +69,7 @@ export async function retry(
   );
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
-      hint: "Wait for its end, or cancel it first.",
+      hint: "Wait for it to end, or cancel it first.",
     });
   }
   const { code } = source.spec;
@@ -79,7 +79,7 @@ export async function retry(
   const first = await some(parts, partsAtOnce);
   if (first.items.length === 0) {
     throw new SkeinError("conflict", `All tasks of job ${source.id} succeeded.`, {
-      hint: "There is nothing to retry; submit it anew to run it again.",
+      hint: "There is nothing to retry; submit a new job to run it again.",
     });
   }
   const decision = await decisionFor(context, request, source, { first, open: !first.done });

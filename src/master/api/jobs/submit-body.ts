@@ -46,12 +46,12 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean): SubmitBody {
 function fromJson(bytes: Uint8Array): SubmitBody {
   const body = parseJson(bytes);
   if (typeof body !== "object" || body === null || Array.isArray(body)) {
-    throw new SkeinError("invalid", "The body is a JSON object with a spec.");
+    throw new SkeinError("invalid", "The body must be a JSON object with a spec.");
   }
   const { inputs = [], ...rest } = body as { inputs?: unknown };
   if (!Array.isArray(inputs)) {
     const fields = [{ pointer: "/inputs", detail: "an array of inputs" }];
-    throw new SkeinError("invalid", "The body/inputs: it is no array", { fields });
+    throw new SkeinError("invalid", "The body: inputs must be an array.", { fields });
   }
   const name = JSON.stringify(rest);
   const head = heads.get(name) ?? remember(name, parseHead(rest));
@@ -65,7 +65,7 @@ function parseHead(value: unknown): SubmitHead {
   const { spec, key, open } = parsed.data;
   const pieces = piecesOf(spec.code);
   if (open && pieces.length > 0) {
-    throw new SkeinError("invalid", "A job with a stdin of its own is submitted whole, not open.");
+    throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
   const payloads = [...parsed.data.payloads, ...pieces];
   return {

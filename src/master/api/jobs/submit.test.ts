@@ -104,7 +104,7 @@ describe("a submit", () => {
 
   test("names a field that is not known", async () => {
     const { json } = await world.post("/v1/jobs", { spec: { ...commandSpec, prioritty: 1 } });
-    expect(json["detail"]).toBe("The body has a field that is not known: prioritty.");
+    expect(json["detail"]).toBe("The body has an unknown field: prioritty.");
   });
 
   test("larger than a batch is refused with what to do instead", async () => {

@@ -77,7 +77,9 @@ export function checkCapacity({ loop, usage }: Master): void {
     });
   }
   if (loop.inboxBytes < limits.inboxBytesMax) return;
-  throw new SkeinError("overloaded", "Too many requests wait for the journal.", { retryAfter: 1 });
+  throw new SkeinError("overloaded", "Too many requests are waiting for the journal.", {
+    retryAfter: 1,
+  });
 }
 
 /** Makes sure that enough masters have the payloads (A1). @throws SkeinError `payload_missing` */
@@ -166,7 +168,8 @@ function waitForOutcome(
     last = { at, block };
   };
   awaitEnd(context, { ...wait, onBlock }, (how) => {
-    if (how === "gone") return reject(new SkeinError("unreachable", "The client has gone."));
+    if (how === "gone")
+      return reject(new SkeinError("unreachable", "The client has disconnected."));
     // The state is known to be durable here only if the job's end triggered this callback.
     const view = how === "ended" ? peekJob(context.master, wait.job) : undefined;
     const isWhole = view !== undefined && view.ended !== null && view.tasks === 1;

@@ -27,7 +27,7 @@ export function encodeCursor({ from, to, after }: LogCursor, of: string): string
 export function decodeCursor(cursor: string, query: string): LogCursor {
   const { of, ...position } = parsed(cursor);
   if (of === query) return position;
-  const words = "This cursor is of another query: job, grep, since or stream differ.";
+  const words = "This cursor belongs to another query: job, grep, since or stream differ.";
   throw new SkeinError("bad_request", words, { hint: "Ask without a cursor first." });
 }
 
@@ -35,8 +35,8 @@ function parsed(cursor: string): z.output<typeof cursorSchema> {
   try {
     return cursorSchema.parse(JSON.parse(Buffer.from(cursor, "base64url").toString()));
   } catch (error) {
-    throw new SkeinError("bad_request", "This is no cursor of this route.", {
-      hint: "Use `nextCursor` or `cursor` of an answer as it came.",
+    throw new SkeinError("bad_request", "This is not a valid cursor for this route.", {
+      hint: "Use `nextCursor` or `cursor` from a previous response, unchanged.",
       cause: error,
     });
   }

@@ -108,7 +108,7 @@ export class LogDelivery {
     const { from, ran } = this.#o;
     const lost = ran.printed - this.#shown;
     if (from > 0 || this.#saidMissing || lost <= 0) return;
-    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a machine may have lost its power`;
+    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a machine may have lost power`;
     await body.write(missing(this.#position, words));
   }
 
@@ -193,8 +193,8 @@ export class LogDelivery {
         ? `; no answer from the masters at ${[...this.#silent].join(", ")}`
         : "";
     return (
-      `what it printed last may be missing: ${this.#why}; ` +
-      `masters have what was pushed until a moment before${silent}`
+      `the last output may be missing: ${this.#why}; ` +
+      `the masters have only the output that was pushed to them${silent}`
     );
   }
 }

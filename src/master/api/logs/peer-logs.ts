@@ -28,7 +28,7 @@ const givenAsk = z.object({ job, lines: z.array(z.string()), from: cursorShape.f
 export function bindPeerLogRoutes(app: FastifyInstance, { master }: ApiContext): void {
   app.get(peerLogPaths.bytes, async (request, reply) => {
     const found = await master.keptLogs.store.read(parse(bytesAsk, request.query));
-    if (!found) throw new SkeinError("not_found", "Nothing of this log is here.");
+    if (!found) throw new SkeinError("not_found", "This master has no part of this log.");
     reply.header("content-type", "application/octet-stream");
     reply.header("skein-log-offset", found.offset);
     if (found.end !== null) reply.header("skein-log-end", found.end);
@@ -49,6 +49,6 @@ function parse<T>(schema: z.ZodType<T>, query: unknown): T {
   try {
     return schema.parse(JSON.parse(ask ?? ""));
   } catch (error) {
-    throw new SkeinError("bad_request", "This is no query of another master.", { cause: error });
+    throw new SkeinError("bad_request", "This is not a valid peer query.", { cause: error });
   }
 }

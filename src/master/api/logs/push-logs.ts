@@ -16,11 +16,13 @@ export async function handlePushLogs(
   const { share } = master.usage();
   if (share >= limits.refuseLogsAt) {
     const percent = Math.floor(share * 100);
-    const words = `Journal or disk is ${percent} % full: no more logs are taken.`;
+    const words = `Journal or disk is ${percent} % full: no more logs are accepted.`;
     throw new SkeinError("overloaded", words, { retryAfter: 30 });
   }
   if (store.waitingBytes > limits.logIntakeBytesMax) {
-    throw new SkeinError("overloaded", "More logs come than the disk takes.", { retryAfter: 1 });
+    throw new SkeinError("overloaded", "Logs arrive faster than the disk can store them.", {
+      retryAfter: 1,
+    });
   }
   const body = await bodyOf(request.raw);
   const { pieces } = await store.add(body);

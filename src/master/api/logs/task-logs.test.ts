@@ -55,7 +55,7 @@ describe("logs that workers have pushed", () => {
     await push(stdout("one\n"));
     const found = await read();
     expect(found).toMatchObject({ status: 200, text: "one\n" });
-    expect(found.missing).toMatch(/^\[skein\] what it printed last may be missing/);
+    expect(found.missing).toMatch(/^\[skein\] the last output may be missing/);
     expect(found.header).toContain("may be missing");
   });
 
@@ -78,7 +78,7 @@ describe("logs that workers have pushed", () => {
     await world.work(worker, job, () => ({ text: "1", logBytes: 10 }));
     await push(stdout("one\n"), 0, pieceFlags.ends);
     const words =
-      "[skein] 6 of the 10 bytes that it printed are lost: a machine may have lost its power\n";
+      "[skein] 6 of the 10 bytes that it printed are lost: a machine may have lost power\n";
     expect(await read()).toMatchObject({ status: 200, text: "one\n", missing: words });
     expect(await read("?grep=two")).toMatchObject({ text: "", missing: words });
   });

@@ -46,7 +46,7 @@ export class WorkerLog {
   /** Waits for the worker's first reply. Returns the problem, or undefined if the log can be read. */
   async begun(response: ResponseEvents): Promise<string | undefined> {
     if (this.#pieces.length > 0 || this.#ended) return this.#problem;
-    const gone = () => this.#end("its reader has gone");
+    const gone = () => this.#end("the reader has disconnected");
     response.on("close", gone);
     // A followed attempt that prints nothing sends no first reply, so the wait needs a timeout.
     const timer = this.#ask.follow ? setTimeout(() => this.#wake(), firstWordMs) : undefined;
@@ -58,7 +58,7 @@ export class WorkerLog {
 
   /** Copies the log to `body`. Returns the reason if the copy is incomplete. */
   async copy(body: LogBody): Promise<string | undefined> {
-    body.onStop(() => this.#end("its reader has gone"));
+    body.onStop(() => this.#end("the reader has disconnected"));
     for (;;) {
       const pieces = this.#pieces;
       this.#pieces = [];

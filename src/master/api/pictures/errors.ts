@@ -21,6 +21,6 @@ export async function handleErrors(
       return { ...group, first: { task, attempt, worker, at: iso(at) ?? "" } };
     }),
     looked,
-    partial: complete ? null : `Only the first ${looked} failed attempts were looked at.`,
+    partial: complete ? null : `Only the first ${looked} failed attempts were scanned.`,
   };
 }

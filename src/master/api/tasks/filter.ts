@@ -125,7 +125,7 @@ export class TaskFilter {
 
 /** Returns the `partial` note for a total that is a lower bound. */
 export function countedPart(looked: number): string {
-  return `The total may be higher: ${looked.toLocaleString("en-US")} tasks were looked at for it.`;
+  return `The total may be higher: ${looked.toLocaleString("en-US")} tasks were scanned.`;
 }
 
 export function isByWorker(terms: readonly Term[]): boolean {

@@ -26,10 +26,14 @@ export async function handleFindTasks(
   } as const;
   const listing = readListing(query, scope);
   if (!listing.terms.some(({ field, not }) => !not && (field === "state" || field === "worker"))) {
-    throw new SkeinError("bad_request", "filter: tasks of all jobs are asked by state or worker.", {
-      hint: "Write filter=state:failed or filter=worker:w1; the tasks of one job are listed without.",
-      fields: [{ pointer: "/filter", detail: "state or worker is missing" }],
-    });
+    throw new SkeinError(
+      "bad_request",
+      "filter: a search across all jobs needs a state or a worker.",
+      {
+        hint: "Write filter=state:failed or filter=worker:w1. Listing the tasks of one job needs no filter.",
+        fields: [{ pointer: "/filter", detail: "state or worker is missing" }],
+      },
+    );
   }
   return look(master, (state) => pageIn(master, state, listing));
 }
@@ -42,9 +46,9 @@ function pageIn(master: Master, state: State, listing: Listing): ListPage<TaskVi
   const { items, nextCursor } = itemsIn(master, state, jobs, filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
-    said.push("Of tasks that ended only those of jobs not yet retired are shown.");
+    said.push("Ended tasks are shown only for jobs that are not yet retired.");
   } else if (filter.leavesOutEnded) {
-    said.push("Tasks that have ended are not looked at for a worker: ask for those of one job.");
+    said.push("A search by worker omits ended tasks. To see them, list the tasks of one job.");
   }
   let total = 0;
   let left = liveScanMax;

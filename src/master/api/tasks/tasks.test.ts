@@ -136,7 +136,7 @@ describe("tasks", () => {
     const job = await world.submit([1], {}, { needs: { ...needs, preferred: {} } });
     const { json } = await world.get(`/v1/jobs/${job}/tasks/0/why`);
     expect(json).toMatchObject({
-      line: { tasks: 0, text: "Nothing goes before it." },
+      line: { tasks: 0, text: "Nothing is ahead of it." },
       forecast: null,
       change: [
         {
@@ -175,7 +175,7 @@ describe("tasks", () => {
       {
         attempt: 2,
         worker: "w1",
-        text: "Its worker was lost: its process has ended (killed). It was not running; the task was placed anew.",
+        text: "Its worker was lost: its process has ended (killed). It was not running; the task was rescheduled.",
       },
     ]);
   });

@@ -74,7 +74,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
   const record = await master.archive.task(job, task).catch(asError);
   if (!(record instanceof Error)) return alive(master, live, task, record);
   const view = alive(master, live, task, { outcome: undefined, attempts: [] });
-  const text = `What became of its earlier attempts cannot be read: ${record.message}.`;
+  const text = `Its earlier attempts cannot be read: ${record.message}.`;
   return { ...view, reasons: [...view.reasons, { rule: "archive", text, workers: [] }] };
 }
 
@@ -118,10 +118,10 @@ function dispatchStopped({ usage }: Master): Reason | undefined {
 }
 
 function lineText({ before, tasks, jobs }: InLine): string {
-  if (tasks === 0) return "Nothing goes before it.";
+  if (tasks === 0) return "Nothing is ahead of it.";
   const whose = jobs > 0 ? [counted(jobs, "other job")] : [];
   if (before.length > jobs) whose.push(jobs > 0 ? "its own" : "its own job");
-  return `${counted(tasks, "task")} ${tasks === 1 ? "goes" : "go"} before it, of ${whose.join(" and ")}.`;
+  return `${counted(tasks, "task")} ${tasks === 1 ? "is" : "are"} ahead of it, from ${whose.join(" and ")}.`;
 }
 
 // ── what would let it run ────────────────────────────────────────────────────────────────
@@ -131,7 +131,7 @@ function toStep(change: Change): WhyView["change"][number] {
   switch (change.kind) {
     case "resume":
       return {
-        text: `Let queue "${change.queue}" go on.`,
+        text: `Resume queue "${change.queue}".`,
         command: `skein queue resume ${change.queue}`,
       };
     case "runningMax":
@@ -146,7 +146,7 @@ function toStep(change: Change): WhyView["change"][number] {
       };
     case "label":
       return {
-        text: `Start worker ${change.worker} anew with ${labelWords(change.labels) || "this version of Skein"}.`,
+        text: `Restart worker ${change.worker} with ${labelWords(change.labels) || "this version of Skein"}.`,
         command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
       };
     case "worker":
@@ -223,10 +223,10 @@ function attemptText(record: AttemptRecord, failures: number, tries: number | un
     const mind = charged
       ? "It may have been running, so this death is counted"
       : "It was not running";
-    return `${reason}${why}. ${mind}; the task was placed anew.`;
+    return `${reason}${why}. ${mind}; the task was rescheduled.`;
   }
   const why = message === undefined ? "" : `: ${firstLine(message)}`;
-  if (!charged) return `${reason}${why}. That costs it no try.`;
+  if (!charged) return `${reason}${why}. This does not count as a failure.`;
   const of = tries === undefined ? "" : ` of ${tries}`;
   return `${reason}${why}. Failure ${failures}${of}; it was tried again.`;
 }
