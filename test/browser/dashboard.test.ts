@@ -192,7 +192,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByRole("button", { name: "Cancel (3)" }).click();
     await page.getByText("Cancel 3 jobs?").waitFor();
     await page.getByRole("button", { name: "Cancel 3 jobs" }).click();
-    await page.getByText("3 done, 0 not.").waitFor();
+    await page.getByText("3 done, 0 failed.").waitFor();
     const states = await Promise.all(ids.map(async (id) => (await dashboard.client.job(id)).state));
     expect(states).toEqual(["cancelled", "cancelled", "cancelled"]);
     expect((await dashboard.client.job(waits)).ended).toBeNull();

@@ -17,12 +17,12 @@ export function listQuery(filter: string, limit: number, cursor: string | undefi
 }
 
 /** The minimum refetch interval of a list. It grows with the loaded pages, since all of them are refetched. */
-export function restOfPages(data: unknown): number {
+export function refetchMsOfPages(data: unknown): number {
   const { pages = [] } = (data ?? {}) as { readonly pages?: readonly unknown[] };
-  return pages.length > 3 ? pages.length * pageRestMs : 0;
+  return pages.length > 3 ? pages.length * refetchMsPerPage : 0;
 }
 
-const pageRestMs = 1_500;
+const refetchMsPerPage = 1_500;
 
 /** Whether the master rejected the query as invalid, so that repeating it is pointless. */
 export function isRefused(error: unknown): error is SkeinError {

@@ -2,20 +2,19 @@
 // those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
 // the browser's few connections to a host.
 
-import type { Query, QueryClient } from "@tanstack/react-query";
 import { useQueryClient } from "@tanstack/react-query";
+import type { Query, QueryClient } from "@tanstack/react-query";
 import { useEffect } from "react";
 import type { ClusterEvent } from "../../../src/client/index.ts";
+import { eventTopics } from "../../../src/protocol/event.ts";
 import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
-import { isRefused, restOfPages } from "./lists.ts";
+import { isRefused, refetchMsOfPages } from "./lists.ts";
 import { noteLoggedOut } from "./logged-out.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
-const topics = ["overview", "jobs", "timeline", "workers", "queues", "masters"];
-
 /** The queries that each event makes stale, by the first element of their keys. */
-const tells: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
+const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
   overview: ["overview", "status", "series"],
   jobs: ["jobs"],
   job: ["job", "tasks", "task", "why", "stream", "grid", "graph", "job logs"],
@@ -25,17 +24,17 @@ const tells: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>>
   timeline: ["events"],
 };
 /** Longer minimum refetch intervals for responses that are large or change slowly. */
-const rests: Readonly<Record<string, number>> = {
+const refetchMsByQuery: Readonly<Record<string, number>> = {
   stream: 2_000,
   grid: 2_000,
   graph: 2_000,
   "job logs": 1_000,
   series: 5_000,
 };
-const restMs = 400;
+const refetchMs = 400;
 const flushMs = 200;
 /** The delay before a failed stream is reopened. */
-const againMs = 1_000;
+const reconnectMs = 1_000;
 /** The stream ticks every second, so this much silence means that the master is unreachable. */
 const silenceMs = 4_000;
 
@@ -91,7 +90,7 @@ class Live {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const wanted = this.#job === undefined ? topics : [...topics, `job:${this.#job}`];
+    const wanted = this.#job === undefined ? eventTopics : [...eventTopics, `job:${this.#job}`];
     while (!signal.aborted) {
       try {
         // oxlint-disable-next-line no-await-in-loop -- one stream after the other
@@ -101,13 +100,13 @@ class Live {
         if (isUnauthorized(error)) return noteLoggedOut();
       }
       // oxlint-disable-next-line no-await-in-loop -- the same
-      await new Promise((resolve) => setTimeout(resolve, againMs));
+      await new Promise((resolve) => setTimeout(resolve, reconnectMs));
     }
   }
 
   #take(message: ClusterEvent): void {
     if (message.event === "tick") return freshness.ticked(message.data);
-    const names = message.event === "reset" ? undefined : (tells[message.event] ?? []);
+    const names = message.event === "reset" ? undefined : (invalidatedBy[message.event] ?? []);
     for (const query of this.#queries.getQueryCache().findAll({ type: "active" })) {
       const isTold = names === undefined || names.includes(String(query.queryKey[0]));
       if (isTold && !isRefused(query.state.error)) this.#old.add(query.queryHash);
@@ -139,7 +138,10 @@ class Live {
 /** A response in flight may predate the event, so the refetch waits until it has arrived. */
 function mayBeAsked({ queryKey, state }: Query): boolean {
   if (state.fetchStatus !== "idle") return false;
-  const rest = Math.max(rests[String(queryKey[0])] ?? restMs, restOfPages(state.data));
+  const rest = Math.max(
+    refetchMsByQuery[String(queryKey[0])] ?? refetchMs,
+    refetchMsOfPages(state.data),
+  );
   return Date.now() - Math.max(state.dataUpdatedAt, state.errorUpdatedAt) >= rest;
 }
 

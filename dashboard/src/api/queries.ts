@@ -5,15 +5,15 @@ import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-qu
 import type { Query } from "@tanstack/react-query";
 import type { EventView, GridView, JobView, Page, TaskView } from "../../../src/client/index.ts";
 import { client } from "./client.ts";
-import { isRefused, listQuery, restOfPages } from "./lists.ts";
+import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
 
 /** The polling interval for data that has events, in case one is missed. */
 const fallbackMs = 15_000;
 /** The polling interval for data without events: worker reports, master liveness and reasons for waiting. */
-const untoldMs = 5_000;
+const pollMs = 5_000;
 /** Polls a filtered list, unless the master has rejected the filter. */
 const unlessRefused = ({ state }: { readonly state: Pick<Query["state"], "error" | "data"> }) =>
-  isRefused(state.error) ? false : Math.max(fallbackMs, restOfPages(state.data));
+  isRefused(state.error) ? false : Math.max(fallbackMs, refetchMsOfPages(state.data));
 
 export const useStatus = () =>
   useQuery({
@@ -33,7 +33,7 @@ export const useSeries = (span: "15m" | "24h") =>
   useQuery({
     queryKey: ["series", span],
     queryFn: ({ signal }) => client.series({ span }, { signal }),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
     placeholderData: keepPreviousData,
   });
 
@@ -81,7 +81,7 @@ export const useWhy = (job: string, task: number) =>
   useQuery({
     queryKey: ["why", job, task],
     queryFn: ({ signal }) => client.why(job, task, { signal }),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
   });
 
 export const useErrors = (job: string, failed: number) =>
@@ -122,21 +122,21 @@ export const useWorkers = () =>
   useQuery({
     queryKey: ["workers"],
     queryFn: ({ signal }) => client.workers({ limit: 1_000 }, { signal }),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
   });
 
 export const useWorker = (worker: string) =>
   useQuery({
     queryKey: ["worker", worker],
     queryFn: ({ signal }) => client.worker(worker, { signal }),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
   });
 
 export const useWorkerAttempts = (worker: string) =>
   useQuery({
     queryKey: ["worker attempts", worker],
     queryFn: ({ signal }) => client.workerAttempts(worker, { limit: 100 }, { signal }),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
   });
 
 /** The lines of all the job's attempts, merged by time. */
@@ -154,8 +154,7 @@ export const useJobLogs = (job: string, grep: string, live: boolean) =>
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last) => last.nextCursor ?? undefined,
     // Output produces no events.
-    refetchInterval: (query) =>
-      isRefused(query.state.error) ? false : live ? untoldMs : fallbackMs,
+    refetchInterval: (query) => (isRefused(query.state.error) ? false : live ? pollMs : fallbackMs),
     placeholderData: keepPreviousData,
   });
 
@@ -174,7 +173,7 @@ export const useMasters = () =>
       client
         .masters({ signal, strong: true, retryMs: 3_000 })
         .catch(() => client.masters({ signal })),
-    refetchInterval: untoldMs,
+    refetchInterval: pollMs,
   });
 
 export const useEvents = (filter: string) =>

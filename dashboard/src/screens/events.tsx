@@ -2,6 +2,7 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { EventView } from "../../../src/client/index.ts";
+import { eventKinds } from "../../../src/protocol/event.ts";
 import { filterOption, toggled, valuesOf } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";
 import { usePages } from "../api/pages.ts";
@@ -12,26 +13,16 @@ import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts
 import { Table } from "../ui/table.tsx";
 import type { Column } from "../ui/table.tsx";
 
-const kinds: Readonly<Record<string, readonly string[]>> = {
-  Jobs: ["job.created", "job.ended", "job.cancelled"],
-  Failures: ["attempt.failed"],
-  Workers: [
-    "worker.joined",
-    "worker.suspect",
-    "worker.back",
-    "worker.draining",
-    "worker.lost",
-    "worker.gone",
-  ],
-  Queues: ["queue.changed"],
-  Masters: [
-    "master.elected",
-    "master.joined",
-    "master.left",
-    "master.resigned",
-    "cluster.braked",
-    "snapshot.taken",
-  ],
+const kindsOf = (...prefixes: string[]) =>
+  eventKinds.filter((kind) => prefixes.some((prefix) => kind.startsWith(prefix)));
+
+/** The event kinds that each filter chip selects. */
+const kinds = {
+  Jobs: kindsOf("job."),
+  Failures: kindsOf("attempt."),
+  Workers: kindsOf("worker."),
+  Queues: kindsOf("queue."),
+  Masters: kindsOf("master.", "cluster.", "snapshot."),
 };
 
 export function Events() {

@@ -8,7 +8,7 @@ import { useMasters, useStatus } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../ui/format.ts";
-import { Ago, Card, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Ago, Card, Fact, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
 export function Masters() {
@@ -117,7 +117,7 @@ function StepDown(props: {
       setAsks(false);
       await queries.invalidateQueries({ queryKey: ["masters"] });
     } catch (error) {
-      setTrouble(error instanceof Error ? error.message : String(error));
+      setTrouble(messageOf(error));
     }
   };
   if (ready.length === 0) return null;

@@ -1,7 +1,7 @@
 // The Queues screen: each queue's backlog, share, limits and pause switch.
 
-import { Link } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { QueueView } from "../../../src/client/index.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
@@ -10,7 +10,7 @@ import { useQueues } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { count, wholePercents } from "../ui/format.ts";
-import { Command, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Command, Empty, Fact, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
 export function Queues() {
@@ -127,7 +127,7 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
       setAsks(false);
       await queries.invalidateQueries({ queryKey: ["queues"] });
     } catch (error) {
-      setTrouble(error instanceof Error ? error.message : String(error));
+      setTrouble(messageOf(error));
     }
   };
   const refusal =

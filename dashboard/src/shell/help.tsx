@@ -2,7 +2,7 @@
 
 import { Dialog } from "../ui/dialog.tsx";
 
-export const keyHelp: readonly (readonly [keys: string, does: string])[] = [
+const keyHelp: readonly (readonly [keys: string, does: string])[] = [
   ["/  or  Ctrl K", "search, or jump to an id"],
   ["g o  ·  g j  ·  g w", "go to Overview · Jobs · Workers"],
   ["g q  ·  g m  ·  g e", "go to Queues · Masters · Events"],

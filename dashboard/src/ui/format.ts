@@ -4,7 +4,7 @@ const grouped = new Intl.NumberFormat("en-US");
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
 
 export const count = (n: number): string => grouped.format(n);
-export const compact = (n: number): string => (n < 10_000 ? grouped.format(n) : short.format(n));
+const compact = (n: number): string => (n < 10_000 ? grouped.format(n) : short.format(n));
 
 export const plural = (n: number, word: string, many = `${word}s`): string =>
   `${count(n)} ${n === 1 ? word : many}`;

@@ -8,6 +8,7 @@ import { isPaused } from "../api/pause.ts";
 import { runsOf } from "./ansi.ts";
 import { bytes, count, plural } from "./format.ts";
 import { fieldsOf } from "./log-fields.ts";
+import { messageOf } from "./parts.tsx";
 
 export interface Line {
   readonly stream: "stdout" | "stderr";
@@ -200,7 +201,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
     };
     read().then(
       () => gathered.end(undefined),
-      (error: unknown) => gathered.end(error instanceof Error ? error.message : String(error)),
+      (error: unknown) => gathered.end(messageOf(error)),
     );
     return () => {
       clearInterval(timer);

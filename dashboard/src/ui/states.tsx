@@ -1,5 +1,7 @@
 // Shows each state as a word, a symbol and a color, so that no user depends on just one of them.
 
+import { endStates, isEndState, taskStates } from "../../../src/protocol/model.ts";
+import type { TaskCounts } from "../../../src/protocol/model.ts";
 import { count } from "./format.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
@@ -52,30 +54,12 @@ export function State({ state }: { readonly state: string }) {
   );
 }
 
-export interface Counts {
-  readonly waiting: number;
-  readonly ready: number;
-  readonly backoff: number;
-  readonly assigned: number;
-  readonly succeeded: number;
-  readonly failed: number;
-  readonly cancelled: number;
-}
-
 /** The order of a progress bar's segments, from done to pending. */
-export const barOrder = [
-  "succeeded",
-  "failed",
-  "cancelled",
-  "assigned",
-  "backoff",
-  "ready",
-  "waiting",
-] as const;
+const barOrder = [...endStates, ...taskStates.filter((state) => !isEndState(state)).toReversed()];
 
 const barWord = (key: string): string => (key === "assigned" ? "running" : wordOf(key));
 
-export function countsText(counts: Counts): string {
+function countsText(counts: TaskCounts): string {
   const parts = barOrder.flatMap((key) =>
     counts[key] > 0 ? [`${count(counts[key])} ${barWord(key)}`] : [],
   );
@@ -83,7 +67,13 @@ export function countsText(counts: Counts): string {
 }
 
 /** Shows task counts by state as one stacked bar. */
-export function StateBar({ counts, thick }: { readonly counts: Counts; readonly thick?: boolean }) {
+export function StateBar({
+  counts,
+  thick,
+}: {
+  readonly counts: TaskCounts;
+  readonly thick?: boolean;
+}) {
   const text = countsText(counts);
   return (
     <span className={thick ? "bar thick" : "bar"} role="img" aria-label={text} title={text}>
@@ -97,7 +87,7 @@ export function StateBar({ counts, thick }: { readonly counts: Counts; readonly 
 }
 
 /** The bar's legend, with each state's count. */
-export function StateLegend({ counts }: { readonly counts: Counts }) {
+export function StateLegend({ counts }: { readonly counts: TaskCounts }) {
   return (
     <ul className="legend">
       {barOrder.map((key) =>

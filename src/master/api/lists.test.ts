@@ -235,7 +235,7 @@ describe("a cursor", () => {
     const [job] = items(await jobs(""));
     const cursor = cursorOf(await jobs("label.n=1", { limit: "1" }));
     expect((await jobs("label.n=1", { cursor, limit: "2" })).status).toBe(200);
-    const other = "400 bad_request cursor: it belongs to another query. Keep address, filter";
+    const other = "400 bad_request cursor: it belongs to another query. Use the same path, filter";
     expect(problem(await jobs("label.n=2", { cursor }))).toContain(other);
     expect(problem(await jobs("label.n=1", { cursor, sort: "created" }))).toContain(other);
     expect(problem(await list("/v1/workers", { cursor }))).toContain(other);

@@ -113,7 +113,7 @@ function drawCrosses({ context }: Canvas, states: Uint8Array, size: number, acro
   context.lineWidth = 1.5;
   context.beginPath();
   for (let at = 0; at < states.length; at++) {
-    if (states[at] !== 6) continue;
+    if (stateName(states[at] ?? 0) !== "failed") continue;
     const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
     const [low, high] = [size * 0.28, size * 0.62];
     context.moveTo(x + low, y + low);

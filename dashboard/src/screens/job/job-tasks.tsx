@@ -2,6 +2,7 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { JobView, TaskView } from "../../../../src/client/index.ts";
+import { taskStates } from "../../../../src/protocol/model.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
@@ -11,16 +12,6 @@ import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table } from "../../ui/table.tsx";
 import type { Column } from "../../ui/table.tsx";
-
-const states = [
-  "waiting",
-  "ready",
-  "backoff",
-  "assigned",
-  "succeeded",
-  "failed",
-  "cancelled",
-] as const;
 
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
@@ -38,7 +29,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
   return (
     <>
       <div className="chips" role="group" aria-label="Filter">
-        {states.map((state) => (
+        {taskStates.map((state) => (
           <button
             key={state}
             type="button"

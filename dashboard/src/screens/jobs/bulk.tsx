@@ -4,6 +4,8 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
+import { taskStates } from "../../../../src/protocol/model.ts";
+import type { TaskCounts, TaskState } from "../../../../src/protocol/model.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
@@ -181,18 +183,8 @@ async function doAll(verb: Verb, jobs: readonly JobView[]): Promise<Outcome[]> {
   return outcomes;
 }
 
-function summed(jobs: readonly JobView[]): JobView["counts"] {
-  const all = {
-    waiting: 0,
-    ready: 0,
-    backoff: 0,
-    assigned: 0,
-    succeeded: 0,
-    failed: 0,
-    cancelled: 0,
-  };
-  for (const { counts } of jobs) {
-    for (const key of Object.keys(all) as (keyof typeof all)[]) all[key] += counts[key];
-  }
-  return all;
+function summed(jobs: readonly JobView[]): TaskCounts {
+  const sum = (state: TaskState) => jobs.reduce((total, { counts }) => total + counts[state], 0);
+  // The cast is safe: there is an entry for every state.
+  return Object.fromEntries(taskStates.map((state) => [state, sum(state)])) as TaskCounts;
 }

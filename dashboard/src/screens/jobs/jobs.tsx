@@ -4,11 +4,12 @@ import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
+import { jobStates } from "../../../../src/protocol/model.ts";
+import { etaOf, tookMs } from "../../api/eta.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
-import { etaOf, tookMs } from "../../api/eta.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { count, duration, exactTime, shortId } from "../../ui/format.ts";
 import {
@@ -27,8 +28,6 @@ import { Table } from "../../ui/table.tsx";
 import type { Column } from "../../ui/table.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
-
-const states = ["open", "waiting", "running", "succeeded", "failed", "cancelled"] as const;
 
 export function Jobs() {
   const { filter = "" } = useSearch({ from: "/jobs" });
@@ -233,7 +232,7 @@ function Chips(props: { readonly filter: string; readonly setFilter: (filter: st
   const others = termsOf(filter).filter(({ name }) => name !== "state");
   return (
     <div className="chips" role="group" aria-label="Filter">
-      {states.map((state) => (
+      {jobStates.map((state) => (
         <button
           key={state}
           type="button"

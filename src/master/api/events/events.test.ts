@@ -240,7 +240,7 @@ describe("a position that cannot be gone on from", () => {
   test("of another journal resets it at once", async () => {
     const stream = await open("/v1/events?journal=another&after=1.1");
     const text = await messagesUntil(stream, "reset");
-    expect(text).toContain("is of journal another");
+    expect(text).toContain("belongs to another journal, another");
     expect(text).toContain(`id: ${world.master.archive.added + 1}.0\nevent: reset`);
   });
 

@@ -1,16 +1,16 @@
 // Pushes events to all readers at this master (docs/events.md). Any number of readers share one archive read,
 // one look at the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
 
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../../../protocol/picture-views.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import { isBefore } from "../../archive/timeline/timeline-order.ts";
-import type { Master } from "../../context.ts";
 import { look } from "../../context.ts";
+import type { Master } from "../../context.ts";
+import type { BodyStream } from "../http/body-stream.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";
 import { jobView } from "../jobs/view.ts";
-import type { BodyStream } from "../http/body-stream.ts";
 import { changed, chunkOf, message, tickOf } from "./messages.ts";
 import { Changes, listTopics } from "./topics.ts";
 import type { ListTopic, Wanted } from "./topics.ts";
@@ -44,10 +44,6 @@ export class EventStreams {
   constructor(master: Master, brief: () => Promise<OverviewBrief>) {
     this.#master = master;
     this.#brief = brief;
-  }
-
-  get size(): number {
-    return this.#viewers.size;
   }
 
   /** Adds a reader that starts at `at`. Returns a function that removes it. */

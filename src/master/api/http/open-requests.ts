@@ -4,10 +4,6 @@ export class OpenRequests {
   readonly #stops = new Set<() => void>();
   #closing = false;
 
-  get closing(): boolean {
-    return this.#closing;
-  }
-
   /** Calls `stop` once when the master stops. Returns a function that unregisters it. */
   add(stop: () => void): () => void {
     if (this.#closing) queueMicrotask(stop);

@@ -13,7 +13,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Master } from "../../context.ts";
 import { freshLeader } from "../../leading/not-leading.ts";
 
-export interface Check {
+interface Check {
   readonly name: string;
   /** Undefined if the check passed. */
   readonly trouble: string | undefined;
@@ -46,7 +46,7 @@ export function createProbes(master: Probed): AnswerProbe {
   };
 }
 
-export function readiness(master: Probed): Check[] {
+function readiness(master: Probed): Check[] {
   const { archive, leadership, loop } = master;
   const ageMs = leadership.newsAgeMs();
   const leader = loop.leads || freshLeader(master) !== undefined;

@@ -75,6 +75,14 @@ function rangeText({ minimum, maximum }: JsonSchema): string {
   return from === undefined ? ` ≤ ${to}` : ` ${from} to ${to}`;
 }
 
-function escape(text: string): string {
-  return text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll('"', "&quot;");
+const entities: Readonly<Record<string, string>> = {
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&quot;",
+  "'": "&#39;",
+};
+
+export function escape(text: string): string {
+  return text.replace(/[&<>"']/g, (sign) => entities[sign] ?? "");
 }

@@ -11,7 +11,7 @@ import { isUnchanged } from "./get-response.ts";
 import { answered } from "./handler.ts";
 import type { Handler } from "./handler.ts";
 import { openApi } from "./openapi.ts";
-import { schemaHtml, typeText } from "./reference-schema.ts";
+import { escape, schemaHtml, typeText } from "./reference-schema.ts";
 import type { JsonSchema } from "./reference-schema.ts";
 import { referenceStyle } from "./reference-style.ts";
 
@@ -62,7 +62,7 @@ export function handleReference(version: string): Handler<"reference"> {
   };
 }
 
-export function referencePage(version: string): string {
+function referencePage(version: string): string {
   // The cast is safe: openapi.ts builds the document with these shapes.
   const { paths } = openApi(version) as {
     readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
@@ -196,16 +196,4 @@ function parameterTable(all: readonly Parameter[]): string {
   );
   return `<div class="wide"><table><thead><tr><th scope="col">parameter</th><th scope="col">in</th>
 <th scope="col">type</th><th scope="col"></th></tr></thead><tbody>${rows.join("")}</tbody></table></div>`;
-}
-
-const entities: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "'": "&#39;",
-};
-
-function escape(text: string): string {
-  return text.replace(/[&<>"']/g, (sign) => entities[sign] ?? "");
 }

@@ -4,6 +4,8 @@
 import type { Job, State } from "../../../core/state.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { Term } from "../../../protocol/filter.ts";
+import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
+import type { JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { FinalState, JobsQuery } from "../../archive/archive.ts";
 import { look } from "../../context.ts";
@@ -13,9 +15,7 @@ import type { ListPage, ListQuery } from "../http/list-query.ts";
 import { viewOfRow } from "./job-rows.ts";
 import { jobStateOf, jobView } from "./view.ts";
 
-const finalStates = ["succeeded", "failed", "cancelled"] as const;
-const liveStates = ["open", "waiting", "running"] as const;
-type LiveState = (typeof liveStates)[number];
+const liveStates = jobStates.filter((state) => !isEndState(state));
 
 export async function handleJobs(
   context: ApiContext,
@@ -27,7 +27,7 @@ export async function handleJobs(
 export async function listJobs(
   context: ApiContext,
   query: ListQuery,
-  onlyStates: readonly JobView["state"][] = [...liveStates, ...finalStates],
+  onlyStates: readonly JobState[] = jobStates,
 ): Promise<ListPage<JobView>> {
   const wall = context.clock.wall();
   const listing = readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
@@ -51,14 +51,14 @@ export async function listJobs(
 /** Splits a filter into the states that it allows and its remaining terms. */
 function splitStates(
   all: readonly Term[],
-  only: readonly JobView["state"][],
-): { readonly terms: readonly Term[]; readonly states: readonly JobView["state"][] } {
+  only: readonly JobState[],
+): { readonly terms: readonly Term[]; readonly states: readonly JobState[] } {
   const terms = all.filter(({ field }) => field !== "state");
   const onState = all.filter(({ field }) => field === "state");
   const states = only.filter((state) =>
     onState.every((term) => {
       if (term.kind !== "is") return false;
-      const live = liveStates.some((one) => one === state);
+      const live = !isEndState(state);
       const named = term.values.includes(state) || (live && term.values.includes("unfinished"));
       return named !== term.not;
     }),
@@ -76,10 +76,10 @@ type Asked = Omit<JobsQuery, "states">;
 async function findJobs(
   context: ApiContext,
   asked: Asked,
-  states: readonly JobView["state"][],
+  states: readonly JobState[],
 ): Promise<Found> {
   const live = liveStates.filter((state) => states.includes(state));
-  const final = finalStates.filter((state) => states.includes(state));
+  const final = endStates.filter((state) => states.includes(state));
   if (live.length === 0) return archivedJobs(context, asked, final);
   if (live.length === liveStates.length) {
     return archivedJobs(context, asked, [...final, "unfinished"]);
@@ -99,7 +99,7 @@ async function archivedJobs(
   states: readonly (FinalState | "unfinished")[],
 ): Promise<Found> {
   const { items: rows, total } = await master.archive.jobs(
-    states.length === finalStates.length + 1 ? asked : { ...asked, states },
+    states.length === endStates.length + 1 ? asked : { ...asked, states },
   );
   const live = await look(master, (state) =>
     rows.map(({ number }) => {
@@ -113,7 +113,7 @@ async function archivedJobs(
 function liveJobs(
   { master }: ApiContext,
   { limit, order, beyond, terms }: Asked,
-  states: readonly LiveState[],
+  states: readonly JobState[],
 ): Promise<Found> {
   return look(master, (state) => {
     const fitting = [...unfinished(state)].filter(

@@ -91,7 +91,7 @@ describe("a submit", () => {
   test.each([
     [{ priority: 2_000 }, "priority must be at most 1000"],
     [{ task: undefined }, "task is missing"],
-    [{ labels: { shot: 1 } }, "labels.shot must be a text"],
+    [{ labels: { shot: 1 } }, "labels.shot must be a string"],
     [{ retry: { attempts: 1.5 } }, "retry.attempts must be a whole number"],
     [{ onFailure: "wait" }, 'onFailure must be "continue" or "stop"'],
     [{ queue: "a b" }, "queue must be letters, digits and _ . : @ # -, at most 128"],

@@ -44,7 +44,7 @@ export class LogDelivery {
   readonly #silent = new Set<string>();
   #position: number;
   /** Set if the log comes from the worker. */
-  #pieces: WorkerLog | undefined;
+  #workerLog: WorkerLog | undefined;
   #first: LogBytes | null = null;
   /** Tracks record boundaries in the bytes sent. */
   readonly #records = new LogRecordReader();
@@ -67,14 +67,14 @@ export class LogDelivery {
     const { from, worker, ran } = this.#o;
     this.#why = `worker ${ran.worker || "?"}, which ran it, is unknown here`;
     if (worker !== undefined) {
-      const pieces = new WorkerLog(this.#context, this.#ask(worker));
-      const problem = await pieces.begun(response);
+      const workerLog = new WorkerLog(this.#context, this.#ask(worker));
+      const problem = await workerLog.begun(response);
       if (problem === undefined) {
-        this.#pieces = pieces;
+        this.#workerLog = workerLog;
         return undefined;
       }
       this.#why = problem;
-      this.#away = pieces.away;
+      this.#away = workerLog.away;
     }
     const { master } = this.#context;
     // The leader may be connected to the worker even though this standby is not.
@@ -113,15 +113,15 @@ export class LogDelivery {
   }
 
   async #copyAll(body: LogBody): Promise<boolean> {
-    if (this.#pieces) {
-      const problem = await this.#pieces.copy(body);
-      this.#position = this.#pieces.next;
+    if (this.#workerLog) {
+      const problem = await this.#workerLog.copy(body);
+      this.#position = this.#workerLog.next;
       if (problem === undefined) return true;
       this.#why = problem;
-      this.#away = this.#pieces.away;
+      this.#away = this.#workerLog.away;
     }
     if (await this.#copyKept(body)) return true;
-    const mayGoOn = this.#o.follow || this.#pieces !== undefined;
+    const mayGoOn = this.#o.follow || this.#workerLog !== undefined;
     if (this.#away && mayGoOn && (await this.#o.mayCome())) return false;
     if (!this.#records.idle) return false;
     await body.write(missing(this.#position, this.#endWords()));

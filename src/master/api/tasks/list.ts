@@ -4,11 +4,10 @@
 
 import type { Job, State } from "../../../core/state.ts";
 import { holds } from "../../../protocol/filter.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReasons, endStates, isEndState } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import type { Archive, JobRow } from "../../archive/archive.ts";
-import { finalStates } from "../../archive/sqlite/wire.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { Listing, ListPage } from "../http/list-query.ts";
@@ -57,7 +56,7 @@ async function withRuns(
   job: number,
   page: ListPage<TaskView>,
 ): Promise<ListPage<TaskView>> {
-  const ended = page.items.filter(({ state }) => finalStates.some((one) => one === state));
+  const ended = page.items.filter(({ state }) => isEndState(state));
   if (ended.length === 0) return page;
   const numbers = ended.map(({ task }) => task);
   // People need this list most when the disk is full, so an archive error only omits the details.
@@ -97,7 +96,7 @@ async function archivedPage(
   const { terms, limit, place, next } = listing;
   const { counts, tasks: count } = viewOfRow(row);
   const fits: Fits = ({ state, reason }) => holds(terms, (field) => ({ state, reason })[field]);
-  const fitting = finalStates.filter((state) => fits({ state, reason: null }));
+  const fitting = endStates.filter((state) => fits({ state, reason: null }));
   const succeeded = fitting.includes("succeeded") ? counts.succeeded : 0;
   if (!terms.some(({ field }) => field === "reason")) {
     const total = fitting.reduce((sum, state) => sum + counts[state], 0);

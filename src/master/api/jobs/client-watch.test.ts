@@ -1,0 +1,64 @@
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { ClientWatch } from "./client-watch.ts";
+
+let world: ApiWorld;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+});
+afterEach(async () => {
+  await world[Symbol.asyncDispose]();
+});
+
+describe("the client of an open job", () => {
+  /** Creates a ClientWatch with a fake clock. */
+  function watch() {
+    let now = 0;
+    let fire = () => {};
+    const clock = {
+      now: () => now,
+      wall: () => 0,
+      after: (_delay: number, next: () => void) => {
+        fire = next;
+        return () => {};
+      },
+    };
+    const made = new ClientWatch({ master: world.master, clock, silenceMs: 1_000 });
+    const pass = async (ms: number) => {
+      now += ms;
+      fire();
+      await settled();
+    };
+    return { watch: made, pass };
+  }
+  const stateOf = async (job: string) => (await world.get(`/v1/jobs/${job}`)).json["state"];
+
+  test("that falls silent has its job closed, or cancelled if it asked for that", async () => {
+    const { pass } = watch();
+    const closing = await world.submit([], { open: true });
+    const cancelling = await world.submit([], { open: true }, { ifClientGone: "cancel" });
+    await pass(100);
+    await pass(900);
+    expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["open", "open"]);
+    await pass(100);
+    expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["succeeded", "cancelled"]);
+  });
+
+  test("that speaks, or has a stream open, keeps it", async () => {
+    const { watch: made, pass } = watch();
+    const job = await world.submit([], { open: true });
+    const number = world.master.loop.peek((state) => state.jobNumbers.get(job) ?? 0);
+    await pass(100);
+    await pass(900);
+    made.touch(number);
+    await pass(900);
+    const release = made.hold(number);
+    await pass(5_000);
+    expect(await stateOf(job)).toBe("open");
+    release();
+    await pass(900);
+    expect(await stateOf(job)).toBe("open");
+    await pass(200);
+    expect(await stateOf(job)).toBe("succeeded");
+  });
+});
