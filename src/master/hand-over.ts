@@ -3,7 +3,7 @@
 
 import { delay } from "../lib/abort.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Master } from "./context.ts";
+import type { Master } from "./parts.ts";
 
 /** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;

@@ -17,7 +17,7 @@ import { limits } from "../protocol/limits.ts";
 import { peerPath, sessionPath } from "../protocol/routes.ts";
 import { createApi } from "./api/api.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
-import type { Master, Stores } from "./context.ts";
+import type { Master, Stores } from "./parts.ts";
 import { openDataDir } from "./disk/data-dir.ts";
 import type { DataDir } from "./disk/data-dir.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";

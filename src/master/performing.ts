@@ -5,7 +5,7 @@ import type { Effect } from "../core/effect.ts";
 import type { State } from "../core/state.ts";
 import { EngineUnavailable } from "../journal/unavailable.ts";
 import { asError } from "../lib/as-error.ts";
-import type { Master } from "./context.ts";
+import type { Master } from "./parts.ts";
 import { feedArchive, ringHub } from "./feed.ts";
 import type { Durable } from "./loop/loop-ports.ts";
 import { addressesOf } from "./workers/greeting.ts";

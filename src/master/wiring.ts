@@ -5,7 +5,7 @@ import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
-import type { Master, Stores } from "./context.ts";
+import type { Master, Stores } from "./parts.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
 import { handOverIfCutOff } from "./hand-over.ts";
 import { Hub } from "./hub.ts";

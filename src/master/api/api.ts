@@ -13,7 +13,7 @@ import type { RequestListener, Server } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Master } from "../context.ts";
+import type { Master } from "../parts.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
 import { Overview } from "./cluster/overview.ts";
 import { bindPeerRoutes } from "./cluster/peer-files.ts";

@@ -6,7 +6,7 @@ import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
-import { ask, look } from "../context.ts";
+import { ask, look } from "../loop/ask.ts";
 import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";

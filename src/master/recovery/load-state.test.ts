@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
-import { ask } from "../context.ts";
+import { ask } from "../loop/ask.ts";
 import { loadState } from "./load-state.ts";
 import type { LoadStateOptions } from "./load-state.ts";
 

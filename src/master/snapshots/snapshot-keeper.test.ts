@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
-import { ask } from "../context.ts";
+import { ask } from "../loop/ask.ts";
 import { loadState } from "../recovery/load-state.ts";
 import type { Loop } from "../loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";

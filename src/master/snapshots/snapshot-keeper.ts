@@ -22,7 +22,7 @@ import { startThread } from "../../lib/thread.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { decodeEntries } from "../replica/codec.ts";
-import { ask } from "../context.ts";
+import { ask } from "../loop/ask.ts";
 import type { Refolded } from "../leading/disputes.ts";
 import type { History } from "../history/history.ts";
 import type { Durable } from "../loop/loop-ports.ts";

@@ -8,8 +8,8 @@ import type { StuckTasks } from "../../../core/explain/stuck.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { Master } from "../../context.ts";
-import { freshLeader } from "../../leading/not-leading.ts";
+import type { Master } from "../../parts.ts";
+import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 
 export interface ClusterProblem {

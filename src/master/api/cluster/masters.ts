@@ -3,9 +3,9 @@
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { MasterView } from "../../../protocol/views.ts";
-import { look, toError } from "../../context.ts";
-import type { Master } from "../../context.ts";
-import { freshLeader, notLeading } from "../../leading/not-leading.ts";
+import { look, toError } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import { freshLeader, notLeading } from "../http/not-leading.ts";
 import type { Standby } from "../../peers/peers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { survives } from "./survives.ts";

@@ -3,7 +3,7 @@
 
 import type { FastifyInstance } from "fastify";
 import { Registry } from "../../metrics/registry.ts";
-import { addStateGauges } from "../../metrics/state-gauges.ts";
+import { addStateGauges } from "./state-gauges.ts";
 import type { ApiContext } from "../http/handler.ts";
 
 export function bindMetrics(app: FastifyInstance, { master }: ApiContext): void {

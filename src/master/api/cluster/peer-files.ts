@@ -11,7 +11,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { createReadStream } from "node:fs";
 import { positionOf } from "../../../core/elections.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { look } from "../../context.ts";
+import { look } from "../../loop/ask.ts";
 import { fileNameHeader, peerFilePaths, peerPositionPath } from "../../peers/peer-http.ts";
 import type { PeerFile } from "../../recovery/peer-files.ts";
 import type { ApiContext } from "../http/handler.ts";

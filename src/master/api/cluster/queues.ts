@@ -5,7 +5,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueSettings } from "../../../protocol/model.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
-import { ask, look } from "../../context.ts";
+import { ask, look } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing } from "../http/list-query.ts";
 

@@ -1,7 +1,7 @@
 // Describes which failures the cluster can survive, given its journal engine and its live masters.
 
-import type { Master } from "../../context.ts";
-import { freshLeader } from "../../leading/not-leading.ts";
+import type { Master } from "../../parts.ts";
+import { freshLeader } from "../http/not-leading.ts";
 
 export function survives(master: Master): string {
   const { journal, loop, peers, leadership } = master;

@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";

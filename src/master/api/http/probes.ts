@@ -10,8 +10,8 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { limits } from "../../../protocol/limits.ts";
-import type { Master } from "../../context.ts";
-import { freshLeader } from "../../leading/not-leading.ts";
+import type { Master } from "../../parts.ts";
+import { freshLeader } from "./not-leading.ts";
 
 interface Check {
   readonly name: string;

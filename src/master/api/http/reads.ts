@@ -20,8 +20,8 @@ import {
   seenHeader,
 } from "../../../protocol/headers/position-text.ts";
 import type { ReadQuery } from "../../../protocol/routes.ts";
-import type { Master } from "../../context.ts";
-import { notLeading } from "../../leading/not-leading.ts";
+import type { Master } from "../../parts.ts";
+import { notLeading } from "./not-leading.ts";
 import { headTerm } from "../../loop/journal-ports.ts";
 import { ReadGate } from "../../loop/read-gate.ts";
 import type { NotReady } from "../../loop/read-gate.ts";

@@ -5,7 +5,7 @@
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
-import { ask } from "../../context.ts";
+import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { listJobs } from "./list.ts";

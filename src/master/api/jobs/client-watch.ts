@@ -4,7 +4,7 @@
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 
 const looksPerSilence = 10;
 

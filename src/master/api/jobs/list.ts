@@ -8,7 +8,7 @@ import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { FinalState, JobsQuery } from "../../archive/archive.ts";
-import { look } from "../../context.ts";
+import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { ListPage, ListQuery } from "../http/list-query.ts";

@@ -5,7 +5,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import type { Archive, JobRow } from "../../archive/archive.ts";
-import { look } from "../../context.ts";
+import { look } from "../../loop/ask.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./job-rows.ts";
 

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { FinalState, RecordedBlock } from "../../archive/archive.ts";
 import { isBefore } from "../../archive/timeline/timeline-order.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }

@@ -4,7 +4,7 @@ import type { PartInput } from "../../../core/commands/submit.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { ask } from "../../context.ts";
+import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { viewOfRow } from "./job-rows.ts";

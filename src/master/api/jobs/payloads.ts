@@ -3,8 +3,8 @@
 import type { IncomingMessage } from "node:http";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Master } from "../../context.ts";
-import { notLeading } from "../../leading/not-leading.ts";
+import type { Master } from "../../parts.ts";
+import { notLeading } from "../http/not-leading.ts";
 import { fromPeerHeader } from "../../peers/peer-http.ts";
 import { hasAlready } from "../http/get-response.ts";
 import { answered } from "../http/handler.ts";

@@ -10,7 +10,7 @@
 
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../archive/archive.ts";
-import { notLeading } from "../../leading/not-leading.ts";
+import { notLeading } from "../http/not-leading.ts";
 import { ReaderGone } from "../http/body-stream.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

@@ -13,7 +13,7 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../archive/archive.ts";
-import { ask, look } from "../../context.ts";
+import { ask, look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";

@@ -9,7 +9,7 @@ import type { PictureState } from "../../../protocol/picture-states.ts";
 import type { GridView } from "../../../protocol/picture-views.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";
 import { noCode } from "../../archive/pictures/codes-and-errors.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { viewOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";

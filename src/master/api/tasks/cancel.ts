@@ -4,7 +4,7 @@ import { isEnded } from "../../../core/columns.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { ask } from "../../context.ts";
+import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { endedTaskView, liveTaskView, noSuchTask } from "./view.ts";

@@ -9,7 +9,7 @@ import { holds } from "../../../protocol/filter.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
 import { isRunning, liveTaskView } from "./view.ts";

@@ -9,7 +9,7 @@ import type { Labels } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { RecordedOutcome } from "../../archive/archive.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 
 /** The view of a task in the state, including the start and progress that its worker has reported. */

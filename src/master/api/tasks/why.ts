@@ -19,7 +19,7 @@ import type { Amounts, Labels } from "../../../protocol/model.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../archive/archive.ts";
 import { errorMessage, firstLine } from "../../archive/error-message.ts";
-import type { Master } from "../../context.ts";
+import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";

@@ -4,13 +4,13 @@
 // They may see a batch that is not durable yet. A gauge promises nothing, and must work when the journal does
 // not.
 
-import { shownState } from "../../core/commands/worker.ts";
-import { workerStates } from "../../protocol/model.ts";
-import { cpus, isHere } from "./series.ts";
-import type { State } from "../../core/state.ts";
-import type { Master } from "../context.ts";
-import type { Metrics } from "./metrics.ts";
-import type { GaugeSample } from "./registry.ts";
+import { shownState } from "../../../core/commands/worker.ts";
+import { workerStates } from "../../../protocol/model.ts";
+import { cpus, isHere } from "../../metrics/series.ts";
+import type { State } from "../../../core/state.ts";
+import type { Master } from "../../parts.ts";
+import type { Metrics } from "../../metrics/metrics.ts";
+import type { GaugeSample } from "../../metrics/registry.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<

@@ -1,12 +1,8 @@
 // The one description of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
 
-import type { AnswerOf, Request } from "../core/machine.ts";
-import type { Refusal } from "../core/refusal.ts";
-import type { State } from "../core/state.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "../lib/log.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
-import { SkeinError } from "../protocol/errors.ts";
 import type { Archive } from "./archive/archive.ts";
 import type { Usage } from "./disk/usage-watch.ts";
 import type { History } from "./history/history.ts";
@@ -90,47 +86,4 @@ export interface MasterSettings {
   readonly strictQueues: boolean;
   /** The accepted values of the Host header, without ports: "127.0.0.1", "localhost", "[::1]" … */
   readonly allowedHosts: readonly string[];
-}
-
-export type Accepted<A> = Exclude<A, Refusal>;
-
-/** Resolves once the decision is durable; rejects with the refusal as a SkeinError. */
-export function ask<R extends Request>(
-  master: Pick<Master, "loop">,
-  request: R,
-  bytes = 256,
-): Promise<Accepted<AnswerOf<R>>> {
-  return new Promise((resolve, reject) => {
-    master.loop.request(request, bytes, (answer) => {
-      if (answer.ok) resolve(answer as Accepted<AnswerOf<R>>);
-      else reject(toError(answer));
-    });
-  });
-}
-
-/** Reads the state and resolves once all that was read is durable. `see` must copy what it returns. */
-export function look<T>(
-  master: Pick<Master, "loop">,
-  see: (state: State, time: number) => T,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    master.loop.read(
-      (state, time) => {
-        try {
-          return { ok: true as const, value: see(state, time) };
-        } catch (error) {
-          return { ok: false as const, error };
-        }
-      },
-      (seen) => (seen.ok ? resolve(seen.value) : reject(seen.error as Error)),
-    );
-  });
-}
-
-export function toError(refusal: Refusal): SkeinError {
-  return new SkeinError(refusal.code, refusal.message, {
-    ...(refusal.hint === undefined ? {} : { hint: refusal.hint }),
-    ...(refusal.retryAfter === undefined ? {} : { retryAfter: refusal.retryAfter }),
-    ...(refusal.leader === undefined ? {} : { leader: refusal.leader }),
-  });
 }

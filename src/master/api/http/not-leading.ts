@@ -1,8 +1,8 @@
 // A standby's response to a request that needs the leader. It names the leader, if known.
 
-import type { Leader } from "../../core/state.ts";
-import { SkeinError } from "../../protocol/errors.ts";
-import type { Master } from "../context.ts";
+import type { Leader } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { Master } from "../../parts.ts";
 
 type Standby = Pick<Master, "loop" | "leadership" | "identity">;
 
