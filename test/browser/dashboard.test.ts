@@ -207,7 +207,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await words.filter({ hasText: 'there is no field "stat"' }).waitFor();
     await words.filter({ hasText: "Did you mean state?" }).waitFor();
     expect(await violations(page)).toEqual([]);
-    await page.getByRole("button", { name: "Take away stat:failed" }).click();
+    await page.getByRole("button", { name: "Remove stat:failed" }).click();
     await page.getByRole("table", { name: "Jobs" }).waitFor();
     expect(await words.count()).toBe(0);
     // The rejected request was not retried in a loop.
