@@ -171,7 +171,7 @@ describe("one job", () => {
     expect(await cluster.run("job get 4f2a")).toMatchInlineSnapshot(`
       {
         "code": 5,
-        "stderr": "error: The prefix fits several ids
+        "stderr": "error: The prefix matches several ids
         why  4f2a may be 4f2a0000, 4f2a1111.
         fix  Give more characters.
         more skein explain ambiguous

@@ -217,7 +217,7 @@ export class Caller {
 
   #refused(master: string, error: SkeinError): Tried<never> {
     if (foreign.has(error.code) && this.#masters.isWrong(master)) {
-      const message = `${master} is no master of this cluster: ${error.message}`;
+      const message = `${master} is not a master of this cluster: ${error.message}`;
       return { ok: false, error: new SkeinError("unreachable", message) };
     }
     if (error.code === "older_copy") {

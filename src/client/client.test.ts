@@ -135,13 +135,13 @@ describe("a call", () => {
 
   it("refuses an address that is none", () => {
     const make = () => createClient({ masters: ["127.0.0.1:7420"], token: "t" });
-    expect(make).toThrow(/no address of a master/);
+    expect(make).toThrow(/not a valid master address/);
   });
 });
 
 describe("idempotency keys", () => {
   it("are refused under a client id that a master would not read back", () => {
-    expect(() => new IdempotencyKeys("my app")).toThrow(/"my app" is no client id/);
+    expect(() => new IdempotencyKeys("my app")).toThrow(/"my app" is not a valid client id/);
   });
 
   it("never run more than the window ahead of the oldest request in flight", async () => {

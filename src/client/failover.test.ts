@@ -80,6 +80,6 @@ describe("a client of several masters", () => {
     expect(list.isWrong("http://a:1")).toBe(false);
     expect(list.isWrong("http://c:1")).toBe(true);
     expect(list.learn(["http://c:1", "nonsense", "file:///etc"])).toEqual([]);
-    expect(() => new MasterList(["nonsense"])).toThrow(/no address/);
+    expect(() => new MasterList(["nonsense"])).toThrow(/not a valid master address/);
   });
 });

@@ -28,7 +28,7 @@ export class IdempotencyKeys {
   constructor(clientId: string) {
     if (!clientIdPattern.test(clientId)) {
       const fits = "up to 64 letters, digits, _ and -";
-      throw new SkeinError("usage", `"${clientId}" is no client id: it has ${fits}.`);
+      throw new SkeinError("usage", `"${clientId}" is not a valid client id: use ${fits}.`);
     }
     this.#clientId = clientId;
   }

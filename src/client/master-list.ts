@@ -16,7 +16,7 @@ export class MasterList {
   constructor(given: readonly string[]) {
     this.#urls = [...new Set(given.map(checkOrigin))];
     const [first] = this.#urls;
-    if (first === undefined) throw new SkeinError("usage", "A client needs one master at least.");
+    if (first === undefined) throw new SkeinError("usage", "A client needs at least one master.");
     this.#given = new Set(this.#urls);
     this.#current = first;
   }
@@ -73,7 +73,7 @@ function originOf(master: string): string | undefined {
 function checkOrigin(master: string): string {
   const origin = originOf(master);
   if (origin !== undefined) return origin;
-  throw new SkeinError("usage", `"${master}" is no address of a master.`, {
+  throw new SkeinError("usage", `"${master}" is not a valid master address.`, {
     hint: "Write it as http://host:port.",
   });
 }

@@ -36,9 +36,11 @@ describe("bytes per task (P7)", () => {
   it("docs/limits.md says what a job costs", () => {
     const prose = document.replaceAll("\n", " ");
     expect(prose).toContain(`A job costs ${bytesPerJob} bytes`);
-    expect(prose).toContain(`a part of its inputs costs ${bytesPerPart} and`);
-    expect(prose).toContain(`its lines are here, ${bytesPerInput} more`);
-    expect(prose).toContain(`a stored payload costs ${bytesPerPayload}, and ${bytesPerUse} for`);
+    expect(prose).toContain(`A part of its inputs costs ${bytesPerPart} bytes`);
+    expect(prose).toContain(`plus ${bytesPerInput} while its lines are in memory`);
+    expect(prose).toContain(
+      `A stored payload costs ${bytesPerPayload} bytes, plus ${bytesPerUse} for`,
+    );
   });
 
   it("the columns are as wide as they are counted", () => {

@@ -10,9 +10,9 @@ const codes = Object.keys(errorKinds) as ErrorCode[]; // the table's own keys
 
 const head = `# Errors
 
-Every error that Skein gives: its code, why it comes about, and what to do. \`skein explain CODE\` says the same, and the API's
-reference (\`/v1/reference\`). Made from \`src/protocol/errors.ts\` and \`src/protocol/error-causes.ts\`; a test holds this page to
-them, and \`UPDATE_GOLDEN=1 npx vitest run src/protocol/error-causes.test.ts\` writes it anew.
+This page lists every error code with its cause and what to do about it. \`skein explain CODE\` and the API reference
+(\`/v1/reference\`) show the same text. The page is generated from \`src/protocol/errors.ts\` and
+\`src/protocol/error-causes.ts\`. To update it, run \`UPDATE_GOLDEN=1 npx vitest run src/protocol/error-causes.test.ts\`.
 `;
 
 function section(code: ErrorCode): string {

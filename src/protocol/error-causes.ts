@@ -6,83 +6,83 @@ import type { ErrorCode } from "./errors.ts";
 /** Write full sentences. The remedy belongs in the `hint` in errors.ts. */
 export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_request:
-    "The request cannot be read at all: a query, a header or a cursor is not what its route takes.",
+    "The request cannot be parsed: a query parameter, header, or cursor is not valid for this route.",
   bad_line:
-    "Inputs are sent as lines, each of which is one JSON value. An empty line, or one with a line end inside a value, is none.",
+    "Each line of inputs must be one JSON value. Empty lines and line breaks inside a value are not allowed.",
   unauthorized:
-    "Every door of a cluster takes its token, on loopback too. None was sent, or that of another cluster. A master leaves its token in its data directory, where programs of the same user find it.",
+    "Every request needs the cluster's token, even on loopback. This one had no token, or the token of another cluster. A master writes its token to its data directory, where programs of the same user find it.",
   forbidden_origin:
-    "A browser sent this for a page that is not the dashboard. Masters refuse that, so that a web site cannot give your cluster work.",
+    "A browser sent this request from a page other than the dashboard. Masters refuse such requests so that a website cannot submit work to your cluster.",
   not_found:
-    "No job, task, worker or queue has this id, or it was removed: jobs leave the archive after their time.",
+    "No job, task, worker, or queue has this id. It may have been removed: jobs leave the archive when their retention ends.",
   archive_gone:
-    "The job has ended and left the state, and the archive of this master, where its results were, is lost or was replaced.",
-  ambiguous: "The first digits of an id stand for it while they fit one job only.",
+    "The job has ended and was retired to this master's archive, which has since been lost or replaced.",
+  ambiguous: "You can shorten an id to its first digits only if they match a single job.",
   key_reused:
-    "A key makes a request happen once, however often it is sent. It was used before, within 24 hours, with other bytes behind it.",
+    "A key makes a request take effect once, however often it is sent. This key was used for a different request within the last 24 hours.",
   key_expired:
-    "Keys are remembered for a time only. This one is of a client that was silent so long that nobody can tell whether its request was carried out.",
+    "Only a client's recent keys are remembered. This key is so old that the master cannot tell whether its request was carried out.",
   conflict:
-    "The thing is there, but in a state in which this cannot be done: a job that has not ended cannot be tried again, a worker that lives cannot be forgotten.",
+    "The object exists but is in the wrong state. For example, an unfinished job cannot be retried, and a live worker cannot be forgotten.",
   count_differs:
-    "A change to all jobs that fit a filter names the count that was seen before. Jobs have come or gone since, so nothing was changed.",
-  job_closed: "The job takes no more inputs: its client closed it, or was silent for too long.",
+    "A bulk change states how many jobs it expects its filter to match. A different number match now, so nothing was changed.",
+  job_closed:
+    "The job accepts no more inputs, because its client closed it or was silent for too long.",
   part_differs:
-    "Inputs of an open job are sent in numbered parts. This number was stored before, with other bytes.",
+    "The inputs of an open job are sent in numbered parts. A part with this number and different content is already stored.",
   part_gap:
-    "Inputs of an open job are sent in numbered parts, and one before this has not arrived.",
+    "The inputs of an open job are sent in numbered parts, and an earlier part has not arrived.",
   payload_missing:
-    "Large inputs and code are stored apart, under their hash, and named by it. What is named here is not stored, or was removed because no job needed it.",
+    "Large inputs and code are stored separately and referenced by hash. This payload was never uploaded, or was removed because no job needed it.",
   payload_differs:
-    "Payloads are stored under the SHA-256 of their bytes. These bytes have another: they were damaged on the way, or the hash is of something else.",
+    "Payloads are stored under their SHA-256. These bytes have a different hash: either they were damaged in transit, or the wrong hash was given.",
   too_large:
-    "A line, a part, a payload, a job or a change to many jobs is beyond its limit: docs/limits.md lists them all.",
-  unsupported_media: "The body's content type is none that this route takes.",
+    "A line, part, payload, job, or bulk change exceeds its limit. See docs/limits.md for all limits.",
+  unsupported_media: "This route does not accept the content type of the request body.",
   wrong_host:
-    "The request names a host that this master does not know as its own. This keeps web pages from reaching it under a name of theirs.",
+    "The request names a host that this master does not recognize as its own. This check keeps web pages from reaching it through their own domain name.",
   invalid:
-    "The request can be read, but a field, a filter or a combination of them is not allowed.",
+    "The request is well formed, but a field, a filter, or a combination of them is not allowed.",
   unknown_queue:
-    "Masters started with --strict-queues take jobs for queues that exist only; otherwise a queue begins with its first job.",
-  unknown_dependency: "The job is to wait for another one, which does not exist or was removed.",
+    "Masters started with --strict-queues accept jobs only for existing queues. Without that flag, a queue is created by its first job.",
+  unknown_dependency: "The job depends on another job that does not exist or was removed.",
   request_poisonous:
-    "A master failed while it decided this very request. So that it does not fail again and again, the same bytes are refused for a minute. It is a bug of Skein.",
+    "A master failed while processing this exact request. To prevent repeated failures, it refuses the same bytes for a minute. This is a bug in Skein.",
   overloaded:
-    "More waits for the journal or the disk than may wait, or a bounded number of viewers or jobs is reached. What was accepted before is not touched.",
+    "Too much is waiting for the journal or the disk, or a limit on viewers or jobs has been reached. Work that was already accepted is not affected.",
   queue_full:
-    "As many tasks wait in this queue as it may hold (`skein queue set NAME --queued-max N`).",
+    "The queue has reached its limit of waiting tasks (`skein queue set NAME --queued-max N`).",
   internal:
-    "Something happened that should be impossible. The master's log has the reason, under the request's id.",
+    "Something happened that should be impossible. Search the master's log for the request id to find the cause.",
   data_unusable:
-    "A journal, an archive or a backup is damaged, of another cluster, or of a newer version. Skein stops rather than guess.",
+    "A journal, archive, or backup is damaged, belongs to another cluster, or was written by a newer version. Skein stops rather than guess.",
   not_leading:
-    "Masters that stand by answer reads; changes are for the one that leads, and at the moment this one does not, or nobody does.",
+    "Standbys serve reads, but only the leader accepts changes. Right now another master leads, or none does.",
   stalled:
-    "The journal did not take or confirm anything for a while: its disk or engine hangs, or no majority of an etcd cluster is there.",
+    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, or etcd has lost its majority.",
   outcome_unknown:
-    "The connection to the journal was lost while this was written. It was stored or it was not; the same request with the same key finds out, and happens once.",
+    "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:
-    "At 80 % of the disk or the engine's quota no new work is taken, so that results of what runs still find room.",
+    "At 80% of the disk or the engine's quota, new work is refused so that there is room for the results of running tasks.",
   unreachable:
-    "Nobody answers at the addresses that are known, or no address is known: the masters are stopped, or a network or firewall is between.",
+    "No address is known, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is in the way.",
   worker_away:
-    "What was asked for is on the disk of a worker that is not connected, and no master has a copy yet.",
-  wait_expired: "You asked to wait for so long, and the work needs longer. It goes on.",
-  protocol_version:
-    "The two sides are of versions so far apart that they do not understand each other.",
+    "The requested data is on the disk of a disconnected worker, and no master has a copy yet.",
+  wait_expired: "The work is taking longer than you asked to wait. It has not been cancelled.",
+  protocol_version: "The versions of the two sides are too far apart for them to communicate.",
   foreign_journal:
-    "A worker or master keeps the id of the cluster it belongs to, and this is another one: perhaps one that was restored from a backup or made anew.",
+    "Workers and masters remember the id of their cluster, and this cluster has a different id. It may have been recreated or restored from a backup.",
   older_copy:
-    "The data directory was replaced by a copy that was made earlier. Whoever has seen more than the copy holds, a program or a worker, is told so: what it waits for, or brings, belongs to work that this cluster never heard of.",
+    "The data directory was replaced with an earlier copy. A client or worker that has seen newer data gets this error, because the work that it waits for or reports is unknown to this cluster.",
   worker_id_in_use:
-    "Two living workers say they are the same one: two processes with one --id, or one copied data directory.",
+    "Two live workers have the same id. They were started with the same --id, or from copies of one data directory.",
   inside_task:
-    "A module that defines tasks is loaded by workers too. If its top level connects to a cluster, every task would do so.",
+    "Workers also load the module that defines a task. If its top level connected to a cluster, every task would do so.",
   bundle_failed:
-    "The module and what it imports are packed into one file before they are sent. An import cannot be found, the code has an error, or it threw when it was loaded.",
-  unknown_task: "Workers find a task by the name under which its module exports it.",
+    "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
+  unknown_task: "Workers look up a task by name among the exports of its module.",
   bad_input:
-    "The task defines what it takes by a schema, and this input does not fit; or it cannot be written as JSON.",
-  task_failed: "You asked for results, and a task has none: its last attempt failed.",
-  usage: "The command line, or a setting in the environment, is not one that Skein understands.",
+    "The input does not match the task's input schema, or it cannot be serialized as JSON.",
+  task_failed: "You asked for results, but a task has none because its last attempt failed.",
+  usage: "Skein does not understand the command line or an environment variable.",
 };

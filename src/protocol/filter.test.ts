@@ -63,7 +63,7 @@ describe("a filter is refused that", () => {
     ["state", '"state" has no value', "Write state:open."],
     ["state=failed", 'takes ":", not "="', "Write state:open."],
     ["label:team", 'no field "label" here', "Did you mean label.NAME=?"],
-    ["label.=x", "a label has a name", "label.team=film"],
+    ["label.=x", "the label's name is missing", "label.team=film"],
     ["label.team:x", "has no value", "label.team=film"],
     ["created>soon", '"soon" is neither a duration nor a time', "1h30m"],
     ["created>2 h", "is neither a duration nor a time", "90s"],
@@ -71,7 +71,7 @@ describe("a filter is refused that", () => {
     ["created>2026-13-40", "is neither a duration nor a time", ""],
     ["created>2h,3h", '",3h" follows a value', ""],
     ["queue:a,", "a value is missing", ""],
-    ['queue:"a', "a quoted value is no JSON string", ""],
+    ['queue:"a', "a quoted value is not a valid JSON string", ""],
     ['queue:"a"b', '"b" follows a value', ""],
     [":failed", '":failed" does not begin with a field', ""],
     ["!", '"!" does not begin with a field', ""],
@@ -87,7 +87,7 @@ describe("a filter is refused that", () => {
   });
 
   it("is too long, or has too many terms or values", () => {
-    expect(refusal("x".repeat(limits.filterCharsMax + 1))).toContain("at most 2,000");
+    expect(refusal("x".repeat(limits.filterCharsMax + 1))).toContain("the limit is 2,000");
     expect(refusal("queue:a ".repeat(limits.filterTermsMax + 1))).toContain("more than 32 terms");
     const values = Array.from({ length: limits.filterValuesMax + 1 }, (_, i) => i).join();
     expect(refusal(`queue:${values}`)).toContain("more than 64 values");

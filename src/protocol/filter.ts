@@ -45,13 +45,13 @@ export function parseFilter(
   if (filter === undefined) return [];
   if (filter.length > limits.filterCharsMax) {
     const most = limits.filterCharsMax.toLocaleString("en-US");
-    throw bad(`it has ${filter.length} characters; at most ${most} are read`, "Ask for less.");
+    throw bad(`it has ${filter.length} characters; the limit is ${most}`, "Use a shorter filter.");
   }
   const reader = new FilterReader(filter);
   const terms: Term[] = [];
   for (reader.skipSpace(); !reader.over; reader.skipSpace()) {
     if (terms.length === limits.filterTermsMax) {
-      throw bad(`it has more than ${limits.filterTermsMax} terms`, "Ask for less.");
+      throw bad(`it has more than ${limits.filterTermsMax} terms`, "Use a shorter filter.");
     }
     terms.push(parseTerm(resource, reader, now));
   }
@@ -75,7 +75,8 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   }
   const wanted = isLabel ? "=" : ":";
   const example = isLabel ? `${labelPrefix}team=film` : `${field}:${exampleOf(kind)}`;
-  if (isLabel && field === labelPrefix) throw bad("a label has a name", `Write ${example}.`);
+  if (isLabel && field === labelPrefix)
+    throw bad("the label's name is missing", `Write ${example}.`);
   if (sign !== wanted) {
     const why = sign === "" ? "has no value" : `takes "${wanted}", not "${sign}"`;
     throw bad(`${JSON.stringify(field)} ${why}`, `Write ${example}.`);
@@ -163,7 +164,10 @@ class FilterReader {
     const values: string[] = [];
     do {
       if (values.length === limits.filterValuesMax) {
-        throw bad(`${field} has more than ${limits.filterValuesMax} values`, "Ask for less.");
+        throw bad(
+          `${field} has more than ${limits.filterValuesMax} values`,
+          "Use a shorter filter.",
+        );
       }
       values.push(this.value());
     } while (this.take(","));
@@ -189,7 +193,10 @@ class FilterReader {
     } catch {
       // Reported below, with a message about filters.
     }
-    throw bad("a quoted value is no JSON string", 'Write "…" with \\" and \\\\ for " and \\.');
+    throw bad(
+      "a quoted value is not a valid JSON string",
+      'Write "…" with \\" and \\\\ for " and \\.',
+    );
   }
 
   #stray(): SkeinError {
@@ -228,7 +235,7 @@ function momentOf(field: string, value: string, now: number): number {
   }
   const at = isoTime.test(value) ? Date.parse(value) : NaN;
   if (Number.isFinite(at)) return at;
-  const hint = "Write 90s, 2h, 7d or 1h30m (so long ago), or 2026-11-21T00:00:00Z.";
+  const hint = "Write 90s, 2h, 7d or 1h30m (that long ago), or 2026-11-21T00:00:00Z.";
   throw bad(`${field}: ${JSON.stringify(value)} is neither a duration nor a time`, hint);
 }
 

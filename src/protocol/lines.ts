@@ -11,7 +11,7 @@ export function splitLines(bytes: Uint8Array, count: number): Uint32Array {
   let offset = 0;
   for (let i = 0; i < count; i++) {
     const end = bytes.indexOf(newline, offset);
-    if (end < 0) throw new RangeError(`${count} lines were announced, ${i} are there`);
+    if (end < 0) throw new RangeError(`${count} lines were announced, but ${i} were found`);
     offset = end + 1;
     offsets[i + 1] = offset;
   }

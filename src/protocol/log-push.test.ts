@@ -44,7 +44,7 @@ describe("a body of pieces", () => {
   it("of random bytes is refused without another error", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (bytes) => {
-        expect(() => decodePieces(bytes, crc32)).toThrow("no run of pieces");
+        expect(() => decodePieces(bytes, crc32)).toThrow("not a valid sequence of log pieces");
       }),
     );
   });

@@ -83,17 +83,17 @@ export function decodePieces(body: Uint8Array, crc32: Crc32): LogPiece[] {
 }
 
 function check({ job, from, at, crc, bytes }: LogPiece, crc32: Crc32): void {
-  if (!jobIdPattern.test(job)) throw invalid("it names a job that is none");
+  if (!jobIdPattern.test(job)) throw invalid("a piece has an invalid job id");
   const sane = Number.isSafeInteger(from) && from >= 0 && from + bytes.length <= positionMax;
   if (!sane || !Number.isFinite(at)) throw invalid("a piece has an impossible position or time");
-  if (crc32(bytes) !== crc) throw invalid("the CRC of a piece is not that of its bytes");
+  if (crc32(bytes) !== crc) throw invalid("the CRC of a piece does not match its bytes");
 }
 
 /** An upper bound for log positions, with room for time marks and record headers. */
 const positionMax = limits.logBytesMax * 16;
 
 function invalid(why: string): SkeinError {
-  return new SkeinError("invalid", `The body is no run of pieces of logs: ${why}.`);
+  return new SkeinError("invalid", `The body is not a valid sequence of log pieces: ${why}.`);
 }
 
 /** The context at a point in a log: the last time mark, and whether each stream is in mid-line. */

@@ -20,13 +20,13 @@ export const pictureRoutes = {
   overview: {
     method: "GET",
     path: "/v1/overview",
-    summary: "Is it healthy, how busy is it, what is failing: as of half a second ago at most",
+    summary: "The cluster's health, load, and failures, at most half a second old",
     answer: overviewSchema,
   },
   series: {
     method: "GET",
     path: "/v1/series",
-    summary: "The last quarter of an hour, or day, in points of ten seconds, as this master saw it",
+    summary: "The last 15 minutes or 24 hours in 10-second steps, as this master saw them",
     query: z.object({ span: z.enum(["15m", "24h"]).default("15m") }),
     answer: seriesSchema,
   },
@@ -48,7 +48,7 @@ export const pictureRoutes = {
     method: "GET",
     path: "/v1/jobs/:job/grid",
     summary:
-      "The state of every task, a byte each; of several where there are more tasks than cells",
+      "Task states, one byte per cell; tasks share a cell if there are more tasks than cells",
     params,
     query: z.object({ cells: z.coerce.number().int().min(1).max(100_000).default(10_000) }),
     answer: gridSchema,
@@ -56,7 +56,7 @@ export const pictureRoutes = {
   errors: {
     method: "GET",
     path: "/v1/jobs/:job/errors",
-    summary: "Errors of a job's attempts, those that are alike together",
+    summary: "Errors of a job's attempts, grouped by similarity",
     params,
     answer: errorGroupsSchema,
   },

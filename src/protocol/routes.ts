@@ -93,21 +93,20 @@ export const routes = {
   reference: {
     method: "GET",
     path: "/v1/reference",
-    summary: "This API as a page for people",
+    summary: "This API's reference page",
     gives: ["text/html"],
   },
   status: {
     method: "GET",
     path: "/v1/status",
-    summary: "The cluster in one answer",
+    summary: "A summary of the cluster's status",
     answer: statusSchema,
   },
   submit: {
     method: "POST",
     path: "/v1/jobs",
     status: 201,
-    summary:
-      "Submit a job: whole, or open for parts. With ?wait=MS the answer comes when it has ended.",
+    summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to end.",
     query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
@@ -123,7 +122,7 @@ export const routes = {
     path: "/v1/jobs/:job/parts/:part",
     status: 200,
     summary:
-      "Add part n of an open job's inputs: NDJSON, at most 256 KiB, the same bytes if sent again",
+      "Add part n of an open job's inputs: NDJSON, at most 256 KiB; a retry must send the same bytes",
     params: z.object({ job: jobRef, part: z.coerce.number().int().min(0) }),
     query: z.object({
       /** Comma-separated hashes of the stored payloads that the lines reference. */
@@ -137,7 +136,7 @@ export const routes = {
   close: {
     method: "POST",
     path: "/v1/jobs/:job/close",
-    summary: "No more parts",
+    summary: "Close an open job to further parts",
     params: jobPath,
     body: z.strictObject({ parts: z.int().min(0).optional() }).default({}),
     answer: jobSchema,
@@ -152,7 +151,7 @@ export const routes = {
   job: {
     method: "GET",
     path: "/v1/jobs/:job",
-    summary: "One job; ?wait=MS answers when it has ended or the wait is over",
+    summary: "One job; ?wait=MS waits up to that long for it to end",
     params: jobPath,
     query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
     answer: jobSchema,
@@ -160,7 +159,7 @@ export const routes = {
   cancelJob: {
     method: "POST",
     path: "/v1/jobs/:job/cancel",
-    summary: "Cancel what has not ended",
+    summary: "Cancel a job's unfinished tasks",
     params: jobPath,
     body: z.strictObject({ reason }).default({}),
     answer: jobSchema,
@@ -169,7 +168,7 @@ export const routes = {
     method: "POST",
     path: "/v1/jobs/:job/retry",
     status: 201,
-    summary: "A new job of the inputs whose tasks did not succeed",
+    summary: "Create a new job from the inputs whose tasks did not succeed",
     params: jobPath,
     body: z.strictObject({}).default({}),
     answer: jobSchema,
@@ -177,21 +176,21 @@ export const routes = {
   cancelJobs: {
     method: "POST",
     path: "/v1/jobs:cancel",
-    summary: "Cancel what has not ended of all jobs that fit a filter",
+    summary: "Cancel all unfinished jobs that match a filter",
     body: z.strictObject({ ...bulkBody, reason }),
     answer: bulkSchema,
   },
   retryJobs: {
     method: "POST",
     path: "/v1/jobs:retry",
-    summary: "Retry all jobs that fit a filter and ended without success",
+    summary: "Retry all jobs that match a filter and ended without success",
     body: z.strictObject(bulkBody),
     answer: bulkSchema,
   },
   jobAttempts: {
     method: "GET",
     path: "/v1/jobs/:job/attempts",
-    summary: "Attempts of a job: those under way, then those that ended, newest first",
+    summary: "Attempts of a job: active ones, then finished ones, newest first",
     params: jobPath,
     query: listQuery(pageQuery),
     answer: uncountedPage(listedAttemptSchema),
@@ -209,7 +208,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/results",
     params: jobPath,
-    summary: "Results in the order of tasks, a line each; waits for each one in turn with follow=1",
+    summary: "Results in task order, one per line; follow=1 waits for each in turn",
     query: z.object({
       follow: z.enum(["0", "1"]).default("0"),
       from: z.coerce.number().int().min(0).default(0),
@@ -227,7 +226,7 @@ export const routes = {
   findTasks: {
     method: "GET",
     path: "/v1/tasks",
-    summary: "Tasks of all jobs that the masters hold, by state or worker",
+    summary: "Find tasks by state or worker, across all jobs that are not retired",
     query: listQuery(pageQuery),
     answer: page(taskSchema),
   },
@@ -249,7 +248,7 @@ export const routes = {
   why: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/why",
-    summary: "Why a task is where it is",
+    summary: "Explain a task's current state",
     params: taskPath,
     answer: whySchema,
   },
@@ -289,7 +288,7 @@ export const routes = {
   pushLogs: {
     method: "POST",
     path: "/v1/worker-logs",
-    summary: "Workers keep here what attempts print: see log-push.ts",
+    summary: "Upload the output of attempts (used by workers; see log-push.ts)",
     takes: ["application/octet-stream"],
     answer: z.object({
       pieces: z.int(),
@@ -309,7 +308,7 @@ export const routes = {
   payload: {
     method: "GET",
     path: "/v1/payloads/:hash",
-    summary: "Stored bytes; Range works",
+    summary: "Download stored bytes; supports Range",
     params: z.object({ hash }),
     gives: ["application/octet-stream"],
   },
@@ -338,7 +337,7 @@ export const routes = {
   workerAttempts: {
     method: "GET",
     path: "/v1/workers/:worker/attempts",
-    summary: "What a worker runs and ran: attempts under way, then those that ended, newest first",
+    summary: "Attempts of a worker: active ones, then finished ones, newest first",
     params: workerPath,
     query: listQuery(pageQuery),
     answer: uncountedPage(listedAttemptSchema),
@@ -346,7 +345,7 @@ export const routes = {
   cordonWorker: {
     method: "POST",
     path: "/v1/workers/:worker/cordon",
-    summary: "Let a worker take nothing new, for as long as that is not undone",
+    summary: "Stop giving a worker new tasks until this is undone",
     params: workerPath,
     body: z
       .strictObject({
@@ -366,7 +365,7 @@ export const routes = {
   drainWorker: {
     method: "POST",
     path: "/v1/workers/:worker/drain",
-    summary: "Let a worker finish and take nothing new",
+    summary: "Let a worker finish its tasks and give it no new ones",
     params: workerPath,
     body: z
       .strictObject({
@@ -381,13 +380,13 @@ export const routes = {
   masters: {
     method: "GET",
     path: "/v1/masters",
-    summary: "Masters as the one that is asked sees them; the leader knows most",
+    summary: "Masters as the responding master sees them; the leader has the fullest view",
     answer: mastersSchema,
   },
   stepDown: {
     method: "POST",
     path: "/v1/masters/step-down",
-    summary: "The leader gives the lead to a master that stands by",
+    summary: "Make the leader hand over to a standby",
     body: z
       .strictObject({
         /** The successor. By default, the first standby to campaign takes over. */
@@ -408,7 +407,7 @@ export const routes = {
     method: "GET",
     path: "/v1/events",
     summary:
-      "The timeline, newest first; with Accept: text/event-stream a stream of it and of other topics",
+      "The timeline, newest first; with Accept: text/event-stream, a live stream of it and other topics",
     query: listQuery({
       ...pageQuery,
       /** For streams: timeline, overview, jobs, job:ID, workers, queues, masters. */

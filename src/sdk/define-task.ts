@@ -191,7 +191,7 @@ export function withModule<T extends object>(task: T, module: string | undefined
 
 function checkName(name: string): string {
   if (typeof name === "string" && namePattern.test(name)) return name;
-  throw new SkeinError("invalid", `${JSON.stringify(name)} is no name for a task.`, {
+  throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid task name.`, {
     hint: "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.",
   });
 }

@@ -130,7 +130,7 @@ export class JobHandle<out Output> {
     if (timeout === undefined) return this.#untilEnded(Infinity, { signal });
     const ms = parseDuration(timeout);
     const over = new AbortController();
-    const late = `No master said within ${timeout} how job ${this.id} is.`;
+    const late = `No master reported the state of job ${this.id} within ${timeout}.`;
     const stop = () => over.abort(new SkeinError("wait_expired", late));
     signal?.throwIfAborted();
     const timer = setTimeout(stop, Math.min(ms + graceMs, timerMsMax));

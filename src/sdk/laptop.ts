@@ -70,7 +70,7 @@ export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> 
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("unreachable", `The laptop cluster did not start: ${why}${stderr()}`, {
       cause,
-      hint: "Try `skein up` by hand, or set SKEIN_URL to use a cluster that runs.",
+      hint: "Try `skein up` by hand, or set SKEIN_URL to use a running cluster.",
     });
   }
 }
@@ -97,7 +97,7 @@ function cliFile(): string {
   const file = files.find((candidate) => existsSync(candidate));
   if (file !== undefined) return file;
   throw new SkeinError("unreachable", `There is no skein CLI at ${files.join(" or ")}.`, {
-    hint: "Build it with `npm run build`, or set SKEIN_URL to use a cluster that runs.",
+    hint: "Build it with `npm run build`, or set SKEIN_URL to use a running cluster.",
   });
 }
 

@@ -43,7 +43,7 @@ export async function findToken(
   } catch (cause) {
     throw new SkeinError(
       "unauthorized",
-      `No token: SKEIN_TOKEN is not set, ${file} not readable.`,
+      `No token: SKEIN_TOKEN is not set, and ${file} is not readable.`,
       {
         cause,
       },

@@ -135,7 +135,7 @@ function toNeeds(needs: TaskNeeds): NonNullable<JobSpecInput["needs"]> {
 /** Amounts travel as whole thousandths, rounded up: a task never gets less than it asked for. */
 function thousandths(amount: number, what: string): number {
   if (Number.isFinite(amount) && amount >= 0) return Math.ceil(amount * 1_000 - 1e-6);
-  throw new SkeinError("invalid", `${what}: ${String(amount)} is no amount.`, {
+  throw new SkeinError("invalid", `${what}: ${String(amount)} is not a valid amount.`, {
     hint: "Write a number that is not negative.",
   });
 }

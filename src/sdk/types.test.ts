@@ -106,8 +106,8 @@ describe("a definition", () => {
 
   it("needs a name that can be one", () => {
     const define = (name: string) => () => defineTask({ name, run: () => 1 });
-    expect(define("a/b")).toThrow('"a/b" is no name for a task');
-    expect(define("")).toThrow("is no name for a task");
+    expect(define("a/b")).toThrow('"a/b" is not a valid task name');
+    expect(define("")).toThrow("is not a valid task name");
     expect(define("film:shade.v2")).not.toThrow();
   });
 });

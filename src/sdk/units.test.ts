@@ -21,13 +21,13 @@ describe("a duration", () => {
     "%j is refused",
     (text) => {
       expect(() => parseDuration(text, "timeouts.run")).toThrow(
-        `timeouts.run: ${JSON.stringify(text)} is no duration.`,
+        `timeouts.run: ${JSON.stringify(text)} is not a duration.`,
       );
     },
   );
 
   it.each([-1, Number.NaN, Infinity, 1e13])("%d is refused", (ms) => {
-    expect(() => parseDuration(ms)).toThrow("is no duration");
+    expect(() => parseDuration(ms)).toThrow("is not a duration");
   });
 });
 
@@ -45,13 +45,13 @@ describe("a size", () => {
   it.each(["", "512", "512M", "512mib", "MiB", "-1MiB", "1,5GiB", "9999999TiB"])(
     "%j is refused",
     (text) => {
-      expect(() => parseSize(text)).toThrow("is no size");
+      expect(() => parseSize(text)).toThrow("is not a size");
     },
   );
 
   it("of memory may be a number of MiB", () => {
     expect([parseMemoryMiB(512), parseMemoryMiB("1GiB")]).toEqual([512, 1024]);
-    expect(() => parseMemoryMiB(-1)).toThrow("is no size");
+    expect(() => parseMemoryMiB(-1)).toThrow("is not a size");
   });
 });
 
@@ -84,13 +84,13 @@ describe("a spec", () => {
 
   it("names the field that is wrong", () => {
     const task = defineCommand({ name: "t", argv: ["true"], needs: { cpu: -1 } });
-    expect(() => toSpec(task, code, {})).toThrow("needs.cpu: -1 is no amount.");
+    expect(() => toSpec(task, code, {})).toThrow("needs.cpu: -1 is not a valid amount.");
     const misspelt: object = { attempts: 3 };
     expect(() => toSpec(task, code, misspelt)).toThrow("There is no option attempts.");
     const deeper: object = { retry: { attempt: 3 } };
     expect(() => toSpec(task, code, deeper)).toThrow("There is no retry.attempt.");
     expect(() => toSpec(task, code, { needs: { cpu: 1, memory: "lots" } })).toThrow(
-      'needs.memory: "lots" is no size.',
+      'needs.memory: "lots" is not a size.',
     );
   });
 });

@@ -80,7 +80,7 @@ export function parseMemoryMiB(value: Size | number, what = "memory"): number {
 
 function notA(what: string, kind: string, value: unknown, hint: string): SkeinError {
   const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-  return new SkeinError("invalid", `${what}: ${shown} is no ${kind}.`, {
+  return new SkeinError("invalid", `${what}: ${shown} is not a ${kind}.`, {
     hint: `Write a ${kind} ${hint}.`,
   });
 }

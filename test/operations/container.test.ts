@@ -24,7 +24,7 @@ test.skipIf(!mayBoot)(
       for (const needs of [{ cpu: 2 }, { memory: "2GiB" }] as const) {
         const job = await skein.map(gatedSquare, [{ n: 1, gate: null }], { needs });
         const verdict = async () => (await skein.client.status()).verdict;
-        await expect.poll(verdict, { timeout: 60_000 }).toMatch(/ever run/);
+        await expect.poll(verdict, { timeout: 60_000 }).toMatch(/No worker in the cluster/);
         await job.cancel();
         await (await startLoad(skein)).finish(skein);
       }

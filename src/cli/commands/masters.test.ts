@@ -141,7 +141,7 @@ describe("masters", () => {
       {
         "code": 5,
         "stderr": "error: m9 is no master that stands by now.
-        fix  Look at the current state first.
+        fix  Check the current state first.
       ",
         "stdout": "",
       }

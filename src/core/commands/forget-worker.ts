@@ -37,7 +37,7 @@ export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   const worker = turn.state.workers.get(request.worker);
   if (!worker) return refuse("not_found", "There is no such worker.");
   if (!isAway(worker)) {
-    const hint = "Only one that is lost or gone can be forgotten: drain it first.";
+    const hint = "Only a lost or gone worker can be forgotten: drain it first.";
     return refuse("conflict", `Worker ${worker.info.id} is ${worker.state}.`, { hint });
   }
   if (!isBare(turn.state, worker)) {

@@ -39,7 +39,7 @@ function sameJob(
 ): Answer<{ job: number }> {
   const { job } = found;
   if (found.fingerprint === fingerprint) return { ok: true, job };
-  return refuse("key_reused", "This idempotency key was used with another body.", { job });
+  return refuse("key_reused", "This idempotency key was used with a different body.", { job });
 }
 
 export function rememberKey(state: State, key: RequestKey, job: number): void {

@@ -110,7 +110,7 @@ function roomFor(state: State, name: string, parts: readonly PartInput[]): Refus
   if (queue && most > 0 && queue.waiting >= most && parts.some(({ count }) => count > 0)) {
     return refuse(
       "queue_full",
-      `Queue "${name}" takes ${most} waiting tasks and has ${queue.waiting}.`,
+      `Queue "${name}" allows ${most} waiting tasks and has ${queue.waiting}.`,
       { retryAfter: 5 },
     );
   }
@@ -126,9 +126,8 @@ function checkDependencies(state: State, request: SubmitRequest): Refusal | unde
     }
     // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
     if (mode === "each" && ended !== "succeeded") {
-      const hint =
-        "Retry the failed tasks of that job, and pair with the job that the retry makes.";
-      return refuse("conflict", `Job ${job} has ${ended} and left the state long ago.`, { hint });
+      const hint = "Retry the failed tasks of that job, and depend on the new job instead.";
+      return refuse("conflict", `Job ${job} ended as ${ended} and is archived.`, { hint });
     }
   }
   return undefined;
@@ -239,7 +238,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
     }
     return refuse(
       "part_differs",
-      `Part ${request.part} of job ${job.id} was sent with other bytes.`,
+      `Part ${request.part} of job ${job.id} was already sent with different bytes.`,
     );
   }
   if (!job.open) return refuse("job_closed", `Job ${job.id} is closed.`);

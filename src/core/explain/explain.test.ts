@@ -12,7 +12,7 @@ describe("why a task does not run", () => {
     cluster.worker("w", { cpu: 1_000 });
     const needs = { amounts: { cpu: 2_000 }, required: {}, preferred: {} };
     const text = cluster.why(cluster.submit({ spec: { needs } }));
-    expect(text).toBe("No worker can ever run it as things are. w: 1 cpu in all (2 needed).");
+    expect(text).toBe("No worker in the cluster can run it. w: 1 cpu in all (2 needed).");
   });
 
   it("names the label that is missing", () => {
@@ -26,7 +26,7 @@ describe("why a task does not run", () => {
     const cluster = new Cluster();
     cluster.worker("w");
     expect(cluster.why(cluster.submit({ tasks: 2 }), 1)).toBe(
-      "No worker takes it now. w: 0 of 1 cpu free (1 needed).",
+      "No worker can take it now. w: 0 of 1 cpu free (1 needed).",
     );
   });
 
@@ -35,9 +35,9 @@ describe("why a task does not run", () => {
     cluster.worker("w", { cpu: 9_000 });
     const concurrency = { key: "k", limit: 1 };
     const job = cluster.submit({ tasks: 2, spec: { concurrency } });
-    expect(cluster.why(job, 1)).toBe('1 tasks with key "k" run, its limit.');
+    expect(cluster.why(job, 1)).toBe('Key "k" is running its limit of 1 tasks.');
     cluster.setQueue({ runningMax: 1 });
-    expect(cluster.why(job, 1)).toContain("runs its limit of 1");
+    expect(cluster.why(job, 1)).toContain("is running its limit of 1");
     cluster.setQueue({}, true);
     expect(cluster.why(job, 1)).toBe('Queue "q" is paused.');
   });
@@ -51,7 +51,7 @@ describe("why a task does not run", () => {
     expect(cluster.why(cluster.submit({ spec: { after } }))).toContain(first.id);
     expect(cluster.why(cluster.submit({ spec: { delayMs: 5_000 } }))).toContain("5 s");
     cluster.report(worker, first, [{ task: 0, code: 1 }]);
-    expect(cluster.why(first)).toMatch(/It failed 1 of 2 times and tries again in [2-4] s/);
+    expect(cluster.why(first)).toMatch(/It failed 1 of 2 times and will be retried in [2-4] s/);
   });
 
   it("says how a task ended", () => {

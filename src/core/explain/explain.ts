@@ -61,7 +61,7 @@ function reasonsFor(
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
   if (job.stopping !== null) {
-    return [reason("stopping", `The job is being ended: ${stoppedText(job.stopping)}.`)];
+    return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (byte === taskState.backoff) return [backoff(job, task, time)];
   if (byte === taskState.waiting) return waiting(state, job, task, time);
@@ -94,10 +94,10 @@ function assigned(state: State, job: Job, task: number, said: WorkerFacts): Reas
   const where = silent
     ? `It is with worker ${id}, which has been silent for a few seconds.`
     : started === undefined
-      ? `It runs on worker ${id}, or stands in its line there.`
+      ? `It runs on worker ${id}, or is queued there.`
       : started
         ? `It runs on worker ${id}.`
-        : `It was sent to worker ${id} and stands in the line there.`;
+        : `It was sent to worker ${id} and is queued there.`;
   const there = reason("assigned", where, [id]);
   const why = chosen(state, job, task);
   return why && !silent ? [there, why] : [there];
@@ -111,14 +111,15 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
     (one) => one !== worker && isSuitable(state, job, one),
   );
   const { id } = worker.info;
-  if (others.length === 0) return reason("placed", `${id} is the only one that may run it.`, [id]);
+  if (others.length === 0)
+    return reason("placed", `${id} is the only worker that may run it.`, [id]);
   const all = others.length + 1;
   const own = preferredOf(job, worker);
   const most = Math.max(...others.map((one) => preferredOf(job, one).length));
   const why =
     own.length > most
-      ? `has most of the preferred labels: ${own.join(", ")}`
-      : "had most room when it was placed, of those with as many preferred labels";
+      ? `has the most preferred labels: ${own.join(", ")}`
+      : "had the most room at the time, among those with as many preferred labels";
   return reason("placed", `Of ${all} workers that may run it, ${id} ${why}.`, [id]);
 }
 
@@ -140,7 +141,7 @@ function backoff(job: Job, task: number, time: number): Reason {
   const seconds = Math.max(0, Math.ceil((due - time) / 1000));
   return reason(
     "backoff",
-    `It failed ${failures} of ${job.spec.retry.attempts} times and tries again in ${seconds} s.`,
+    `It failed ${failures} of ${job.spec.retry.attempts} times and will be retried in ${seconds} s.`,
   );
 }
 
@@ -168,7 +169,7 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
     reasons.push(reason("delay", `It was submitted with a delay, ${seconds} s of which are left.`));
   }
   if (reasons.length === 0)
-    reasons.push(reason("waking", "What it waited for is done; it is ready next."));
+    reasons.push(reason("waking", "Its wait is over, and it is about to become ready."));
   return reasons;
 }
 
@@ -181,7 +182,7 @@ function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] 
   } else if (queueRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
-    const text = `Queue "${queue.name}" runs its limit of ${runningMax} tasks${held}.`;
+    const text = `Queue "${queue.name}" is running its limit of ${runningMax} tasks${held}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
@@ -189,7 +190,7 @@ function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] 
     reasons.push(
       reason(
         "concurrency",
-        `${concurrency.limit} tasks with key "${concurrency.key}" run, its limit.`,
+        `Key "${concurrency.key}" is running its limit of ${concurrency.limit} tasks.`,
       ),
     );
   }
@@ -257,6 +258,6 @@ function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const isRefused = state === "ready" && isFilter;
   if (!isRefused) return first.text;
   const isLasting = reasons.every(({ rule }) => rule === "size" || rule === "labels");
-  const none = isLasting ? "No worker can ever run it as things are" : "No worker takes it now";
+  const none = isLasting ? "No worker in the cluster can run it" : "No worker can take it now";
   return `${none}. ${listed(first.workers)}: ${first.text}.`;
 }

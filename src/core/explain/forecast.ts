@@ -27,7 +27,7 @@ export function forecast(
   takers: readonly Worker[],
 ): Forecast {
   const slots = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
-  if (slots === 0) return { ms: null, text: "No worker that may run it is there." };
+  if (slots === 0) return { ms: null, text: "No worker that may run it is available." };
   if (line.tasks === 0 && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It starts at once." };
   }
@@ -46,18 +46,19 @@ export function forecast(
   }
   const share = shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
-  const first = line.tasks === 0 ? "what runs there" : `${counted(line.tasks, "task")} before it`;
-  const others = share.all > share.own ? `, ${share.own} of ${share.all} shares of them` : "";
+  const first =
+    line.tasks === 0 ? "only running tasks before it" : `${counted(line.tasks, "task")} before it`;
+  const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It starts in about ${lasting(ms)}: ${first}, ${counted(slots, "slot")}${others}, measured run times.`,
+    text: `It starts in about ${lasting(ms)}: ${first}, ${counted(slots, "slot")}${others}, based on measured run times.`,
   };
 }
 
 /** The forecast for a task that becomes ready at a known cluster time. */
 export function forecastAt(due: number, time: number): Forecast {
   const ms = Math.max(0, due - time);
-  return { ms, text: `It is ready in ${lasting(ms)}.` };
+  return { ms, text: `It will be ready in ${lasting(ms)}.` };
 }
 
 function hasRoom(worker: Worker, job: Job): boolean {
@@ -65,7 +66,7 @@ function hasRoom(worker: Worker, job: Job): boolean {
 }
 
 function unmeasured(job: Job): Forecast {
-  const text = `Nobody can say when: no task "${job.spec.task}" has ended yet, so its run time is not known.`;
+  const text = `No estimate: no task "${job.spec.task}" has ended yet, so its run time is not known.`;
   return { ms: null, text };
 }
 

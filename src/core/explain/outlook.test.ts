@@ -51,7 +51,7 @@ describe("the forecast", () => {
     const job = cluster.submit();
     expect(look(cluster, job).forecast).toEqual({
       ms: 95_000,
-      text: "It starts in about 95 s: 18 tasks before it, 2 slots, measured run times.",
+      text: "It starts in about 95 s: 18 tasks before it, 2 slots, based on measured run times.",
     });
   });
 
@@ -90,7 +90,7 @@ describe("the forecast", () => {
   it("knows the end of a delay", () => {
     const cluster = new Cluster();
     const job = cluster.submit({ spec: { delayMs: 5_000 } });
-    expect(look(cluster, job).forecast).toEqual({ ms: 5_000, text: "It is ready in 5 s." });
+    expect(look(cluster, job).forecast).toEqual({ ms: 5_000, text: "It will be ready in 5 s." });
   });
 });
 

@@ -59,7 +59,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "reserved",
     passing: true,
     refuses(state, _job, own, worker) {
-      return isKept(state, own, worker) ? "reserved for larger tasks that waited long" : undefined;
+      return isKept(state, own, worker) ? "reserved for larger, long-waiting tasks" : undefined;
     },
   },
   {

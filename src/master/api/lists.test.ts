@@ -274,7 +274,7 @@ describe("a list is refused", () => {
       { pointer: "/filter", detail: 'there is no field "stat" here' },
     ]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
-    expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("at most 2,000");
+    expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");
   });
 
   test("with fields that its items do not have", async () => {

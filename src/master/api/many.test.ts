@@ -150,7 +150,7 @@ describe("attempts", () => {
     const path = "/v1/workers/w1/attempts";
     expect(names(await list(path))).toEqual(["1.1 assigned", "0.1 succeeded"]);
     const early = await world.call("DELETE", "/v1/workers/w1");
-    expect(problem(early)).toContain("409 conflict Worker w1 is active. Only one that is lost");
+    expect(problem(early)).toContain("409 conflict Worker w1 is active. Only a lost or gone");
     await lose(worker);
     expect(names(await list(path))).toEqual(["1.1 lost", "0.1 succeeded"]);
     expect((await world.get("/v1/workers/w1")).json).toMatchObject({

@@ -51,7 +51,7 @@ async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
     const text = `It is not known which module exports the task "${task.name}"${where}.`;
     // tsx uses data: URLs for files that package.json does not declare to be modules.
     const hint = module?.startsWith("data:")
-      ? 'Write "type": "module" into the package.json beside it.'
+      ? 'Add "type": "module" to its package.json.'
       : "Define it in a module of its own, or pass `module: import.meta.url` to defineTask.";
     throw new SkeinError("unknown_task", text, { hint });
   }
@@ -68,7 +68,7 @@ const bundles = new Map<string, { readonly mtimeMs: number; readonly bundle: Pro
 /** Bundles a file, once per process and version of the file. */
 export async function bundleFile(file: string): Promise<Bundle> {
   const { mtimeMs } = await stat(file).catch((cause: unknown) => {
-    const hint = "Look at the path: it is taken from where you are.";
+    const hint = "Check the path. It is relative to the current directory.";
     throw new SkeinError("bundle_failed", `${file} cannot be read.`, { cause, hint });
   });
   const known = bundles.get(file);
@@ -91,7 +91,7 @@ async function build(file: string): Promise<Bundle> {
     const size = (bytes.length / 2 ** 20).toFixed(1);
     throw new SkeinError(
       "too_large",
-      `The bundle of ${file} has ${size} MiB; 64 MiB is the most.`,
+      `The bundle of ${file} is ${size} MiB; the limit is 64 MiB.`,
       {
         hint: "Import less, or read large data from files or stored payloads at run time.",
       },
@@ -149,7 +149,7 @@ function externalsOf(folder: string): readonly string[] {
   const { skein } = JSON.parse(readFileSync(file, "utf8")) as { skein?: { external?: unknown } };
   const names = skein?.external ?? [];
   if (Array.isArray(names) && names.every((name) => typeof name === "string")) return names;
-  throw new SkeinError("invalid", `${file}: skein.external is no list of packages.`, {
+  throw new SkeinError("invalid", `${file}: skein.external is not a list of packages.`, {
     hint: 'Write "skein": { "external": ["sharp"] }.',
   });
 }

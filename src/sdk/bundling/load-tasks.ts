@@ -50,7 +50,7 @@ function checkNames(file: string, tasks: ReadonlySet<Task<unknown, unknown>>): v
   const twice = names.find((name, i) => names.indexOf(name) < i);
   if (twice === undefined) return;
   throw new SkeinError("invalid", `${file} exports several tasks named "${twice}".`, {
-    hint: "Give each a name of its own.",
+    hint: "Give each task a unique name.",
   });
 }
 

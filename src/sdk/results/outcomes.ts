@@ -120,11 +120,11 @@ export function taskFailed(
   const message =
     `${others}task ${place} ${state}${said} in attempt ${attempt}: ` +
     `${error.name}: ${error.message}`;
-  const hint = error.hint ?? `skein why ${place} and skein logs ${place} tell more.`;
+  const hint = error.hint ?? `For details, run skein why ${place} and skein logs ${place}.`;
   // If some tasks succeeded, explain how to rerun only the others.
   const rest =
     failures < tasks
-      ? ` \`skein.job("${job}").retry()\` runs what did not succeed, and \`results({ whole: true })\` of that gives all results.`
+      ? ` \`skein.job("${job}").retry()\` reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results.`
       : "";
   return new SkeinError("task_failed", message, { cause, hint: hint + rest });
 }

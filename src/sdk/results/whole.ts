@@ -82,6 +82,6 @@ export async function lineageOf(
 function forgotten(older: string | null, job: string, cause: unknown): unknown {
   if (!(cause instanceof SkeinError && cause.code === "not_found")) return cause;
   const message = `Job ${older}, which job ${job} retries, is no longer kept.`;
-  const hint = "What succeeded there is gone. Without `whole` there are the results of the retry.";
+  const hint = "Its results are gone. Omit `whole` to get only the results of the retry.";
   return new SkeinError("not_found", message, { cause, hint });
 }

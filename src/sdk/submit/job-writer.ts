@@ -241,7 +241,7 @@ export class JobWriter {
     const { key } = this.#plan.options;
     const which = key === undefined ? "" : `, which the key ${JSON.stringify(key)} stands for,`;
     return new SkeinError("conflict", `Job ${id}${which} was cancelled.`, {
-      hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, runs what did not succeed, and \`results({ whole: true })\` of that gives all results. Another key submits all of it anew.`,
+      hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results. Use a new key to submit everything again.`,
     });
   }
 
@@ -255,7 +255,7 @@ export class JobWriter {
 
   #keyReused({ id }: JobView, cause?: unknown): SkeinError {
     const key = JSON.stringify(this.#plan.options.key);
-    const message = `The key ${key} stands for job ${id}, which has other inputs, or not all of these.`;
+    const message = `The key ${key} stands for job ${id}, which has different or fewer inputs.`;
     return new SkeinError("key_reused", message, { cause });
   }
 
@@ -288,7 +288,7 @@ export class JobWriter {
     for (const job of jobs) {
       if (named.has(job)) continue;
       throw new SkeinError("bad_input", `An input refers to outputs of job ${job} too late.`, {
-        hint: "Name all jobs that inputs refer to in `after` when the inputs are many.",
+        hint: "For a large map, list every job that the inputs refer to in `after`.",
       });
     }
   }

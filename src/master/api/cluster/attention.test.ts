@@ -38,7 +38,7 @@ test("tasks that no worker can ever run are named, with the words of why and a l
   const one = await world.submit([1], {}, needs({ gpus: 1_000 }));
   const two = await world.submit([1, 2], {}, { ...needs({ gpus: 1_000 }), queue: "other" });
   const fits = await world.submit([1]);
-  const said = "No worker can ever run it as things are. w1: no gpus (1 needed).";
+  const said = "No worker in the cluster can run it. w1: no gpus (1 needed).";
   const text = `3 tasks of job ${one.slice(0, 8)} (echo) and 1 more cannot start: ${said}`;
   expect(await verdict()).toBe(text);
   const { level, attention } = await overview();
@@ -62,7 +62,7 @@ test("a worker that can start nothing is given nothing, and says why wherever it
   says(worker, { ailing: "its disk is full" });
   const job = await world.submit([1]);
   const { verdict: said, stuck } = await why(job);
-  expect(said).toBe("No worker takes it now. w1: it can start nothing now: its disk is full.");
+  expect(said).toBe("No worker can take it now. w1: it can start nothing now: its disk is full.");
   expect(stuck).toBe(true);
   expect(await verdict()).toMatch(
     /^Worker w1 can start nothing now: its disk is full\. 1 task of /,
