@@ -30,6 +30,68 @@ export type FinalState = "succeeded" | "failed" | "cancelled";
 /** Labels of a job: name → value. */
 export type Labels = Readonly<Record<string, string>>;
 
+export interface Archive extends ArchiveReads {
+  add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
+  /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
+  skipTo(index: number): void;
+  /** The ranges of batches that were skipped. */
+  readonly lacks: readonly IndexRange[];
+  readonly added: number;
+  readonly watermark: number;
+  /** Bytes in memory that are not on the disk yet. */
+  readonly queuedBytes: number;
+  /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
+  readonly trouble: StoreTrouble | undefined;
+  /** Both methods return a function that unsubscribes. */
+  onWatermark(listener: (watermark: number) => void): () => void;
+  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void;
+  /** Resolves when everything that was added before the call is durable. */
+  flush(): Promise<void>;
+  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */
+  prune(query: PruneQuery): Promise<Pruned>;
+  /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
+  copyTo?(path: string): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** Every read. The archive's thread serves this interface as it is. */
+export interface ArchiveReads {
+  /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
+  blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
+  results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
+  task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
+  /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
+  inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
+  /** Ended tasks in recorded order. */
+  endedTasks(job: JobNumber, query: EndedTasksQuery): Promise<EndedTasks>;
+  /** Ended tasks in the order of their numbers. */
+  endedInOrder(job: JobNumber, query: EndedInOrderQuery): Promise<EndedInOrder>;
+  /** Where and how long these tasks ran, in any order. Tasks without an outcome are left out. */
+  ranTasks(job: JobNumber, tasks: readonly TaskNumber[]): Promise<readonly RanTask[]>;
+  /** The job's task stream, as the JSON of a `StreamView`. */
+  stream(job: JobNumber, query: StreamQuery): Promise<Uint8Array>;
+  /** One byte for each task: the code of its end reason, or `noCode`. */
+  codes(job: JobNumber, count: number): Promise<Uint8Array>;
+  /** Groups up to `lookMax` failures by their error. */
+  errors(job: JobNumber, lookMax: number): Promise<ErrorGroups>;
+  /** Up to `limit` timeline rows after a position. */
+  timelineAfter(after: Position, limit: number): Promise<TimelineSpan>;
+  timeline(query: TimelineQuery): Promise<TimelinePage>;
+  /** The ended attempts of a job or a worker, newest first. */
+  endedAttempts(query: AttemptsQuery): Promise<EndedAttempts>;
+  /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
+  job(ref: JobNumber | string): Promise<readonly JobRow[]>;
+  jobs(query: JobsQuery): Promise<JobsPage>;
+  usage(): Promise<ArchiveUsage>;
+}
+
+export const archiveLimits = {
+  resultsMax: 4_096,
+  resultsBytesDefault: 4 * 1024 * 1024,
+  inputsBytesMax: 8 * 1024 * 1024,
+  jobsMatchedMax: 11,
+} as const;
+
 // ── what is added ────────────────────────────────────────────────────────────────────────
 
 export type ArchiveEvent =
@@ -332,60 +394,3 @@ export interface IndexRange {
   readonly first: number;
   readonly last: number;
 }
-
-export interface Archive {
-  add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
-  /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
-  skipTo(index: number): void;
-  /** The ranges of batches that were skipped. */
-  readonly lacks: readonly IndexRange[];
-  readonly added: number;
-  readonly watermark: number;
-  /** Bytes in memory that are not on the disk yet. */
-  readonly queuedBytes: number;
-  /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
-  readonly trouble: StoreTrouble | undefined;
-  /** Both methods return a function that unsubscribes. */
-  onWatermark(listener: (watermark: number) => void): () => void;
-  onTrouble(listener: (trouble: StoreTrouble | undefined) => void): () => void;
-  /** Resolves when everything that was added before the call is durable. */
-  flush(): Promise<void>;
-
-  /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
-  blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
-  results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
-  task(job: JobNumber, task: TaskNumber): Promise<TaskRecord>;
-  /** Input lines, verbatim. Returns fewer than `count` if they exceed 8 MiB or are missing. */
-  inputs(job: JobNumber, first: TaskNumber, count: number): Promise<InputLines>;
-  endedTasks(job: JobNumber, query: EndedTasksQuery): Promise<EndedTasks>;
-  /** Ended tasks in the order of their numbers. */
-  endedInOrder(job: JobNumber, query: EndedInOrderQuery): Promise<EndedInOrder>;
-  /** Where and how long these tasks ran, in any order. Tasks without an outcome are left out. */
-  ranTasks(job: JobNumber, tasks: readonly TaskNumber[]): Promise<readonly RanTask[]>;
-  /** The job's task stream, as the JSON of a `StreamView`. */
-  stream(job: JobNumber, query: StreamQuery): Promise<Uint8Array>;
-  codes(job: JobNumber, count: number): Promise<Uint8Array>;
-  errors(job: JobNumber, lookMax: number): Promise<ErrorGroups>;
-  /** Up to `limit` timeline rows after a position. */
-  timelineAfter(after: Position, limit: number): Promise<TimelineSpan>;
-  timeline(query: TimelineQuery): Promise<TimelinePage>;
-  /** The ended attempts of a job or a worker, newest first. */
-  endedAttempts(query: AttemptsQuery): Promise<EndedAttempts>;
-  /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
-  job(ref: JobNumber | string): Promise<readonly JobRow[]>;
-  jobs(query: JobsQuery): Promise<JobsPage>;
-
-  /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired. */
-  prune(query: PruneQuery): Promise<Pruned>;
-  usage(): Promise<ArchiveUsage>;
-  /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
-  copyTo?(path: string): Promise<void>;
-  [Symbol.asyncDispose](): Promise<void>;
-}
-
-export const archiveLimits = {
-  resultsMax: 4_096,
-  resultsBytesDefault: 4 * 1024 * 1024,
-  inputsBytesMax: 8 * 1024 * 1024,
-  jobsMatchedMax: 11,
-} as const;

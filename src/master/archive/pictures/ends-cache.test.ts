@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { KeptEnds, rowsMax } from "./ends-cache.ts";
+import { EndsCache, rowsMax } from "./ends-cache.ts";
 import type { EndsPlace, EndsReader } from "./ends-cache.ts";
 import type { Ends, Picture } from "./ends.ts";
 
@@ -37,7 +37,7 @@ function counting(): Picture<number> {
 
 test("what was read is kept, and only what came since is read again", async () => {
   const recorded = new Recorded();
-  const kept = new KeptEnds(recorded, async () => {});
+  const kept = new EndsCache(recorded, async () => {});
   expect(await kept.draw(1, counting)).toBe(30_000);
   recorded.count = 30_005;
   expect(await kept.draw(1, counting)).toBe(30_005);
@@ -47,7 +47,7 @@ test("what was read is kept, and only what came since is read again", async () =
 test("others pass between slices, and who asks meanwhile sees all that was there when it asked", async () => {
   const recorded = new Recorded();
   const late: Promise<number>[] = [];
-  const kept: KeptEnds = new KeptEnds(recorded, async () => {
+  const kept: EndsCache = new EndsCache(recorded, async () => {
     recorded.count = 30_001;
     late.push(kept.draw(1, counting));
   });
@@ -61,7 +61,7 @@ test("of a job with very many ends the first are kept, and others pass while the
   const recorded = new Recorded();
   recorded.count = rowsMax + 100_000;
   let pauses = 0;
-  const kept = new KeptEnds(recorded, async () => void pauses++);
+  const kept = new EndsCache(recorded, async () => void pauses++);
   expect(await kept.draw(1, counting)).toBe(recorded.count);
   recorded.read = pauses = 0;
   expect(await kept.draw(1, counting)).toBe(recorded.count);
@@ -75,7 +75,7 @@ test.each([2_000, rowsMax + 50_000])(
   async (from) => {
     const recorded = new Recorded();
     recorded.count = from + 50_000;
-    const kept: KeptEnds = new KeptEnds(recorded, async () => {
+    const kept: EndsCache = new EndsCache(recorded, async () => {
       if (recorded.count === 2_000 || recorded.read < from) return;
       recorded.count = 2_000;
       kept.drop(1);
@@ -87,7 +87,7 @@ test.each([2_000, rowsMax + 50_000])(
 test("a read that failed leaves nothing behind", async () => {
   const recorded = new Recorded();
   let closed = true;
-  const kept = new KeptEnds(recorded, async () => {
+  const kept = new EndsCache(recorded, async () => {
     if (closed) throw new Error("closed");
   });
   await expect(kept.draw(1, counting)).rejects.toThrow("closed");
@@ -98,7 +98,7 @@ test("a read that failed leaves nothing behind", async () => {
 test("two jobs with very many ends are both kept, and of a third the oldest makes room", async () => {
   const recorded = new Recorded();
   recorded.count = rowsMax;
-  const kept = new KeptEnds(recorded, async () => {});
+  const kept = new EndsCache(recorded, async () => {});
   const readOf = async (job: number) => {
     recorded.read = 0;
     await kept.draw(job, counting);

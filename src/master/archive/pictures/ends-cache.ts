@@ -39,7 +39,7 @@ interface Kept {
   readonly place: EndsPlace;
 }
 
-export class KeptEnds {
+export class EndsCache {
   readonly #reader: EndsReader;
   readonly #pause: () => Promise<void>;
   /** Ordered from least to most recently used. */

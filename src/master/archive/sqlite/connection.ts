@@ -16,7 +16,8 @@ export interface Connection {
   readonly path: string;
 }
 
-export interface OpenArchiveAsk {
+export interface ArchiveOptions {
+  /** The database file, which is created if it is missing. */
   readonly path: string;
   readonly journalId: string;
   /** For tests: SQLite reports a full disk beyond this many pages. */
@@ -29,17 +30,17 @@ const applicationId = 0x534b4152; // "SKAR"
 /** Measured CPU per 1,100-byte block: 5.1 µs at 4 KiB, 3.5 at 16 KiB, 3.3 at 64 KiB (which writes more). */
 const pageBytes = 16_384;
 
-export function openConnection(ask: OpenArchiveAsk): Connection {
+export function openConnection(options: ArchiveOptions): Connection {
   let db: DatabaseSyncInstance | undefined;
   try {
-    db = new DatabaseSync(ask.path, { timeout: 1000 });
-    checkOwner(db, ask.path);
-    configure(db, ask);
-    createOrCheck(db, ask);
-    return { db, path: ask.path };
+    db = new DatabaseSync(options.path, { timeout: 1000 });
+    checkOwner(db, options.path);
+    configure(db, options);
+    createOrCheck(db, options);
+    return { db, path: options.path };
   } catch (cause) {
     if (db?.isOpen) db.close();
-    throw archiveTrouble(cause, `The archive ${ask.path} cannot be opened`, ask.path);
+    throw archiveTrouble(cause, `The archive ${options.path} cannot be opened`, options.path);
   }
 }
 
@@ -63,7 +64,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   }
 }
 
-function configure(db: DatabaseSyncInstance, { pagesMax }: OpenArchiveAsk): void {
+function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void {
   db.exec(`PRAGMA page_size = ${pageBytes}`);
   db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Like page_size, this must precede the first table.
   db.exec("PRAGMA locking_mode = EXCLUSIVE");
@@ -86,7 +87,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: OpenArchiveAsk): void
   if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
 }
 
-function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: OpenArchiveAsk): void {
+function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOptions): void {
   db.exec("BEGIN IMMEDIATE");
   try {
     const version = Number(single(db, "PRAGMA user_version"));

@@ -15,12 +15,12 @@ import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { openConnection } from "./connection.ts";
 import { layouts } from "./layouts.ts";
-import { ArchiveReads } from "./task-reads.ts";
 import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
 import { jobEvent, outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { openArchive } from "./sqlite-archive.ts";
 import type { StoreTrouble } from "../trouble.ts";
+import { TaskReads } from "./task-reads.ts";
 
 const newest = { limit: 1, order: "newest", terms: [] } as const;
 
@@ -294,7 +294,7 @@ test("ends of a job are read in pieces, each once, or only those that a worker h
       store.add({ index: place + 2, wall: 5, events });
     }
     store.commit();
-    const reads = new ArchiveReads(connection);
+    const reads = new TaskReads(connection);
     const read = (wants?: (worker: string) => boolean) => {
       const place = { block: { index: 0, n: 0 }, attempt: 0, isEnd: false };
       const pieces: number[][] = [];

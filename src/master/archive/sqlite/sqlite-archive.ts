@@ -4,49 +4,18 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Worker } from "node:worker_threads";
+import { ThreadCaller } from "../../../lib/thread-calls.ts";
+import type { ArgsOf, ResultOf } from "../../../lib/thread-calls.ts";
 import { startThread } from "../../../lib/thread.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
-import type { Position } from "../../../protocol/outcome-stream.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
-import type { CallKind, Calls, FromThread, ToThread } from "./archive-calls.ts";
-import { writeAdded } from "./wire.ts";
-import type {
-  Archive,
-  ArchiveEvent,
-  ArchiveUsage,
-  EndedInOrder,
-  EndedInOrderQuery,
-  EndedTasks,
-  EndedTasksQuery,
-  ErrorGroups,
-  StreamQuery,
-} from "../archive.ts";
-import type { IndexRange, InputLines, JobRow, JobsPage, JobsQuery, Pruned } from "../archive.ts";
-import type {
-  PruneQuery,
-  RecordedBlock,
-  ResultsPage,
-  ResultsQuery,
-  TaskRecord,
-  TimelinePage,
-  TimelineQuery,
-  TimelineSpan,
-} from "../archive.ts";
-import type { Agreed } from "../agreed.ts";
-import type { AttemptsQuery, EndedAttempts } from "../ended-attempts.ts";
+import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { checkNext } from "../order.ts";
 import { fromPlain, StoreTrouble } from "../trouble.ts";
-import type { RanTask } from "../ran-tasks.ts";
-
-export interface ArchiveOptions {
-  /** The file; it and its folder are made if they are missing. */
-  readonly path: string;
-  readonly journalId: string;
-  /** Tests only: so many pages, then the disk counts as full. */
-  readonly pagesMax?: number;
-  /** What it has after that was never so: the journal has gone another way. */
-  readonly takeBack?: Agreed;
-}
+import type { PlainTrouble } from "../trouble.ts";
+import type { ArchiveOptions } from "./connection.ts";
+import { writeAdded } from "./wire.ts";
+import type { ArchiveCalls, ArchiveNotice } from "./wire.ts";
 
 export async function openArchive(options: ArchiveOptions): Promise<Archive> {
   const path = resolve(options.path);
@@ -62,42 +31,48 @@ export async function openArchive(options: ArchiveOptions): Promise<Archive> {
   }
 }
 
-interface Waiting {
-  readonly resolve: (answer: unknown) => void;
-  readonly reject: (error: Error) => void;
-}
-
 /** The buffer is sent to the thread as soon as it reaches this size. */
 const packBytesMax = 1024 * 1024;
 /** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
 const gatherMs = 5;
 
 class SqliteArchive implements Archive {
-  readonly #thread: Worker;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #thread: ThreadCaller<ArchiveCalls, PlainTrouble, ArchiveNotice>;
   readonly #onWatermark = new Set<(watermark: number) => void>();
   readonly #onTrouble = new Set<(trouble: StoreTrouble | undefined) => void>();
-  readonly #exited: Promise<void>;
   #packed = new ByteWriter(4_096);
   #sending: NodeJS.Timeout | undefined;
-  #lastCall = 0;
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
-  #gone = false;
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
   trouble: StoreTrouble | undefined;
 
+  readonly blocks = this.#remote("blocks");
+  readonly task = this.#remote("task");
+  readonly inputs = this.#remote("inputs");
+  readonly endedTasks = this.#remote("endedTasks");
+  readonly endedInOrder = this.#remote("endedInOrder");
+  readonly ranTasks = this.#remote("ranTasks");
+  readonly stream = this.#remote("stream");
+  readonly codes = this.#remote("codes");
+  readonly errors = this.#remote("errors");
+  readonly timelineAfter = this.#remote("timelineAfter");
+  readonly timeline = this.#remote("timeline");
+  readonly endedAttempts = this.#remote("endedAttempts");
+  readonly job = this.#remote("job");
+  readonly jobs = this.#remote("jobs");
+  readonly usage = this.#remote("usage");
+  readonly flush = this.#remote("flush");
+  readonly prune = this.#remote("prune");
+  readonly copyTo = this.#remote("copyTo");
+
   constructor(thread: Worker) {
-    this.#thread = thread;
-    thread.on("message", (message: FromThread) => this.#hear(message));
-    thread.on("error", (cause) => this.#die(cause));
-    this.#exited = new Promise((done) => {
-      thread.once("exit", (code) => {
-        this.#die(new Error(`its thread ended with code ${code}`));
-        done();
-      });
+    this.#thread = new ThreadCaller(thread, {
+      decodeError: fromPlain,
+      onNotice: (notice) => this.#receive(notice),
+      onDeath: (cause) => this.#die(cause),
     });
   }
 
@@ -126,7 +101,7 @@ class SqliteArchive implements Archive {
     this.#send();
     this.added = index;
     this.lacks = [...this.lacks, range];
-    if (!this.#isDead()) this.#post({ kind: "skip", range });
+    if (!this.#isDead()) this.#thread.send("skip", [range]);
   }
 
   /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
@@ -142,40 +117,31 @@ class SqliteArchive implements Archive {
     // Starting at the previous size avoids growing the buffer step by step.
     this.#packed = new ByteWriter(Math.min(packBytesMax, Math.max(4_096, bytes.length)));
     this.#sentBytes += bytes.length;
-    this.#post({ kind: "add", bytes }, [bytes.buffer as ArrayBuffer]);
+    this.#thread.send("add", [bytes], [bytes.buffer as ArrayBuffer]);
   }
 
-  #post(message: ToThread, transfer: ArrayBuffer[] = []): void {
-    this.#thread.postMessage(message, transfer);
+  /** Returns a method that forwards to the thread's handler of the same name. */
+  #remote<K extends keyof ArchiveCalls>(method: K) {
+    return (...args: ArgsOf<ArchiveCalls[K]>) => this.#call(method, ...args);
   }
 
-  #call<K extends CallKind>(call: K, ask: Calls[K]["ask"]): Promise<Calls[K]["answer"]> {
-    const refused = this.#gone || (this.#isDead() && call !== "close");
-    if (refused) return Promise.reject(this.trouble ?? closed());
+  #call<K extends keyof ArchiveCalls>(
+    method: K,
+    ...args: ArgsOf<ArchiveCalls[K]>
+  ): Promise<ResultOf<ArchiveCalls[K]>> {
+    if (this.#isDead() && method !== "close") return Promise.reject(this.trouble);
     this.#send(); // A read must see everything that was added before it.
-    const id = ++this.#lastCall;
-    return new Promise((resolve, reject) => {
-      // The thread's handler of this kind is typed by the same table.
-      this.#waiting.set(id, { resolve: (given) => resolve(given as Calls[K]["answer"]), reject });
-      this.#post({ kind: "call", id, call, ask });
-    });
+    return this.#thread.call(method, ...args);
   }
 
-  #hear(message: FromThread): void {
-    if (message.kind === "committed") {
-      this.#sentBytes -= message.bytes;
-      if (message.watermark <= this.watermark) return;
-      this.watermark = message.watermark;
-      for (const listener of this.#onWatermark) listener(this.watermark);
-      return;
+  #receive(notice: ArchiveNotice): void {
+    if (notice.kind === "trouble") {
+      return this.#setTrouble(notice.trouble && fromPlain(notice.trouble));
     }
-    if (message.kind === "trouble") {
-      return this.#setTrouble(message.trouble && fromPlain(message.trouble));
-    }
-    const waiting = this.#waiting.get(message.id);
-    this.#waiting.delete(message.id);
-    if (message.kind === "answer") waiting?.resolve(message.answer);
-    else waiting?.reject(fromPlain(message.trouble));
+    this.#sentBytes -= notice.bytes;
+    if (notice.watermark <= this.watermark) return;
+    this.watermark = notice.watermark;
+    for (const listener of this.#onWatermark) listener(this.watermark);
   }
 
   #setTrouble(trouble: StoreTrouble | undefined): void {
@@ -183,13 +149,11 @@ class SqliteArchive implements Archive {
     for (const listener of this.#onTrouble) listener(trouble);
   }
 
-  #die(cause: Error): void {
-    this.#gone = true;
+  #die(cause: Error): StoreTrouble {
     const why = this.#closing ? closed() : threadGone(cause);
     if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
     this.trouble ??= why;
-    for (const { reject } of this.#waiting.values()) reject(why);
-    this.#waiting.clear();
+    return why;
   }
 
   onWatermark(listener: (watermark: number) => void): () => void {
@@ -202,84 +166,11 @@ class SqliteArchive implements Archive {
     return () => this.#onTrouble.delete(listener);
   }
 
-  async flush(): Promise<void> {
-    await this.#call("flush", null);
-  }
-
-  blocks(job: number, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]> {
-    return this.#call("blocks", { job, after, bytesMax });
-  }
-
   async results(job: number, query: ResultsQuery): Promise<ResultsPage> {
-    const { packed, missing, next } = await this.#call("results", { job, query });
-    const columns = decodeOutcomes(packed);
+    const { bytes, missing, next } = await this.#call("results", job, query);
+    const columns = decodeOutcomes(bytes);
     const items = Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
     return { items, missing, next };
-  }
-
-  task(job: number, task: number): Promise<TaskRecord> {
-    return this.#call("task", { job, task });
-  }
-
-  async inputs(job: number, first: number, count: number): Promise<InputLines> {
-    const { packed, ...range } = await this.#call("inputs", { job, first, count });
-    return { ...range, bytes: packed };
-  }
-
-  endedTasks(job: number, query: EndedTasksQuery): Promise<EndedTasks> {
-    return this.#call("endedTasks", { job, query });
-  }
-
-  endedInOrder(job: number, query: EndedInOrderQuery): Promise<EndedInOrder> {
-    return this.#call("endedInOrder", { job, query });
-  }
-
-  ranTasks(job: number, tasks: readonly number[]): Promise<readonly RanTask[]> {
-    return this.#call("ranTasks", { job, tasks });
-  }
-
-  async stream(job: number, query: StreamQuery): Promise<Uint8Array> {
-    return (await this.#call("stream", { job, query })).packed;
-  }
-
-  async codes(job: number, count: number): Promise<Uint8Array> {
-    return (await this.#call("codes", { job, count })).packed;
-  }
-
-  errors(job: number, lookMax: number): Promise<ErrorGroups> {
-    return this.#call("errors", { job, lookMax });
-  }
-
-  timelineAfter(after: Position, limit: number): Promise<TimelineSpan> {
-    return this.#call("timelineAfter", { after, limit });
-  }
-
-  timeline(query: TimelineQuery): Promise<TimelinePage> {
-    return this.#call("timeline", { query });
-  }
-
-  endedAttempts(query: AttemptsQuery): Promise<EndedAttempts> {
-    return this.#call("endedAttempts", { query });
-  }
-
-  job(ref: number | string): Promise<readonly JobRow[]> {
-    return this.#call("job", { ref });
-  }
-
-  jobs(query: JobsQuery): Promise<JobsPage> {
-    return this.#call("jobs", { query });
-  }
-
-  prune(query: PruneQuery): Promise<Pruned> {
-    return this.#call("prune", { query });
-  }
-
-  usage(): Promise<ArchiveUsage> {
-    return this.#call("usage", null);
-  }
-
-  async copyTo(path: string): Promise<void> {
-    await this.#call("copy", { path });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -288,11 +179,10 @@ class SqliteArchive implements Archive {
   }
 
   async #close(): Promise<void> {
-    await this.#call("close", null).catch(() => {
+    await this.#call("close").catch(() => {
       // The archive is already dead or never opened, so only the thread is left to stop.
     });
-    await this.#thread.terminate();
-    await this.#exited;
+    await this.#thread[Symbol.asyncDispose]();
   }
 }
 

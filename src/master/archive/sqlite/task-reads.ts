@@ -48,7 +48,7 @@ const pageBytesMax = 16 * 1024 * 1024;
 /** A set of tasks is sparse when its numbers are further apart than this on average. */
 const sparseFrom = 32;
 
-export class ArchiveReads {
+export class TaskReads {
   readonly #statements: ReturnType<typeof prepareAll>;
 
   constructor(connection: Connection) {

@@ -1,12 +1,43 @@
-// Encodes added batches for the trip from the loop to the archive's thread. Transferring one buffer costs the
-// loop a memcpy, which is much less than cloning a thousand small objects.
+// The messages between the archive and its thread: calls, notices and added batches. Batches are encoded by
+// hand, because transferring one buffer costs the loop much less than cloning a thousand small objects.
 //
 //   batch   varints for index, wall and event count, then the events
 //   event   a kind byte, then its fields: varints, and length-prefixed strings and bytes
 
 import { ByteReader, type ByteWriter } from "../../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../../protocol/event.ts";
-import type { ArchiveEvent, FinalState, Labels, Noted } from "../archive.ts";
+import type {
+  Archive,
+  ArchiveEvent,
+  ArchiveReads,
+  FinalState,
+  IndexRange,
+  Labels,
+  Noted,
+  ResultsPage,
+  ResultsQuery,
+} from "../archive.ts";
+import type { PlainTrouble } from "../trouble.ts";
+import type { ArchiveOptions } from "./connection.ts";
+
+export interface ArchiveCalls
+  extends Omit<ArchiveReads, "results">, Required<Pick<Archive, "flush" | "prune" | "copyTo">> {
+  open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks">;
+  /** One-way. The bytes come from `writeAdded`. */
+  add(bytes: Uint8Array): void;
+  /** One-way. */
+  skip(range: IndexRange): void;
+  /** The items travel as one outcome block, which can be transferred instead of cloned. */
+  results(
+    job: number,
+    query: ResultsQuery,
+  ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
+  close(): void;
+}
+
+export type ArchiveNotice =
+  | { readonly kind: "committed"; readonly watermark: number; readonly bytes: number }
+  | { readonly kind: "trouble"; readonly trouble: PlainTrouble | undefined };
 
 export interface Added {
   readonly index: number;
