@@ -108,7 +108,7 @@ test("a worker registers, runs what it is told and reports every end once", asyn
   await master.until(() => ends().length >= 5_000);
   expect(new Set(ends()).size).toBe(5_000);
   recordAll();
-  await master.until(() => worker.agent.known === 0);
+  await master.until(() => worker.agent.attempts.known === 0);
 });
 
 test("a busy loop in user code does not delay pings", async () => {

@@ -217,7 +217,7 @@ class WorkerProcess implements Life {
     this.#logs = new LogRequests({
       readLog: (query, onPart) =>
         this.#executor.readLog(query, onPart, (job, task, attempt) =>
-          this.agent.holds(job, task, attempt),
+          this.agent.attempts.holds(job, task, attempt),
         ),
       send: (session, chunks) => this.#sessions.send(session, chunks),
       bufferedBytes: (session) => this.#sessions.bufferedBytes(session),
@@ -252,7 +252,7 @@ class WorkerProcess implements Life {
   #removeBundles(): void {
     if (this.#exit) return;
     try {
-      this.#bundles.removeUnused(this.agent.bundles, systemClock.wall());
+      this.#bundles.removeUnused(this.agent.attempts.bundles, systemClock.wall());
     } catch (error) {
       this.#o.log.warn("old bundles could not be removed; trying again in an hour", { error });
     }

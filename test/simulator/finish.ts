@@ -28,9 +28,11 @@ export function unsettledText(world: World): string {
   for (const worker of world.workers) {
     const { life, plan } = worker;
     if (!life) left.push(`${plan.id} is down`);
-    else if (life.agent.held > 0) left.push(`${plan.id} holds ${life.agent.held} attempts`);
+    else if (life.agent.attempts.held > 0)
+      left.push(`${plan.id} holds ${life.agent.attempts.held} attempts`);
     else if (life.agent.unrecorded.length > 0) left.push(`${plan.id} has unrecorded reports`);
-    else if (life.agent.known > 0) left.push(`${plan.id} remembers ${life.agent.known} attempts`);
+    else if (life.agent.attempts.known > 0)
+      left.push(`${plan.id} remembers ${life.agent.attempts.known} attempts`);
   }
   for (const master of world.masters) {
     const { id, life, disk } = master;
@@ -64,8 +66,8 @@ export function stuckText(world: World): string {
   for (const { plan, life } of world.workers) {
     const { agent } = life ?? {};
     lines.push(
-      `  agent ${plan.id}: term ${agent?.term} leader ${agent?.leader} held ${agent?.held} known ` +
-        `${agent?.known} unrecorded ${agent?.unrecorded.length} draining ${agent?.draining}`,
+      `  agent ${plan.id}: term ${agent?.term} leader ${agent?.leader} held ${agent?.attempts.held} known ` +
+        `${agent?.attempts.known} unrecorded ${agent?.unrecorded.length} draining ${agent?.draining}`,
     );
   }
   lines.push(mastersText(world));
@@ -99,7 +101,7 @@ export function finalChecks(world: World): void {
   world.check(shadow.concurrency.size === 0, "no leaks: concurrency keys are left in the end");
   world.check(shadow.classes.size === 0, "no leaks: classes are left in the end");
   for (const { life, plan } of world.workers) {
-    for (const [amount, used] of life?.agent.used ?? []) {
+    for (const [amount, used] of life?.agent.attempts.used ?? []) {
       world.check(
         used === 0,
         `no leaks: the agent of ${plan.id} uses ${used} ${amount} in the end`,

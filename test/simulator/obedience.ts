@@ -53,6 +53,7 @@ export class Obedience {
 
 /** The parts of the agent's state that an order would change. */
 function traits({ agent }: WorkerLife): string {
-  const { held, known, unrecorded, draining, term, leader } = agent;
+  const { held, known } = agent.attempts;
+  const { unrecorded, draining, term, leader } = agent;
   return [held, known, unrecorded.length, draining, term, leader].join();
 }

@@ -132,15 +132,15 @@ class Leader {
     const { world } = this;
     world.clock.pass(0);
     expect(new Set(world.starts).size).toBe(world.starts.length);
-    for (const [name, amount] of world.agent.used) {
+    for (const [name, amount] of world.agent.attempts.used) {
       expect(amount).toBeLessThanOrEqual(capacity[name as keyof typeof capacity]);
       expect(amount).toBeGreaterThanOrEqual(0);
     }
     // Known = held + ended and not recorded.
     const reports = world.agent.unrecorded;
     const ended = endsIn(reports).length + reports.flatMap((r) => namesIn(r.returned)).length;
-    expect(world.agent.known).toBe(world.agent.held + ended);
-    expect(world.agent.held).toBeGreaterThanOrEqual(0);
+    expect(world.agent.attempts.known).toBe(world.agent.attempts.held + ended);
+    expect(world.agent.attempts.held).toBeGreaterThanOrEqual(0);
   }
 
   /** Lets everything end. */
@@ -258,8 +258,8 @@ test("any mix of orders, losses and slots: each attempt starts at most once and 
         expect(leader.outcomes.has(name)).toBe(false);
         expect(leader.world.starts).not.toContain(name);
       }
-      expect(leader.world.agent.held).toBe(0);
-      for (const amount of leader.world.agent.used.values()) expect(amount).toBe(0);
+      expect(leader.world.agent.attempts.held).toBe(0);
+      for (const amount of leader.world.agent.attempts.used.values()) expect(amount).toBe(0);
     }),
     { numRuns: 300 },
   );

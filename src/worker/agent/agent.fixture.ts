@@ -16,7 +16,7 @@ import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/ou
 import { Agent, type AgentPorts } from "./agent.ts";
 import type { Executor, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { ReusableSlot } from "./lane.ts";
-import type { ResolveInput } from "./lanes.ts";
+import type { ResolveInput } from "../payloads/inputs.ts";
 import type { Spool } from "../reports/reports.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
 

@@ -51,9 +51,9 @@ describe("terms", () => {
     world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.tell(2, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.tell(1, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
     world.tell(2, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
-    expect(world.agent.held).toBe(1);
+    expect(world.agent.attempts.held).toBe(1);
   });
 
   test("the same leader on a new connection gets a full registration again", () => {
@@ -69,7 +69,7 @@ describe("terms", () => {
     const world = led();
     world.agent.closed(1);
     world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
   });
 });
 
@@ -80,7 +80,7 @@ describe("start at most once", () => {
     world.turn();
     world.slots[0]?.begin();
     world.tell(1, startOf(1, [], rangeOf(1, 0, 4)));
-    expect(world.agent.held).toBe(4);
+    expect(world.agent.attempts.held).toBe(4);
     for (let i = 0; i < 8; i++) {
       for (const slot of world.alive) slot.finish();
       world.turn();
@@ -97,7 +97,7 @@ describe("start at most once", () => {
     world.agent.closed(1);
     world.tell(2, lead(2), startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
     expect(world.starts).toEqual(["1/0#1"]);
   });
 
@@ -117,9 +117,9 @@ describe("start at most once", () => {
     const range = { ...rangeOf(1, 0, 2), count: 3 };
     world.tell(1, startOf(1, [jobOf(1)], range));
     expect(world.closes).toHaveLength(1);
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
     world.tell(2, lead(1), startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
-    expect(world.agent.held).toBe(3);
+    expect(world.agent.attempts.held).toBe(3);
   });
 
   test("a job that was never described ends the session", () => {
@@ -199,13 +199,13 @@ describe("order and amounts", () => {
     world.turn();
     for (const slot of world.alive) slot.begin();
     expect(world.starts).toEqual(["1/0#1"]);
-    expect(world.agent.used.get("cpu")).toBe(1_000);
+    expect(world.agent.attempts.used.get("cpu")).toBe(1_000);
     for (let i = 0; i < 4; i++) {
       for (const slot of world.alive) slot.finish();
       world.turn();
     }
     expect(world.starts).toEqual(["1/0#1", "2/0#1", "3/0#1"]);
-    expect(world.agent.used.get("cpu")).toBe(0);
+    expect(world.agent.attempts.used.get("cpu")).toBe(0);
   });
 
   test("a cancelled attempt holds its amounts until its slot reports the end", () => {
@@ -217,7 +217,7 @@ describe("order and amounts", () => {
     world.tell(1, { kind: "cancel", term: 1, ranges, reason: 32 });
     world.turn();
     expect(world.starts).toEqual(["1/0#1"]);
-    expect(world.agent.used.get("cpu")).toBe(1_000);
+    expect(world.agent.attempts.used.get("cpu")).toBe(1_000);
     world.slots[0]?.finish();
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/0#1 32"]);
@@ -303,7 +303,7 @@ describe("recall", () => {
     expect(namesIn(report?.returned ?? []).toSorted()).toEqual(["1/10#1", "1/11#1", "1/3#1"]);
     world.tell(1, { kind: "recall", term: 1, job: 1, count: 100 });
     world.turn();
-    expect(world.agent.held).toBe(3);
+    expect(world.agent.attempts.held).toBe(3);
   });
 
   test("attempts ahead of a slot come back when it drops them", () => {
@@ -316,10 +316,10 @@ describe("recall", () => {
       world.turn();
     }
     slot?.begin();
-    const held = world.agent.held;
+    const held = world.agent.attempts.held;
     world.tell(1, { kind: "recall", term: 1, job: 1, count: held });
     world.turn();
-    expect(world.agent.held).toBe(1);
+    expect(world.agent.attempts.held).toBe(1);
     expect(world.reports().flatMap(({ returned }) => namesIn(returned))).toHaveLength(held - 1);
   });
 });
@@ -349,7 +349,7 @@ describe("cancel", () => {
     world.tell(1, startOf(1, [], rangeOf(1, 7, 1, 2)));
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/7#2 32"]);
-    expect(world.agent.held).toBe(1);
+    expect(world.agent.attempts.held).toBe(1);
   });
 });
 
@@ -363,10 +363,10 @@ describe("reports", () => {
     }
     world.turn();
     expect(world.agent.unrecorded.map(({ n }) => n)).toEqual([1, 2, 3]);
-    expect(world.agent.known).toBe(3);
+    expect(world.agent.attempts.known).toBe(3);
     world.tell(1, recorded(1, 2), recorded(1, 1));
     expect(world.agent.unrecorded.map(({ n }) => n)).toEqual([3]);
-    expect(world.agent.known).toBe(1);
+    expect(world.agent.attempts.known).toBe(1);
   });
 
   test("a block holds at most 256 outcomes", () => {
@@ -417,7 +417,7 @@ describe("reports", () => {
     const world = led({ predecessor: before.spooled });
     expect(world.registrations()[0]?.reports).toMatchObject([{ n: 1 }]);
     expect(endsIn(world.registrations()[0]?.reports ?? [])).toEqual(["1/0#1 0"]);
-    expect(world.agent.known).toBe(0);
+    expect(world.agent.attempts.known).toBe(0);
   });
 
   test("at 80 % of the spool nothing new is started", () => {
@@ -569,7 +569,7 @@ describe("slots that die", () => {
       world.clock.pass(10_000);
     }
     expect(world.reports()).toMatchObject([{ returned: [{ first: 0, count: 1 }] }]);
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
   });
 });
 
@@ -606,7 +606,7 @@ describe("references", () => {
     world.turn();
     expect(endsIn(world.reports())).toEqual([`1/0#1 ${code}`]);
     expect(retry).toBe(false);
-    expect(world.agent.used.get("cpu")).toBe(0);
+    expect(world.agent.attempts.used.get("cpu")).toBe(0);
   });
 
   test("an attempt whose input is being fetched can be recalled", () => {
@@ -621,7 +621,7 @@ describe("references", () => {
     world.tell(1, { kind: "recall", term: 1, job: 1, count: 1 });
     world.turn();
     expect(stopped).toBe(true);
-    expect(world.agent.held).toBe(0);
+    expect(world.agent.attempts.held).toBe(0);
     expect(world.reports()[0]?.returned).toMatchObject([{ first: 0, count: 1 }]);
   });
 });

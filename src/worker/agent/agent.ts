@@ -1,45 +1,35 @@
-// The worker's state machine. It takes orders from the leader, drives slots, and reports outcomes. It is
-// synchronous and has no clock of its own, so the simulator runs this same code.
+// The worker's state machine. It follows the leader, registers with it, and routes its orders. attempts.ts
+// describes what then happens to each attempt. The agent is synchronous and has no clock of its own, so the
+// simulator runs this same code.
 //
 // - One order stream: the agent obeys only the session of the leader with the highest term, and only orders
 //   stamped with exactly that term (W2).
-// - An attempt is known while it is held (queued or on a lane) or is in an unrecorded report. A registration
-//   lists exactly the known attempts, so the leader resends exactly those that never arrived.
-// - A known attempt is never accepted again, so it starts at most once here. jobs.ts explains why a recorded
-//   attempt cannot come back.
-// - Every accepted attempt appears in exactly one report, either as an outcome or as returned.
+// - A registration lists exactly the attempts that are held or are in an unrecorded report, so the leader
+//   resends exactly those that never arrived.
 // - The agent never kills or returns work just because the masters are unreachable.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import type {
-  AttemptRange,
   LeaderOrder,
   MasterDrain,
   MasterMessage,
-  MasterStart,
   MasterVerdict,
-  StartRange,
   WorkerLoad,
   WorkerMessage,
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { endReasons, type JournalPosition, type WorkerInfo } from "../../protocol/model.ts";
-import { Room } from "./amounts.ts";
-import { type AttemptKey, endItem } from "./ends.ts";
-import type { Executor } from "../slots/executor.ts";
-import { type Job, Jobs } from "./jobs.ts";
-import { Lanes, type ResolveInput } from "./lanes.ts";
-import { Leaving } from "./leaving.ts";
-import { OrderQueue } from "./orders.ts";
-import { Outbox } from "../reports/outbox.ts";
-import { ProgressHints } from "./progress.ts";
-import { RangeList } from "../reports/ranges.ts";
-import { Reports, type Spool } from "../reports/reports.ts";
+import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
+import { Outbox } from "../reports/outbox.ts";
+import { Reports, type Spool } from "../reports/reports.ts";
 import type { SessionNumber } from "../sessions/session.ts";
+import type { Executor } from "../slots/executor.ts";
+import { WorkerAttempts } from "./attempts.ts";
+import { Leaving } from "./leaving.ts";
+import { ProgressHints } from "./progress.ts";
 
 export interface AgentPorts {
   readonly clock: Clock;
@@ -67,12 +57,9 @@ export interface AgentOptions {
 }
 
 export class Agent {
+  readonly #attempts: WorkerAttempts;
   readonly #ports: AgentPorts;
   readonly #info: WorkerInfo;
-  readonly #jobs = new Jobs();
-  readonly #orders = new OrderQueue();
-  readonly #room: Room;
-  readonly #lanes: Lanes;
   readonly #reports: Reports;
   readonly #outbox: Outbox;
   readonly #hints: ProgressHints;
@@ -86,43 +73,19 @@ export class Agent {
   constructor({ info, slotsMax, predecessor }: AgentOptions, ports: AgentPorts) {
     this.#ports = ports;
     this.#info = info;
-    this.#room = new Room(info.amounts);
-    this.#reports = new Reports(ports.clock, ports.spool, predecessor);
-    const { clock, executor, resolveInput, log } = ports;
-    this.#lanes = new Lanes({
-      clock,
-      executor,
-      resolveInput,
-      log,
-      slotsMax,
-      room: this.#room,
-      orders: this.#orders,
-      events: {
-        ended: (job, items) => {
-          for (const { task, attempt } of items) this.#hints.ended(job.number, task, attempt);
-          this.#reports.ended(job.number, items);
-          this.#turnSoon();
-        },
-        returned: (job, attempt) => this.#return(job.number, attempt),
-        started: (job, task, attempt) => this.#hints.started(job.number, task, attempt),
-        progress: (job, at, percent, message) => {
-          const text = message === undefined ? {} : { message };
-          this.#hints.progress({ job: job.number, ...at, percent, ...text });
-        },
-        changed: () => this.#turnSoon(),
-      },
-    });
+    const { clock } = ports;
+    this.#reports = new Reports(clock, ports.spool, predecessor);
     this.#leaving = new Leaving({
       clock,
       leftovers: () => ({
-        held: this.held,
+        held: this.#attempts.held,
         pending: this.#reports.pending,
         unrecorded: this.#reports.unrecorded,
         keepsResults: this.#reports.namesPayloads,
         hasLeader: this.#leader !== undefined,
       }),
-      giveBack: (on) => this.#giveBack(on),
-      kill: () => this.#lanes.cancelAll(endReasons.drained.code, false),
+      giveBack: (on) => this.#attempts.giveBack(on),
+      kill: () => this.#attempts.cancelRunning(false),
       end: (reason) => this.#exit(reason),
     });
     this.#hints = new ProgressHints(
@@ -140,17 +103,15 @@ export class Agent {
       compose: (inside, behind) => this.#registration(inside, behind),
       registered: () => this.#hints.begin(),
     });
-  }
-
-  /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */
-  holds(job: JobId, task: number, attempt: number): boolean {
-    const held = new RangeList();
-    this.#orders.ranges(held);
-    this.#lanes.ranges(held, new RangeList());
-    return held.take().some((range) => {
-      if (range.attempt !== attempt || task < range.first) return false;
-      const { descriptor } = this.#jobs.get(range.job) ?? {};
-      return task < range.first + range.count && descriptor?.id === job;
+    this.#attempts = new WorkerAttempts({
+      ...ports,
+      slotsMax,
+      amounts: info.amounts,
+      reports: this.#reports,
+      outbox: this.#outbox,
+      hints: this.#hints,
+      leaving: this.#leaving,
+      onChange: () => this.#turnSoon(),
     });
   }
 
@@ -174,7 +135,7 @@ export class Agent {
       if (!(error instanceof RangeError)) throw error;
       this.#ports.close(session, error.message);
     }
-    this.#pump();
+    this.#attempts.dispatch();
     this.#leaving.check();
   }
 
@@ -221,10 +182,7 @@ export class Agent {
   }
 
   #registration(inside: readonly WorkerReport[], behind: readonly number[]): WorkerRegister {
-    const held = new RangeList();
-    const started = new RangeList();
-    this.#orders.ranges(held);
-    this.#lanes.ranges(held, started);
+    const { held, started } = this.#attempts.ranges();
     // Attempts whose reports follow later are listed as held. Otherwise the leader would resend them.
     for (const n of behind) this.#reports.endsOf(n, held);
     return {
@@ -245,112 +203,26 @@ export class Agent {
   #obey(message: LeaderOrder): void {
     switch (message.kind) {
       case "verdict":
-        return this.#judge(message);
+        return this.#applyVerdict(message);
       case "start":
-        return this.#start(message);
+        return this.#attempts.accept(message);
       case "recall":
-        return this.#recall(message.job, message.count);
+        return this.#attempts.recall(message.job, message.count);
       case "cancel":
-        for (const range of message.ranges) this.#cancel(range, message.reason, true);
+        for (const range of message.ranges) this.#attempts.cancel(range, message.reason, true);
         return;
       case "recorded":
-        return this.#recorded(message.n);
+        return this.#attempts.recorded(message.n);
       case "drain":
-        return this.#ordered(message);
+        return this.#drain(message);
       default:
         message satisfies never;
     }
   }
 
-  #judge({ kill, recorded }: MasterVerdict): void {
-    this.#recorded(recorded);
-    for (const range of kill) this.#cancel(range, endReasons.superseded.code, false);
-  }
-
-  #start({ jobs, ranges }: MasterStart): void {
-    for (const descriptor of jobs) this.#jobs.describe(descriptor);
-    for (const range of ranges) {
-      const job = this.#jobs.get(range.job);
-      // The leader describes each job again on every new session.
-      if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
-      const refusal = this.#refusal(job);
-      const known = this.#jobs.known(job.number);
-      if (refusal !== undefined) this.#decline(job, range, refusal);
-      else this.#orders.push(job, range, (task) => known.add(range.attempt, task));
-      this.#jobs.settle(job.number);
-    }
-  }
-
-  /** Why this job's attempts cannot be accepted now, or undefined if they can. */
-  #refusal(job: Job): string | undefined {
-    if (this.#leaving.rests) return "nothing is started here now";
-    if (this.#reports.full) return "too many outcomes wait to be recorded";
-    return this.#room.lacks(job.needs);
-  }
-
-  #decline(job: Job, range: StartRange, why: string): void {
-    const known = this.#jobs.known(job.number);
-    let declined = 0;
-    for (let task = range.first; task < range.first + range.count; task++) {
-      if (!known.add(range.attempt, task)) continue;
-      this.#return(job.number, { task, attempt: range.attempt });
-      declined++;
-    }
-    if (declined > 0) this.#ports.log.info("gave work back", { job: job.number, declined, why });
-  }
-
-  #recall(number: JobNumber, count: number): void {
-    const job = this.#jobs.get(number);
-    if (!job) return;
-    const left = count - this.#orders.takeBack(job, count, this.#reports.returned);
-    if (left > 0) this.#lanes.recall(job, left);
-    this.#turnSoon();
-  }
-
-  /**
-   * Cancels the held attempts of a range. Attempts that have already ended are in a report. An unknown
-   * attempt never arrived and never will. A cancel order needs an outcome for it, to release its resources,
-   * but a verdict does not.
-   */
-  #cancel(range: AttemptRange, code: number, answerUnknown: boolean): void {
-    const job = this.#jobs.get(range.job);
-    const known = this.#jobs.known(range.job);
-    const { first, count, attempt } = range;
-    const unstarted: AttemptKey[] = [];
-    for (let task = first; answerUnknown && task < first + count; task++) {
-      if (known.add(attempt, task)) unstarted.push({ task, attempt });
-    }
-    this.#jobs.settle(range.job);
-    if (job) {
-      this.#orders.remove(job, range, (task) => unstarted.push({ task, attempt }));
-      this.#lanes.cancel(job, range, code);
-    }
-    this.#endUnstarted(range.job, unstarted, code);
-  }
-
-  #endUnstarted(job: JobNumber, attempts: readonly AttemptKey[], code: number): void {
-    if (attempts.length === 0) return;
-    this.#reports.ended(
-      job,
-      attempts.map((attempt) => endItem(attempt, code)),
-    );
-    this.#turnSoon();
-  }
-
-  #return(job: JobNumber, { task, attempt }: AttemptKey): void {
-    this.#reports.returned.add(job, attempt, task);
-    this.#turnSoon();
-  }
-
-  #recorded(n: number): void {
-    const touched = new Set<JobNumber>();
-    const hashes = this.#reports.recorded(n, (job, attempt, task) => {
-      this.#jobs.known(job).delete(attempt, task);
-      touched.add(job);
-    });
-    for (const job of touched) this.#jobs.settle(job);
-    this.#ports.results.forget(hashes);
-    this.#outbox.flush();
+  #applyVerdict({ kill, recorded }: MasterVerdict): void {
+    this.#attempts.recorded(recorded);
+    for (const range of kill) this.#attempts.cancel(range, endReasons.superseded.code, false);
   }
 
   // ── leaving ────────────────────────────────────────────────────────────────────────────
@@ -379,7 +251,7 @@ export class Agent {
   /** Kills running attempts and leaves. They are reported as drained and restart elsewhere. */
   stop(): void {
     this.leave("stopped", 0);
-    this.#lanes.cancelAll(endReasons.drained.code, true);
+    this.#attempts.cancelRunning(true);
   }
 
   /** Spools the reports and calls `onExit` immediately, even if attempts are still running. */
@@ -387,7 +259,7 @@ export class Agent {
     this.#leaving.end();
   }
 
-  #ordered({ on, exit, deadlineMs }: MasterDrain): void {
+  #drain({ on, exit, deadlineMs }: MasterDrain): void {
     if (on) this.#leaving.begin({ exit, own: false, deadlineMs, reason: "drained" });
     else {
       this.#leaving.off();
@@ -396,19 +268,11 @@ export class Agent {
     this.#turnSoon();
   }
 
-  #giveBack(on: boolean): void {
-    this.#lanes.givingBack = on;
-    if (!on) return;
-    this.#orders.takeAll(this.#reports.returned);
-    this.#lanes.recallAll();
-  }
-
   #exit(reason: string): void {
     this.#ended = true;
-    this.#reports.spoolAll();
-    this.#lanes.stop();
+    this.#attempts.stop();
     this.#hints.end();
-    if (this.held === 0) this.goodbye(reason);
+    if (this.#attempts.held === 0) this.goodbye(reason);
     this.#ports.onExit(reason);
   }
 
@@ -421,10 +285,6 @@ export class Agent {
 
   // ── turns ──────────────────────────────────────────────────────────────────────────────
 
-  #pump(): void {
-    if (!this.#leaving.rests && !this.#outbox.full) this.#lanes.pump();
-  }
-
   /**
    * Schedules a turn. The agent acts on slot events once per turn instead of inside their callbacks, so
    * reports are batched and a dying slot is noticed before it gets more work.
@@ -436,19 +296,22 @@ export class Agent {
     this.#ports.defer(() => {
       this.#turning = false;
       if (this.#ended) return;
-      this.#pump();
-      this.#reports.flush();
-      this.#outbox.flush();
+      this.#attempts.dispatch();
+      this.#attempts.report();
       this.#leaving.check();
     });
   }
 
   #load(): WorkerLoad {
-    const { slots, busy } = this.#lanes.slots;
+    const { slots, busy } = this.#attempts.slots;
     return { slots, slotsBusy: busy, spoolBytes: this.#outbox.bytes, ...this.#ports.machine() };
   }
 
   // ── for tests, the simulator and the status of a worker ────────────────────────────────
+
+  get attempts(): Pick<WorkerAttempts, "held" | "holds" | "known" | "bundles" | "used"> {
+    return this.#attempts;
+  }
 
   get term(): number {
     return this.#term;
@@ -463,27 +326,8 @@ export class Agent {
     return this.#leaving.draining;
   }
 
-  /** The number of attempts here that have not ended. */
-  get held(): number {
-    return this.#orders.size + this.#lanes.count;
-  }
-
-  /** The number of attempts that are held, or have ended but are not recorded. */
-  get known(): number {
-    return this.#jobs.count;
-  }
-
-  /** The bundles that known attempts may need. */
-  get bundles(): ReadonlySet<string> {
-    return this.#jobs.bundles();
-  }
-
   /** Reports that no leader has recorded. */
   get unrecorded(): readonly WorkerReport[] {
     return this.#reports.all();
-  }
-
-  get used(): ReadonlyMap<string, number> {
-    return this.#room.used;
   }
 }

@@ -1,44 +1,26 @@
-// Decides which attempt goes to which slot, and which slots stay warm.
+// Assigns queued attempts to lanes and follows them until they end or come back. lane-pool.ts starts and
+// stops the slots.
 //
 // - Attempts are assigned strictly in the order sent. If the next one does not fit, nothing behind it starts,
 //   so small tasks cannot starve a large one (W8).
-// - A lane holds its job's amounts while it has any attempt, even a cancelled one. The total never exceeds
-//   the capacity. Attempts queued on a busy lane hold nothing extra.
 // - An attempt is on exactly one lane or in the queue. A dropped attempt goes back to the front of the queue,
 //   or to the leader if it was recalled.
 // - Attempts stuck behind an unexpectedly long one are taken back so that they can start elsewhere.
 
-import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { CancelTimer } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
-import type { AttemptRange, JobDescriptor } from "../../protocol/messages.ts";
+import type { AttemptRange } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import type { Room } from "./amounts.ts";
-import { type AttemptKey, endItem } from "./ends.ts";
-import { type Assigned, assigned } from "./assigned.ts";
-import type { Executor } from "../slots/executor.ts";
-import type { Job } from "./jobs.ts";
-import { Lane } from "./lane.ts";
-import type { OrderQueue } from "./orders.ts";
+import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
-
-export type ResolvedInput =
-  | { readonly kind: "input"; readonly input: Uint8Array }
-  /** The referenced data no longer exists. The attempt ends with payload_gone. */
-  | { readonly kind: "gone"; readonly message: string }
-  /** No slot could read the input. The attempt ends with bad_input. */
-  | { readonly kind: "too large"; readonly message: string };
-
-/**
- * Resolves a reference line (protocol/lines.ts) and returns a cancel function. `done` may be called
- * synchronously.
- */
-export type ResolveInput = (
-  job: JobDescriptor,
-  line: Uint8Array,
-  done: (resolved: ResolvedInput) => void,
-) => () => void;
+import { type Assigned, assigned } from "./assigned.ts";
+import { type AttemptKey, endItem } from "./ends.ts";
+import type { Job } from "./jobs.ts";
+import { LanePool, type LanePoolOptions } from "./lane-pool.ts";
+import type { Lane } from "./lane.ts";
+import type { OrderQueue } from "./orders.ts";
 
 export interface LaneEvents {
   ended(job: Job, items: readonly OutcomeItem[]): void;
@@ -50,15 +32,10 @@ export interface LaneEvents {
   changed(): void;
 }
 
-export interface LanesOptions {
-  readonly clock: Clock;
-  readonly executor: Executor;
+export interface LanesOptions extends Omit<LanePoolOptions, "handlersOf" | "onRetry"> {
   readonly resolveInput: ResolveInput;
   readonly log: Log;
-  readonly room: Room;
   readonly orders: OrderQueue;
-  /** The maximum number of slot processes, however small their needs. */
-  readonly slotsMax: number;
   readonly events: LaneEvents;
 }
 
@@ -69,57 +46,74 @@ interface Cancel {
 
 /** Once an attempt has run this long, the attempts queued behind it are taken back. */
 const stuckMs = 50;
-const idleStopMs = 300_000;
-/** After this many consecutive slots exit without running anything, attempts return to the leader. */
-const failuresMax = 5;
-const startRetryMs = 100;
 
 export class Lanes {
   readonly #o: LanesOptions;
-  readonly #lanes = new Map<number, Lane>();
-  /** Ready lanes without attempts, the longest idle first. */
-  readonly #idle = new Set<Lane>();
-  #pumping = false;
-  #lastId = 0;
-  #failures = 0;
-  #startAfter = Number.NEGATIVE_INFINITY;
+  readonly #pool: LanePool;
+  #dispatching = false;
   #watchTimer: CancelTimer | undefined;
-  #idleTimer: CancelTimer | undefined;
-  #startTimer: CancelTimer | undefined;
   /** Dropped attempts are returned to the leader instead of queued again (a drain). */
   givingBack = false;
 
   constructor(options: LanesOptions) {
     this.#o = options;
+    this.#pool = new LanePool({
+      ...options,
+      onRetry: () => options.events.changed(),
+      handlersOf: (lane) => ({
+        onReady: () => this.#ready(lane),
+        onOutcomes: (items) => this.#outcomes(lane, items),
+        onDropped: (attempts) => this.#dropped(lane, attempts),
+        onStarted: (task, attempt) => this.#started(lane, task, attempt),
+        onProgress: (task, attempt, percent, message) =>
+          this.#o.events.progress(lane.job, { task, attempt }, percent, message),
+        onExit: (reason) => this.#exited(lane, reason),
+      }),
+    });
   }
 
-  get slots(): { readonly slots: number; readonly busy: number } {
-    return { slots: this.#lanes.size, busy: this.#lanes.size - this.#idle.size };
+  get slots(): LanePool["slots"] {
+    return this.#pool.slots;
   }
 
   /** Attempts on lanes. */
   get count(): number {
     let count = 0;
-    for (const lane of this.#lanes.values()) count += lane.waiting.length + lane.givenCount;
+    for (const lane of this.#pool.all) count += lane.waiting.length + lane.givenCount;
     return count;
   }
 
+  /** Lists the attempts on lanes, and those of them that may have started. */
+  ranges(held: RangeList, started: RangeList): void {
+    for (const { job, waiting, given } of this.#pool.all) {
+      for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
+      given.forEach((assignment, i) => {
+        held.add(job.number, assignment.attempt, assignment.task);
+        // Start notices are throttled, so the slot's first attempt always counts as started.
+        if (i > 0 && !assignment.started) return;
+        started.add(job.number, assignment.attempt, assignment.task);
+      });
+    }
+  }
+
+  // ── assigning ──────────────────────────────────────────────────────────────────────────
+
   /** Assigns queued attempts in order until the next one does not fit. */
-  pump(): void {
+  dispatch(): void {
     // A slot may call back synchronously. The running loop picks up those changes.
-    if (this.#pumping) return;
-    this.#pumping = true;
+    if (this.#dispatching) return;
+    this.#dispatching = true;
     const { orders } = this.#o;
     for (let job = orders.nextJob; job && this.#place(job); job = orders.nextJob);
-    this.#pumping = false;
+    this.#dispatching = false;
   }
 
   #place(job: Job): boolean {
     const { orders, room } = this.#o;
     const reference = isReferenceLine(orders.nextInput ?? new Uint8Array());
     if (room.fits(job.needs)) {
-      const idle = this.#idleLane(job);
-      const lane = idle ?? this.#startLane(job);
+      const idle = this.#pool.idleLane(job);
+      const lane = idle ?? this.#pool.startLane(job);
       if (lane) {
         const share = Math.ceil(job.queued / room.copies(job.needs, this.#o.slotsMax));
         const count = reference || !idle ? 1 : Math.min(job.profile.depth, share);
@@ -127,21 +121,15 @@ export class Lanes {
         return true;
       }
     }
-    const fed = reference ? undefined : this.#laneWithRoom(job);
+    const fed = reference ? undefined : this.#pool.laneWithRoom(job);
     if (!fed) return false;
     this.#assign(fed, job, job.profile.depth - fed.givenCount, false);
     return true;
   }
 
   #assign(lane: Lane, job: Job, count: number, reference: boolean): void {
-    const { orders, room, clock } = this.#o;
-    const attempts = orders.take(count, isReferenceLine);
-    if (!lane.holds) {
-      if (this.#idle.delete(lane)) room.cool(lane.job.needs);
-      room.take(job.needs);
-      lane.holds = job.needs;
-      lane.movedAt = clock.now();
-    }
+    const attempts = this.#o.orders.take(count, isReferenceLine);
+    this.#pool.occupy(lane, job);
     if (lane.job !== job) {
       lane.job = job;
       lane.slot?.serve?.(job.descriptor);
@@ -149,13 +137,6 @@ export class Lanes {
     lane.waiting.push(...attempts);
     if (reference) this.#resolve(lane);
     this.#pass(lane);
-  }
-
-  #pass(lane: Lane): void {
-    if (lane.state !== "ready" || !lane.slot || lane.cancelInput) return;
-    if (lane.waiting.length === 0) return;
-    lane.pass();
-    if (lane.givenCount > 1) this.#watch();
   }
 
   /** Fetches the input of the lane's single waiting attempt. The lane holds its amounts meanwhile. */
@@ -177,7 +158,7 @@ export class Lanes {
       lane.waiting = [];
       const { code } = resolved.kind === "gone" ? endReasons.payloadGone : endReasons.badInput;
       this.#o.events.ended(lane.job, [endItem(attempt, code, resolved.message)]);
-      this.#settle(lane);
+      this.#pool.settle(lane);
     };
     const cancel = this.#o.resolveInput(lane.job.descriptor, attempt.input, done);
     if (settled) return;
@@ -187,74 +168,27 @@ export class Lanes {
     };
   }
 
-  /** The most recently used idle lane that can serve this job. */
-  #idleLane(job: Job): Lane | undefined {
-    let found: Lane | undefined;
-    for (const lane of this.#idle) {
-      if (lane.job === job) found = lane;
-      else if (found?.job === job) continue;
-      else if (lane.job.slotKey === job.slotKey && lane.slot?.serve) found = lane;
-    }
-    return found;
+  #pass(lane: Lane): void {
+    if (lane.state !== "ready" || !lane.slot || lane.cancelInput) return;
+    if (lane.waiting.length === 0) return;
+    lane.pass();
+    if (lane.givenCount > 1) this.#watchStuck();
   }
 
-  /** This job's busy lane with the shortest queue, if that queue is at most half full. */
-  #laneWithRoom(job: Job): Lane | undefined {
-    const { depth } = job.profile;
-    let found: Lane | undefined;
-    for (const lane of this.#lanes.values()) {
-      if (lane.job !== job || !lane.holds) continue;
-      if (lane.state !== "ready" || lane.dropping) continue;
-      if (lane.waiting.length > 0 || lane.givenCount > depth / 2) continue;
-      if (!found || lane.givenCount < found.givenCount) found = lane;
-    }
-    return depth > 1 ? found : undefined;
-  }
-
-  #startLane(job: Job): Lane | undefined {
-    const { room, clock, executor, slotsMax } = this.#o;
-    if (clock.now() < this.#startAfter) {
-      this.#tryLater();
-      return undefined;
-    }
-    while (this.#idle.size > 0) {
-      if (room.fitsBesideWarm(job.needs) && this.#lanes.size < slotsMax) break;
-      this.#stopLongestIdle();
-    }
-    if (this.#lanes.size >= slotsMax) return undefined;
-    const lane = new Lane(++this.#lastId, job);
-    this.#lanes.set(lane.id, lane);
-    lane.slot = executor.start(job.descriptor, lane.id, {
-      onReady: () => this.#ready(lane),
-      onOutcomes: (items) => this.#outcomes(lane, items),
-      onDropped: (attempts) => this.#dropped(lane, attempts),
-      onStarted: (task, attempt) => this.#started(lane, task, attempt),
-      onProgress: (task, attempt, percent, message) =>
-        this.#o.events.progress(lane.job, { task, attempt }, percent, message),
-      onExit: (reason) => this.#exited(lane, reason),
+  /** Periodically takes back attempts that are stuck behind a long one. */
+  #watchStuck(): void {
+    this.#watchTimer ??= this.#o.clock.after(stuckMs, () => {
+      this.#watchTimer = undefined;
+      const now = this.#o.clock.now();
+      for (const lane of this.#pool.all) {
+        if (lane.givenCount < 2) continue;
+        this.#watchStuck();
+        const ranMs = now - lane.movedAt;
+        if (ranMs < stuckMs || lane.dropping || lane.state !== "ready") continue;
+        lane.job.profile.slow(ranMs * 1_000);
+        lane.drop(lane.givenCount - 1);
+      }
     });
-    return this.#lanes.has(lane.id) ? lane : undefined;
-  }
-
-  /** A timer may fire slightly early. In that case this is simply called again. */
-  #tryLater(): void {
-    const { clock, events } = this.#o;
-    this.#startTimer ??= clock.after(Math.max(1, this.#startAfter - clock.now()), () => {
-      this.#startTimer = undefined;
-      events.changed();
-    });
-  }
-
-  #stopLongestIdle(): void {
-    for (const lane of this.#idle) {
-      this.#idle.delete(lane);
-      this.#o.room.cool(lane.job.needs);
-      // The lane gets no more attempts, so it stops counting before its process exits.
-      this.#lanes.delete(lane.id);
-      lane.state = "stopping";
-      lane.slot?.stop(false);
-      return;
-    }
   }
 
   // ── slot events ────────────────────────────────────────────────────────────────────────
@@ -263,7 +197,7 @@ export class Lanes {
     if (lane.state !== "starting") return;
     lane.state = "ready";
     this.#pass(lane);
-    if (!lane.busy) this.#settle(lane);
+    if (!lane.busy) this.#pool.settle(lane);
     this.#o.events.changed();
   }
 
@@ -283,11 +217,11 @@ export class Lanes {
     if (own.length === 0) return;
     lane.movedAt = this.#o.clock.now();
     lane.proven = true;
-    this.#failures = 0;
+    this.#pool.slotWorked();
     const ran = own.every((item) => item.code === 0) ? own : own.filter((item) => item.micros > 0);
     lane.job.profile.measured(ran);
     this.#o.events.ended(lane.job, own);
-    this.#settle(lane);
+    this.#pool.settle(lane);
     this.#o.events.changed();
   }
 
@@ -300,18 +234,17 @@ export class Lanes {
       lane.slot?.stop(false);
     }
     const found = attempts.flatMap(({ task, attempt }) => lane.end(task, attempt) ?? []);
-    if (lane.gaveUp && this.#failures >= failuresMax)
+    if (lane.gaveUp && this.#pool.keepsFailing)
       for (const attempt of found) attempt.recalled = true;
     this.#backToQueue(lane.job, found);
-    this.#settle(lane);
+    this.#pool.settle(lane);
     this.#o.events.changed();
   }
 
   #exited(lane: Lane, reason: string): void {
     if (lane.state === "gone") return;
-    const { room, events, log, clock } = this.#o;
-    const known = this.#lanes.delete(lane.id);
-    if (this.#idle.delete(lane)) room.cool(lane.job.needs);
+    const { events, log } = this.#o;
+    const known = this.#pool.remove(lane);
     const starting = lane.state === "starting";
     lane.state = "gone";
     if (!known) return;
@@ -327,14 +260,12 @@ export class Lanes {
       );
     }
     if (failed) {
-      this.#failures++;
-      const waitMs = Math.min(5_000, startRetryMs * 2 ** this.#failures);
-      this.#startAfter = clock.now() + waitMs;
+      const waitMs = this.#pool.slotFailed();
       log.warn("a slot ended before it ran anything", { slot: lane.id, reason, waitMs });
-      if (this.#failures >= failuresMax) for (const attempt of unstarted) attempt.recalled = true;
+      if (this.#pool.keepsFailing) for (const attempt of unstarted) attempt.recalled = true;
     }
     this.#backToQueue(lane.job, unstarted);
-    this.#settle(lane);
+    this.#pool.settle(lane);
     events.changed();
   }
 
@@ -352,56 +283,12 @@ export class Lanes {
     if (again.length > 0) this.#o.orders.pushFront(job, again);
   }
 
-  /** Releases the amounts of a lane that has no attempts left, and marks it idle. */
-  #settle(lane: Lane): void {
-    if (lane.busy) return;
-    const { room, clock } = this.#o;
-    if (lane.holds) {
-      room.release(lane.holds);
-      lane.holds = undefined;
-    }
-    if (lane.state !== "ready" || this.#idle.has(lane)) return;
-    lane.movedAt = clock.now();
-    this.#idle.add(lane);
-    room.warm(lane.job.needs);
-    this.#idleTimer ??= clock.after(idleStopMs, () => this.#stopIdle());
-  }
-
-  #stopIdle(): void {
-    this.#idleTimer = undefined;
-    const { clock } = this.#o;
-    for (const lane of this.#idle) {
-      const leftMs = lane.movedAt + idleStopMs - clock.now();
-      if (leftMs > 0) {
-        this.#idleTimer = clock.after(leftMs, () => this.#stopIdle());
-        return;
-      }
-      this.#stopLongestIdle();
-    }
-  }
-
-  /** Periodically takes back attempts that are stuck behind a long one. */
-  #watch(): void {
-    this.#watchTimer ??= this.#o.clock.after(stuckMs, () => {
-      this.#watchTimer = undefined;
-      const now = this.#o.clock.now();
-      for (const lane of this.#lanes.values()) {
-        if (lane.givenCount < 2) continue;
-        this.#watch();
-        const ranMs = now - lane.movedAt;
-        if (ranMs < stuckMs || lane.dropping || lane.state !== "ready") continue;
-        lane.job.profile.slow(ranMs * 1_000);
-        lane.drop(lane.givenCount - 1);
-      }
-    });
-  }
-
   // ── recall and cancel ──────────────────────────────────────────────────────────────────
 
   /** Recalls up to `count` unstarted attempts of a job. */
   recall(job: Job, count: number): void {
     let left = count;
-    for (const lane of [...this.#lanes.values()].toReversed()) {
+    for (const lane of [...this.#pool.all].toReversed()) {
       if (left === 0) return;
       if (lane.job === job) left -= this.#recallFrom(lane, left);
     }
@@ -409,7 +296,7 @@ export class Lanes {
 
   /** Recalls all unstarted attempts. */
   recallAll(): void {
-    for (const lane of this.#lanes.values()) this.#recallFrom(lane, Number.POSITIVE_INFINITY);
+    for (const lane of this.#pool.all) this.#recallFrom(lane, Number.POSITIVE_INFINITY);
   }
 
   #recallFrom(lane: Lane, count: number): number {
@@ -419,7 +306,7 @@ export class Lanes {
       const kept = unstarted.slice(0, Math.max(0, unstarted.length - count));
       for (const attempt of unstarted.slice(kept.length)) events.returned(lane.job, attempt);
       lane.waiting = kept;
-      this.#settle(lane);
+      this.#pool.settle(lane);
       return unstarted.length - kept.length;
     }
     const behind = lane.given
@@ -434,14 +321,14 @@ export class Lanes {
 
   /** Cancels the attempts in `range` that are on lanes. */
   cancel(job: Job, range: AttemptRange, code: number): void {
-    for (const lane of this.#lanes.values()) {
+    for (const lane of this.#pool.all) {
       if (lane.job === job) this.#cancelOn(lane, range, { code });
     }
   }
 
   /** Cancels all attempts. `now` skips the grace period, even for attempts cancelled earlier. */
   cancelAll(code: number, now: boolean): void {
-    for (const lane of this.#lanes.values()) this.#cancelOn(lane, undefined, { code, now });
+    for (const lane of this.#pool.all) this.#cancelOn(lane, undefined, { code, now });
   }
 
   #cancelOn(lane: Lane, range: AttemptRange | undefined, { code, now }: Cancel): void {
@@ -455,7 +342,7 @@ export class Lanes {
         lane.job,
         unstarted.map((attempt) => endItem(attempt, code)),
       );
-      this.#settle(lane);
+      this.#pool.settle(lane);
     }
     const graceMs = now ? 0 : lane.job.descriptor.killGraceMs;
     for (const attempt of lane.given.filter(hit)) {
@@ -465,24 +352,8 @@ export class Lanes {
     }
   }
 
-  /** Lists the attempts on lanes, and those of them that may have started. */
-  ranges(held: RangeList, started: RangeList): void {
-    for (const { job, waiting, given } of this.#lanes.values()) {
-      for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
-      given.forEach((assignment, i) => {
-        held.add(job.number, assignment.attempt, assignment.task);
-        // Start notices are throttled, so the slot's first attempt always counts as started.
-        if (i > 0 && !assignment.started) return;
-        started.add(job.number, assignment.attempt, assignment.task);
-      });
-    }
-  }
-
-  /** Stops all slots and kills running attempts. */
   stop(): void {
     this.#watchTimer?.();
-    this.#idleTimer?.();
-    this.#startTimer?.();
-    for (const lane of this.#lanes.values()) lane.slot?.stop(true);
+    this.#pool.stop();
   }
 }

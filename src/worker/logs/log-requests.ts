@@ -5,11 +5,10 @@
 import { delay } from "../../lib/abort.ts";
 import type { LogChunk, LogRequest, LogStop } from "../../protocol/messages.ts";
 import type { SessionNumber } from "../sessions/session.ts";
-import type { SlotExecutor } from "../slots/parent/process-executor.ts";
-import type { LogPart } from "./log-reader.ts";
+import type { LogPart, LogQuery } from "./log-reader.ts";
 
 export interface LogRequestsOptions {
-  readonly readLog: SlotExecutor["readLog"];
+  readonly readLog: (query: LogQuery, onPart: (part: LogPart) => Promise<void>) => () => void;
   readonly send: (session: SessionNumber, chunks: readonly LogChunk[]) => void;
   /** Bytes that wait in the session's socket. */
   readonly bufferedBytes: (session: SessionNumber) => number;

@@ -5,11 +5,10 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
-import { Bundles } from "./bundles.ts";
-import { FakeMaster } from "../sessions/master.fixture.ts";
 import { jobOf } from "../agent/agent.fixture.ts";
-import { Inputs, spliced } from "./inputs.ts";
-import type { ResolvedInput } from "../agent/lanes.ts";
+import { FakeMaster } from "../sessions/master.fixture.ts";
+import { Bundles } from "./bundles.ts";
+import { Inputs, type ResolvedInput, spliced } from "./inputs.ts";
 import { MasterHttp } from "./master-http.ts";
 
 let master: FakeMaster;

@@ -15,8 +15,24 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { linkAbortController } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { ResolvedInput, ResolveInput } from "../agent/lanes.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
+
+export type ResolvedInput =
+  | { readonly kind: "input"; readonly input: Uint8Array }
+  /** The referenced data no longer exists. The attempt ends with payload_gone. */
+  | { readonly kind: "gone"; readonly message: string }
+  /** No slot could read the input. The attempt ends with bad_input. */
+  | { readonly kind: "too large"; readonly message: string };
+
+/**
+ * Resolves a reference line (protocol/lines.ts) and returns a cancel function. `done` may be called
+ * synchronously.
+ */
+export type ResolveInput = (
+  job: JobDescriptor,
+  line: Uint8Array,
+  done: (resolved: ResolvedInput) => void,
+) => () => void;
 
 const cacheBytesMax = 64 * 1024 * 1024;
 const newline = 10;

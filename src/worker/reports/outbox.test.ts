@@ -210,7 +210,7 @@ test("kept bytes count towards the spool's limit: at 80 % nothing new is started
   world.results.bytes = 0.9 * limits.spoolBytesMax;
   world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
   world.turn();
-  expect([world.slots.length, world.agent.held, world.reports()]).toEqual([0, 1, []]);
+  expect([world.slots.length, world.agent.attempts.held, world.reports()]).toEqual([0, 1, []]);
   world.results.bytes = 0;
   world.tell(1, { kind: "recorded", term: 1, n: 0 });
   world.turn();

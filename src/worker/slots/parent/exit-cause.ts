@@ -1,15 +1,23 @@
 // Works out why a slot's process exited, which determines the outcome of the running attempt.
 
-import { endReasons, type EndReason } from "../../../protocol/model.ts";
+import { type EndReason, endReasons } from "../../../protocol/model.ts";
+import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import { bystander, type Entry } from "./attempt-queue.ts";
+import { errorItem, verdictItem } from "./outcome-items.ts";
 import type { ChildExit } from "./slot-child.ts";
 
-export interface ExitCause {
+interface ExitCause {
   readonly reason: EndReason;
   readonly message: string;
 }
 
 export interface ExitView {
   readonly exit: ChildExit;
+  readonly killedForMemory: boolean;
+  /** The agent stopped the slot by force. */
+  readonly forced: boolean;
+  /** The slot was exiting on purpose. */
+  readonly deliberate: boolean;
   /** The module's top level was running. */
   readonly loading: boolean;
   /** The tail of the process's raw stderr. */
@@ -17,7 +25,23 @@ export interface ExitView {
   readonly heapMiB: number | undefined;
 }
 
-export function exitCause({ exit, loading, stderr, heapMiB }: ExitView): ExitCause {
+/** The outcome of the oldest unfinished attempt, or undefined if it did not run and can be dropped. */
+export function exitItem(entry: Entry, view: ExitView): OutcomeItem | undefined {
+  if (entry.verdict) return verdictItem(entry, entry.verdict);
+  // The attempt that used too much memory has finished, and the kill hit the next one.
+  if (view.killedForMemory) return verdictItem(entry, bystander);
+  if (view.forced) {
+    const { code, name } = endReasons.drained;
+    return errorItem(entry, code, { name, message: "its slot was stopped by force" });
+  }
+  if (view.deliberate) return undefined;
+  const { reason, message } = exitCause(view);
+  const tail = view.stderr.slice(-2_000);
+  const error = { name: reason.name, message, ...(tail === "" ? {} : { tail }) };
+  return errorItem(entry, reason.code, error);
+}
+
+function exitCause({ exit, loading, stderr, heapMiB }: ExitView): ExitCause {
   if (stderr.includes("heap out of memory") || stderr.includes("Allocation failed - JavaScript")) {
     const limit = heapMiB === undefined ? "Node's default limit" : `${heapMiB} MiB`;
     const message = `its heap outgrew ${limit}: give the task more memory (needs.memory)`;

@@ -13,7 +13,7 @@ import {
   type TaskError,
 } from "../../../protocol/model.ts";
 import { encodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { Entry } from "./attempt-queue.ts";
+import type { Entry, Verdict } from "./attempt-queue.ts";
 import type { Row } from "../shared/rows.ts";
 import { removeFiles } from "./slot-folder.ts";
 import type { ForgetResults, StoreResult, StoreSource, StoreWishes } from "./slot-support.ts";
@@ -23,7 +23,7 @@ import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
 const storeTriesMax = 5;
 const notStoredName = "result_not_stored";
 
-export function outcomeItem(
+function outcomeItem(
   { given, logBytes }: Entry,
   code: number,
   micros: number,
@@ -34,6 +34,10 @@ export function outcomeItem(
 
 export function errorItem(entry: Entry, code: number, error: TaskError, micros = 0): OutcomeItem {
   return outcomeItem(entry, code, micros, errorBytes(error));
+}
+
+export function verdictItem(entry: Entry, { code, reason }: Verdict, micros = 0): OutcomeItem {
+  return errorItem(entry, code, { name: endReason(code).name, message: reason }, micros);
 }
 
 /** A verdict overrides the process's outcome, except that a success beats a late cancel. */

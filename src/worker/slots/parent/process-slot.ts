@@ -1,4 +1,5 @@
-// The life of a slot, seen from the worker.
+// The life of a slot, seen from the worker: start its process, send attempts, receive outcomes, take
+// attempts back, stop, and clean up. The other end of the pipe is ../slot-main.ts.
 //
 // - An attempt is held, sent to the process, or ended. It leaves exactly once, through `onOutcomes` or
 //   `onDropped`.
@@ -7,34 +8,30 @@
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
 import { randomBytes } from "node:crypto";
-import type { CancelTimer } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { endReason, endReasons } from "../../../protocol/model.ts";
+import { endReason } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
-import { AttemptQueue, bystander, type Entry, interrupted, type Verdict } from "./attempt-queue.ts";
-import { AttemptTimers } from "./attempt-timers.ts";
 import { Tail } from "../shared/command-output.ts";
-import { exitCause, exitText } from "./exit-cause.ts";
-import type { Watched } from "./memory-watch.ts";
-import { errorItem, outcomeItem, removeResult, rowItem } from "./outcome-items.ts";
-import { killGroup, killStraysGently } from "../shared/process-tree.ts";
+import { killStraysGently } from "../shared/process-tree.ts";
 import { readRows } from "../shared/rows.ts";
-import { SlotChild, type ChildExit } from "./slot-child.ts";
-import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
-import type { SlotSupport } from "./slot-support.ts";
-import { StartedNotices } from "./started-notices.ts";
-import { Storing } from "./result-uploads.ts";
 import { errorBytes } from "../shared/task-errors.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
+import { AttemptQueue, type Entry, interrupted } from "./attempt-queue.ts";
+import { AttemptTimers } from "./attempt-timers.ts";
+import { exitItem, exitText } from "./exit-cause.ts";
+import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
+import { Storing } from "./result-uploads.ts";
+import { type ChildExit, SlotChild } from "./slot-child.ts";
+import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
+import { SlotKiller } from "./slot-killer.ts";
+import type { SlotSupport } from "./slot-support.ts";
+import { StartedNotices } from "./started-notices.ts";
 
 const stopMs = 5_000;
-/** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
-const commandGraceMs = 2_000;
 /** The limit on results waiting for upload. More could fill the disk while no master takes them. */
-const storesMax = 4;
+const uploadsMax = 4;
 const stderrBytes = 16 * 1_024;
-const stopReason = "it was stopped";
 /** Node itself needs about 60 MiB, so no function would start with much less. */
 const functionMiBLeast = 100;
 
@@ -47,15 +44,13 @@ export class ProcessSlot implements Slot {
   readonly #folder: string;
   readonly #cookie = randomBytes(8).toString("hex");
   readonly #child: SlotChild;
+  readonly #killer: SlotKiller;
   readonly #queue = new AttemptQueue();
   readonly #timers: AttemptTimers;
   readonly #started: StartedNotices;
   readonly #stderr = new Tail(stderrBytes);
-  readonly #stores: Storing;
+  readonly #uploads: Storing;
   readonly #heapMiB: number | undefined;
-  #watched: Watched | undefined;
-  /** The attempt that exceeded the memory limit. */
-  #killedFor: Entry | undefined;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
   #ready = false;
@@ -65,11 +60,9 @@ export class ProcessSlot implements Slot {
   #stopping = false;
   #forced = false;
   #gone = false;
-  #commandGroup = 0;
-  #cancelKill: CancelTimer | undefined;
-  /** The attempt whose grace period the kill timer measures. */
-  #condemned: Entry | undefined;
   #items: OutcomeItem[] = [];
+
+  // ── 1. start ───────────────────────────────────────────────────────────────────────────
 
   constructor(job: JobDescriptor, id: number, handlers: SlotHandlers, support: SlotSupport) {
     this.id = id;
@@ -78,22 +71,19 @@ export class ProcessSlot implements Slot {
     this.#support = support;
     this.#timers = new AttemptTimers({
       clock: support.clock,
-      onExpired: (entry, verdict) => this.#condemn(entry, verdict),
+      onExpired: (entry, verdict) => this.#killer.abort(entry, verdict),
     });
     this.#started = new StartedNotices(support.clock, ({ given }) =>
       handlers.onStarted(given.task, given.attempt),
     );
-    this.#stores = new Storing(support, {
+    this.#uploads = new Storing(support, {
       isForced: () => this.#forced,
       onDone: (item) => {
         handlers.onOutcomes([item]);
         this.#feed();
       },
     });
-    const memory = job.needs.amounts.memory;
-    const least = job.code.kind === "function" ? functionMiBLeast : 1;
-    const memoryMiB =
-      memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
+    const memoryMiB = memoryLimitMiB(job);
     this.#heapMiB = job.code.kind === "function" ? memoryMiB : undefined;
     this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
     this.#child = new SlotChild(
@@ -109,9 +99,12 @@ export class ProcessSlot implements Slot {
         onExit: (exit) => void this.#onExit(exit),
       },
     );
+    this.#killer = new SlotKiller(this.#child, this.#queue, job, support);
     if (this.pid === undefined) return;
     this.#record(this.pid);
-    if (memoryMiB !== undefined) this.#watch(memoryMiB);
+    if (memoryMiB !== undefined) {
+      this.#killer.watchMemory(memoryMiB, (reason) => (this.#leaving ??= reason));
+    }
     void this.#prepare(job);
   }
 
@@ -125,75 +118,10 @@ export class ProcessSlot implements Slot {
       recordGroup(this.#folder, pid, this.#cookie);
     } catch (error) {
       this.#leaving = "it could not be recorded";
-      this.#kill();
+      this.#killer.kill();
       throw error;
     }
   }
-
-  // ── called by the agent ─────────────────────────────────────────────────────────────────
-
-  give(attempts: readonly SlotAttempt[]): void {
-    if (this.#gone || this.#stopping) {
-      this.#drop(attempts);
-      return;
-    }
-    this.#queue.give(attempts);
-    this.#feed();
-  }
-
-  /** Switches an idle slot to another job with the same code and needs. */
-  serve(job: JobDescriptor): void {
-    if (job === this.#job) return;
-    if (job.task !== this.#job.task) this.#queue.forgetPace();
-    this.#job = job;
-    // A job with a stdin file does not share slots, so its prepared code is still valid.
-    if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
-    if (this.#code) this.#sendJob(this.#code);
-  }
-
-  drop(count: number): void {
-    if (this.#gone) return;
-    const held = this.#queue.takeHeld(count);
-    const more = count - held.length;
-    const ask = more > 0 && this.#queue.openCount > 1;
-    if (ask) this.#child.send({ kind: "drop", count: more });
-    // Respond even if there is nothing to drop.
-    if (held.length > 0 || !ask) queueMicrotask(() => this.#handlers.onDropped(held));
-  }
-
-  cancel(task: number, attempt: number, code: number, graceMs: number): void {
-    const { text } = endReason(code);
-    const held = this.#queue.takeOne(task, attempt);
-    if (held) {
-      const error = { name: endReason(code).name, message: `${text}; it had not started` };
-      const value = errorBytes(error);
-      queueMicrotask(() =>
-        this.#handlers.onOutcomes([{ task, attempt, code, micros: 0, logBytes: 0, value }]),
-      );
-      return;
-    }
-    const entry = this.#queue.findSent(task, attempt);
-    if (entry) this.#condemn(entry, { code, reason: text, graceMs, overSuccess: false });
-    else this.#stores.cancel(task, attempt, code);
-  }
-
-  stop(force: boolean): void {
-    this.#stopping = true;
-    this.#forced ||= force;
-    // Uploads may be pending, but the process is gone and its pid may have been reused.
-    if (this.#gone) return;
-    if (force) {
-      this.#leaving ??= "it was stopped by force";
-      this.#kill();
-    } else this.#leaveIfIdle();
-  }
-
-  /** Whether the slot has this attempt, started or not. */
-  has(job: string, task: number, attempt: number): boolean {
-    return this.#job.id === job && this.#queue.has(task, attempt);
-  }
-
-  // ── giving to the process ───────────────────────────────────────────────────────────────
 
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
@@ -203,7 +131,7 @@ export class ProcessSlot implements Slot {
       this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
     } catch (error) {
       this.#leaving ??= `its code could not be had: ${(error as Error).message}`;
-      this.#kill();
+      this.#killer.kill();
       return;
     }
     this.#sendJob(this.#code);
@@ -218,6 +146,32 @@ export class ProcessSlot implements Slot {
     this.#child.send({ kind: "job", ...job });
   }
 
+  // ── 2. send attempts ───────────────────────────────────────────────────────────────────
+
+  /** Switches an idle slot to another job with the same code and needs. */
+  serve(job: JobDescriptor): void {
+    if (job === this.#job) return;
+    if (job.task !== this.#job.task) this.#queue.forgetPace();
+    this.#job = job;
+    // A job with a stdin file does not share slots, so its prepared code is still valid.
+    if (job.code.kind === "command" && !job.code.pieces) this.#code = job.code;
+    if (this.#code) this.#sendJob(this.#code);
+  }
+
+  give(attempts: readonly SlotAttempt[]): void {
+    if (this.#gone || this.#stopping) {
+      this.#dropSoon(attempts);
+      return;
+    }
+    this.#queue.give(attempts);
+    this.#feed();
+  }
+
+  /** Whether the slot has this attempt, started or not. */
+  has(job: string, task: number, attempt: number): boolean {
+    return this.#job.id === job && this.#queue.has(task, attempt);
+  }
+
   #feed(): void {
     if (this.#gone || this.#leaving !== undefined) return;
     if (this.#queue.endedCount >= this.#support.recycleAfter) this.#recycle();
@@ -226,27 +180,12 @@ export class ProcessSlot implements Slot {
   }
 
   #sendNext(): void {
-    if (!this.#ready || !this.#code || this.#stores.size >= storesMax) return;
+    if (!this.#ready || !this.#code || this.#uploads.size >= uploadsMax) return;
     const message = this.#queue.next(this.#job);
     if (message) this.#child.send(message);
   }
 
-  /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
-  #recycle(): void {
-    this.#stopping = true;
-    this.#drop(this.#queue.takeHeld(this.#queue.heldCount));
-  }
-
-  #leaveIfIdle(): void {
-    if (!this.#stopping || this.#leaving !== undefined) return;
-    if (this.#queue.openCount > 0) return;
-    if (this.#queue.heldCount > 0) return this.#sendNext();
-    this.#leaving = stopReason;
-    this.#child.send({ kind: "stop" });
-    this.#killAfter(stopMs);
-  }
-
-  // ── what the process says ───────────────────────────────────────────────────────────────
+  // ── 3. receive output and outcomes ─────────────────────────────────────────────────────
 
   #onMessages(messages: readonly FromSlot[]): void {
     for (const message of messages) this.#onMessage(message);
@@ -280,7 +219,7 @@ export class ProcessSlot implements Slot {
       case "dropped":
         return this.#onDropped(message.seqs);
       case "group":
-        this.#commandGroup = message.pid;
+        this.#killer.commandGroup = message.pid;
         return;
       case "interrupted": {
         const entry = this.#queue.find(message.seq);
@@ -309,54 +248,6 @@ export class ProcessSlot implements Slot {
     this.#handlers.onProgress(entry.given.task, entry.given.attempt, percent, text);
   }
 
-  #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {
-    const entry = this.#end(message.seq, message.micros);
-    if (!entry) return;
-    const { verdict } = entry;
-    if (verdict?.overSuccess) {
-      const error = { name: endReason(verdict.code).name, message: verdict.reason };
-      this.#items.push(errorItem(entry, verdict.code, error, message.micros));
-      void removeResult(message, this.#support.log);
-      return;
-    }
-    this.#stores.begin(entry, message);
-  }
-
-  #onDropped(seqs: readonly number[]): void {
-    const dropped: Dropped[] = [];
-    for (const seq of seqs) {
-      const entry = this.#queue.find(seq);
-      if (entry && this.#queue.end(entry)) dropped.push(entry.given);
-    }
-    this.#armKill();
-    this.#flushItems();
-    this.#handlers.onDropped(dropped);
-  }
-
-  #end(seq: number, micros?: number): Entry | undefined {
-    const entry = this.#queue.find(seq);
-    if (!entry || !this.#queue.end(entry, micros)) return undefined;
-    this.#timers.ended(entry);
-    this.#started.ended(entry);
-    this.#support.logs.ended(entry.job.id, entry.given.task, entry.given.attempt);
-    this.#armKill();
-    this.#excuse(entry);
-    return entry;
-  }
-
-  #excuse(entry: Entry): void {
-    if (entry.interrupted && this.#support.isLeaving()) entry.verdict ??= interrupted;
-  }
-
-  #flushItems(): void {
-    if (this.#items.length === 0) return;
-    const items = this.#items;
-    this.#items = [];
-    this.#handlers.onOutcomes(items);
-  }
-
-  // ── output ──────────────────────────────────────────────────────────────────────────────
-
   /** Output that bypassed the capture is attributed to the running attempt, or to the last one. */
   #onRaw(stream: "stdout" | "stderr", bytes: Uint8Array): void {
     if (stream === "stderr") this.#stderr.push(bytes);
@@ -379,75 +270,120 @@ export class ProcessSlot implements Slot {
     logs.onceCaughtUp(() => this.#child.resume());
   }
 
-  // ── ending attempts ─────────────────────────────────────────────────────────────────────
-
-  /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
-  #condemn(entry: Entry, verdict: Verdict): void {
-    if (entry.done) return;
-    const { code, reason, graceMs } = verdict;
-    if (!entry.verdict) {
-      entry.verdict = verdict;
-      this.#child.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
-    } else if (graceMs < entry.verdict.graceMs) {
-      // The first verdict stands, but a leaving worker may shorten the grace period.
-      entry.verdict = { ...entry.verdict, graceMs };
-      if (entry === this.#condemned) this.#condemned = undefined;
+  #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {
+    const entry = this.#end(message.seq, message.micros);
+    if (!entry) return;
+    const { verdict } = entry;
+    if (verdict?.overSuccess) {
+      this.#items.push(verdictItem(entry, verdict, message.micros));
+      void removeResult(message, this.#support.log);
+      return;
     }
-    this.#armKill();
+    this.#uploads.begin(entry, message);
   }
 
-  /** Only the oldest attempt can be running. The slot aborts the others without a kill. */
-  #armKill(): void {
-    const { head } = this.#queue;
-    const condemned = head?.verdict && head;
-    if (condemned === this.#condemned) return;
-    this.#condemned = condemned;
-    this.#cancelKill?.();
-    if (!condemned?.verdict) return;
-    const more = this.#job.code.kind === "command" ? commandGraceMs : 0;
-    this.#killAfter(condemned.verdict.graceMs + more);
+  #end(seq: number, micros?: number): Entry | undefined {
+    const entry = this.#queue.find(seq);
+    if (!entry || !this.#queue.end(entry, micros)) return undefined;
+    this.#timers.ended(entry);
+    this.#started.ended(entry);
+    this.#support.logs.ended(entry.job.id, entry.given.task, entry.given.attempt);
+    this.#killer.armKill();
+    this.#excuse(entry);
+    return entry;
   }
 
-  #killAfter(ms: number): void {
-    this.#cancelKill?.();
-    this.#cancelKill = this.#support.clock.after(Math.max(1, ms), () => this.#kill());
+  /** An attempt hit by the signal that also drains the worker is not at fault. */
+  #excuse(entry: Entry): void {
+    if (entry.interrupted && this.#support.isLeaving()) entry.verdict ??= interrupted;
   }
 
-  #kill(): void {
-    // The slot dies first. Otherwise it could report the killed command as a failure of the task.
-    this.#child.kill();
-    killGroup(this.#commandGroup);
+  #flushItems(): void {
+    if (this.#items.length === 0) return;
+    const items = this.#items;
+    this.#items = [];
+    this.#handlers.onOutcomes(items);
   }
 
-  #watch(limitMiB: number): void {
-    const command = this.#job.code.kind === "command";
-    this.#watched = {
-      limitMiB,
-      // The slot's own 50 MiB do not count against a command.
-      groups: () => [command ? this.#commandGroup : (this.pid ?? 0)],
-      onExceeded: (usedMiB) => {
-        const entry = this.#queue.head;
-        const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
-        const code = endReasons.outOfMemory.code;
-        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
-        else this.#leaving ??= `while idle ${reason}`;
-        this.#killedFor = entry;
-        if (command) killGroup(this.#commandGroup);
-        else this.#kill();
-      },
-    };
-    this.#support.memory.add(this.#watched);
+  // ── 4. take attempts back ──────────────────────────────────────────────────────────────
+
+  drop(count: number): void {
+    if (this.#gone) return;
+    const held = this.#queue.takeHeld(count);
+    const more = count - held.length;
+    const ask = more > 0 && this.#queue.openCount > 1;
+    if (ask) this.#child.send({ kind: "drop", count: more });
+    // Respond even if there is nothing to drop.
+    if (held.length > 0 || !ask) queueMicrotask(() => this.#handlers.onDropped(held));
   }
 
-  // ── the end ─────────────────────────────────────────────────────────────────────────────
+  #onDropped(seqs: readonly number[]): void {
+    const dropped: Dropped[] = [];
+    for (const seq of seqs) {
+      const entry = this.#queue.find(seq);
+      if (entry && this.#queue.end(entry)) dropped.push(entry.given);
+    }
+    this.#killer.armKill();
+    this.#flushItems();
+    this.#handlers.onDropped(dropped);
+  }
+
+  #dropSoon(attempts: readonly Dropped[]): void {
+    if (attempts.length === 0) return;
+    queueMicrotask(() => this.#handlers.onDropped(attempts));
+  }
+
+  cancel(task: number, attempt: number, code: number, graceMs: number): void {
+    const { text } = endReason(code);
+    const held = this.#queue.takeOne(task, attempt);
+    if (held) {
+      const error = { name: endReason(code).name, message: `${text}; it had not started` };
+      const value = errorBytes(error);
+      queueMicrotask(() =>
+        this.#handlers.onOutcomes([{ task, attempt, code, micros: 0, logBytes: 0, value }]),
+      );
+      return;
+    }
+    const entry = this.#queue.findSent(task, attempt);
+    if (entry) this.#killer.abort(entry, { code, reason: text, graceMs, overSuccess: false });
+    else this.#uploads.cancel(task, attempt, code);
+  }
+
+  // ── 5. stop ────────────────────────────────────────────────────────────────────────────
+
+  stop(force: boolean): void {
+    this.#stopping = true;
+    this.#forced ||= force;
+    // Uploads may be pending, but the process is gone and its pid may have been reused.
+    if (this.#gone) return;
+    if (force) {
+      this.#leaving ??= "it was stopped by force";
+      this.#killer.kill();
+    } else this.#leaveIfIdle();
+  }
+
+  /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
+  #recycle(): void {
+    this.#stopping = true;
+    this.#dropSoon(this.#queue.takeHeld(this.#queue.heldCount));
+  }
+
+  #leaveIfIdle(): void {
+    if (!this.#stopping || this.#leaving !== undefined) return;
+    if (this.#queue.openCount > 0) return;
+    if (this.#queue.heldCount > 0) return this.#sendNext();
+    this.#leaving = "it was stopped";
+    this.#child.send({ kind: "stop" });
+    this.#killer.killAfter(stopMs);
+  }
+
+  // ── 6. clean up ────────────────────────────────────────────────────────────────────────
 
   async #onExit(exit: ChildExit): Promise<void> {
     this.#gone = true;
     this.#timers.stop();
     this.#started.stop();
-    this.#cancelKill?.();
-    if (this.#watched) this.#support.memory.remove(this.#watched);
-    killGroup(this.#commandGroup);
+    this.#killer.exited();
     const open = this.#queue.takeOpen();
     const ran = open[0] && this.#blame(open[0], exit);
     if (ran) this.#items.push(ran);
@@ -458,36 +394,29 @@ export class ProcessSlot implements Slot {
     for (const { job, given } of open) {
       this.#support.logs.ended(job.id, given.task, given.attempt);
     }
-    await Promise.all([killStraysGently(this.#cookie), this.#stores.settled()]);
+    await Promise.all([killStraysGently(this.#cookie), this.#uploads.settled()]);
     await removeFiles(this.#folder, this.#support.log);
     const stderr = this.#stderr.toString().trim().slice(-500);
     const why = this.#leaving ?? `its process ${exitText(exit)}`;
     this.#handlers.onExit(this.#ready || stderr === "" ? why : `${why}: ${stderr}`);
   }
 
-  /** The outcome of the attempt that ran when the process ended; undefined when none did. */
   #blame(entry: Entry, exit: ChildExit): OutcomeItem | undefined {
     this.#excuse(entry);
-    // The attempt that used too much memory may have finished, so that the kill hit the next one.
-    const verdict = entry.verdict ?? (this.#killedFor && bystander);
-    if (verdict) {
-      const error = { name: endReason(verdict.code).name, message: verdict.reason };
-      return errorItem(entry, verdict.code, error);
-    }
-    if (this.#forced) {
-      const error = { name: endReasons.drained.name, message: "its slot was stopped by force" };
-      return outcomeItem(entry, endReasons.drained.code, 0, errorBytes(error));
-    }
-    if (this.#leaving !== undefined) return undefined;
-    const view = { exit, loading: this.#loading, heapMiB: this.#heapMiB };
-    const { reason, message } = exitCause({ ...view, stderr: this.#stderr.toString() });
-    const tail = this.#stderr.toString().slice(-2_000);
-    const error = { name: reason.name, message, ...(tail === "" ? {} : { tail }) };
-    return errorItem(entry, reason.code, error);
+    return exitItem(entry, {
+      exit,
+      killedForMemory: this.#killer.killedFor !== undefined,
+      forced: this.#forced,
+      deliberate: this.#leaving !== undefined,
+      loading: this.#loading,
+      stderr: this.#stderr.toString(),
+      heapMiB: this.#heapMiB,
+    });
   }
+}
 
-  #drop(attempts: readonly Dropped[]): void {
-    if (attempts.length === 0) return;
-    queueMicrotask(() => this.#handlers.onDropped(attempts));
-  }
+function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
+  const { memory } = needs.amounts;
+  const least = code.kind === "function" ? functionMiBLeast : 1;
+  return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
 }

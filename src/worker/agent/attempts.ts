@@ -1,0 +1,237 @@
+// The life of an attempt on a worker, from the leader's order to the recorded outcome:
+//
+// 1. Accept: the attempt becomes known (jobs.ts) and joins the queue (orders.ts).
+// 2. Run: when resources are free, it goes to a slot (lanes.ts).
+// 3. End: it finishes, is cancelled, or is returned unstarted.
+// 4. Report: it is packed into a numbered report and sent to the leader (../reports).
+// 5. Forget: the leader has recorded the report.
+//
+// - A known attempt is never accepted again, so it starts at most once here. jobs.ts explains why a recorded
+//   attempt cannot come back.
+// - Every accepted attempt appears in exactly one report, either as an outcome or as returned.
+
+import type { JobId, JobNumber } from "../../protocol/ids.ts";
+import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
+import { type Amounts, endReasons } from "../../protocol/model.ts";
+import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import type { ResultKeeper } from "../payloads/results.ts";
+import type { Outbox } from "../reports/outbox.ts";
+import { RangeList } from "../reports/ranges.ts";
+import type { Reports } from "../reports/reports.ts";
+import { Room } from "./amounts.ts";
+import { type AttemptKey, endItem } from "./ends.ts";
+import { type Job, Jobs } from "./jobs.ts";
+import { Lanes, type LanesOptions } from "./lanes.ts";
+import type { Leaving } from "./leaving.ts";
+import { OrderQueue } from "./orders.ts";
+import type { ProgressHints } from "./progress.ts";
+
+export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | "events"> {
+  readonly amounts: Amounts;
+  readonly reports: Reports;
+  readonly outbox: Outbox;
+  readonly results: ResultKeeper;
+  readonly hints: ProgressHints;
+  readonly leaving: Pick<Leaving, "rests">;
+  /** Asks the agent for a turn, in which it calls `dispatch` and `report`. */
+  readonly onChange: () => void;
+}
+
+export class WorkerAttempts {
+  readonly #o: AttemptsOptions;
+  readonly #jobs = new Jobs();
+  readonly #orders = new OrderQueue();
+  readonly #room: Room;
+  readonly #lanes: Lanes;
+
+  constructor(options: AttemptsOptions) {
+    const { amounts, hints, onChange } = options;
+    this.#o = options;
+    this.#room = new Room(amounts);
+    this.#lanes = new Lanes({
+      ...options,
+      room: this.#room,
+      orders: this.#orders,
+      events: {
+        started: (job, task, attempt) => hints.started(job.number, task, attempt),
+        progress: (job, at, percent, message) => {
+          const text = message === undefined ? {} : { message };
+          hints.progress({ job: job.number, ...at, percent, ...text });
+        },
+        ended: (job, items) => this.#ended(job.number, items),
+        returned: (job, attempt) => this.#return(job.number, attempt),
+        changed: onChange,
+      },
+    });
+  }
+
+  // ── 1. accept ──────────────────────────────────────────────────────────────────────────
+
+  accept({ jobs, ranges }: MasterStart): void {
+    for (const descriptor of jobs) this.#jobs.describe(descriptor);
+    for (const range of ranges) {
+      const job = this.#jobs.get(range.job);
+      // The leader describes each job again on every new session.
+      if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
+      const refusal = this.#refusal(job);
+      const known = this.#jobs.known(job.number);
+      if (refusal !== undefined) this.#decline(job, range, refusal);
+      else this.#orders.push(job, range, (task) => known.add(range.attempt, task));
+      this.#jobs.settle(job.number);
+    }
+  }
+
+  /** Why this job's attempts cannot be accepted now, or undefined if they can. */
+  #refusal(job: Job): string | undefined {
+    if (this.#o.leaving.rests) return "nothing is started here now";
+    if (this.#o.reports.full) return "too many outcomes wait to be recorded";
+    return this.#room.lacks(job.needs);
+  }
+
+  #decline(job: Job, range: StartRange, why: string): void {
+    const known = this.#jobs.known(job.number);
+    let declined = 0;
+    for (let task = range.first; task < range.first + range.count; task++) {
+      if (!known.add(range.attempt, task)) continue;
+      this.#return(job.number, { task, attempt: range.attempt });
+      declined++;
+    }
+    if (declined > 0) this.#o.log.info("gave work back", { job: job.number, declined, why });
+  }
+
+  // ── 2. run ─────────────────────────────────────────────────────────────────────────────
+
+  /** Hands queued attempts to slots, as far as resources allow. */
+  dispatch(): void {
+    if (!this.#o.leaving.rests && !this.#o.outbox.full) this.#lanes.dispatch();
+  }
+
+  // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────
+
+  #ended(job: JobNumber, items: readonly OutcomeItem[]): void {
+    for (const { task, attempt } of items) this.#o.hints.ended(job, task, attempt);
+    this.#o.reports.ended(job, items);
+    this.#o.onChange();
+  }
+
+  /**
+   * Cancels the held attempts of a range. Attempts that have already ended are in a report. An unknown
+   * attempt never arrived and never will. A cancel order needs an outcome for it, to release its resources,
+   * but a verdict does not.
+   */
+  cancel(range: AttemptRange, code: number, answerUnknown: boolean): void {
+    const job = this.#jobs.get(range.job);
+    const known = this.#jobs.known(range.job);
+    const { first, count, attempt } = range;
+    const unstarted: AttemptKey[] = [];
+    for (let task = first; answerUnknown && task < first + count; task++) {
+      if (known.add(attempt, task)) unstarted.push({ task, attempt });
+    }
+    this.#jobs.settle(range.job);
+    if (job) {
+      this.#orders.remove(job, range, (task) => unstarted.push({ task, attempt }));
+      this.#lanes.cancel(job, range, code);
+    }
+    if (unstarted.length === 0) return;
+    const items = unstarted.map((key) => endItem(key, code));
+    this.#o.reports.ended(range.job, items);
+    this.#o.onChange();
+  }
+
+  /** Cancels the attempts on lanes as drained. `now` skips the grace period. */
+  cancelRunning(now: boolean): void {
+    this.#lanes.cancelAll(endReasons.drained.code, now);
+  }
+
+  recall(number: JobNumber, count: number): void {
+    const job = this.#jobs.get(number);
+    if (!job) return;
+    const left = count - this.#orders.takeBack(job, count, this.#o.reports.returned);
+    if (left > 0) this.#lanes.recall(job, left);
+    this.#o.onChange();
+  }
+
+  /** Starts or stops returning every unstarted attempt to the leader. */
+  giveBack(on: boolean): void {
+    this.#lanes.givingBack = on;
+    if (!on) return;
+    this.#orders.takeAll(this.#o.reports.returned);
+    this.#lanes.recallAll();
+  }
+
+  #return(job: JobNumber, { task, attempt }: AttemptKey): void {
+    this.#o.reports.returned.add(job, attempt, task);
+    this.#o.onChange();
+  }
+
+  // ── 4. report ──────────────────────────────────────────────────────────────────────────
+
+  report(): void {
+    this.#o.reports.flush();
+    this.#o.outbox.flush();
+  }
+
+  // ── 5. forget ──────────────────────────────────────────────────────────────────────────
+
+  /** Forgets the attempts and stored results of reports up to `n`, which the leader has recorded. */
+  recorded(n: number): void {
+    const touched = new Set<JobNumber>();
+    const hashes = this.#o.reports.recorded(n, (job, attempt, task) => {
+      this.#jobs.known(job).delete(attempt, task);
+      touched.add(job);
+    });
+    for (const job of touched) this.#jobs.settle(job);
+    this.#o.results.forget(hashes);
+    this.#o.outbox.flush();
+  }
+
+  // ── status and shutdown ────────────────────────────────────────────────────────────────
+
+  /** Lists the attempts that have not ended, and those of them that may have started. */
+  ranges(): { readonly held: RangeList; readonly started: RangeList } {
+    const held = new RangeList();
+    const started = new RangeList();
+    this.#orders.ranges(held);
+    this.#lanes.ranges(held, started);
+    return { held, started };
+  }
+
+  /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */
+  holds(job: JobId, task: number, attempt: number): boolean {
+    const { held } = this.ranges();
+    return held.take().some((range) => {
+      if (range.attempt !== attempt || task < range.first) return false;
+      const { descriptor } = this.#jobs.get(range.job) ?? {};
+      return task < range.first + range.count && descriptor?.id === job;
+    });
+  }
+
+  /** The number of attempts here that have not ended. */
+  get held(): number {
+    return this.#orders.size + this.#lanes.count;
+  }
+
+  /** The number of attempts that are held, or have ended but are not recorded. */
+  get known(): number {
+    return this.#jobs.count;
+  }
+
+  /** The bundles that known attempts may need. */
+  get bundles(): ReadonlySet<string> {
+    return this.#jobs.bundles();
+  }
+
+  get used(): ReadonlyMap<string, number> {
+    return this.#room.used;
+  }
+
+  get slots(): Lanes["slots"] {
+    return this.#lanes.slots;
+  }
+
+  /** Spools the unrecorded reports and kills all slots. */
+  stop(): void {
+    this.#o.reports.spoolAll();
+    this.#lanes.stop();
+  }
+}

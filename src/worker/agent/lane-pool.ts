@@ -1,0 +1,185 @@
+// The set of lanes: which slot to reuse, when to start one, and when to stop one.
+//
+// - A lane holds its job's amounts while it has any attempt, even a cancelled one. The total never exceeds
+//   the capacity. Attempts queued on a busy lane hold nothing extra.
+// - An idle slot stays warm until it times out or a new slot needs its place.
+// - After a slot exits without running anything, further starts are delayed with exponential backoff.
+
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Executor, SlotHandlers } from "../slots/executor.ts";
+import type { Room } from "./amounts.ts";
+import type { Job } from "./jobs.ts";
+import { Lane } from "./lane.ts";
+
+export interface LanePoolOptions {
+  readonly clock: Clock;
+  readonly executor: Executor;
+  readonly room: Room;
+  /** The maximum number of slot processes, however small their needs. */
+  readonly slotsMax: number;
+  readonly handlersOf: (lane: Lane) => SlotHandlers;
+  /** Called when the backoff is over and a slot may start again. */
+  readonly onRetry: () => void;
+}
+
+const idleStopMs = 300_000;
+/** After this many consecutive slots exit without running anything, attempts return to the leader. */
+const failuresMax = 5;
+const startRetryMs = 100;
+
+export class LanePool {
+  readonly #o: LanePoolOptions;
+  readonly #lanes = new Map<number, Lane>();
+  /** Ready lanes without attempts, the longest idle first. */
+  readonly #idle = new Set<Lane>();
+  #lastId = 0;
+  #failures = 0;
+  #startAfter = Number.NEGATIVE_INFINITY;
+  #idleTimer: CancelTimer | undefined;
+  #startTimer: CancelTimer | undefined;
+
+  constructor(options: LanePoolOptions) {
+    this.#o = options;
+  }
+
+  get all(): Iterable<Lane> {
+    return this.#lanes.values();
+  }
+
+  get slots(): { readonly slots: number; readonly busy: number } {
+    return { slots: this.#lanes.size, busy: this.#lanes.size - this.#idle.size };
+  }
+
+  // ── finding a lane ─────────────────────────────────────────────────────────────────────
+
+  /** The most recently used idle lane that can serve this job. */
+  idleLane(job: Job): Lane | undefined {
+    let found: Lane | undefined;
+    for (const lane of this.#idle) {
+      if (lane.job === job) found = lane;
+      else if (found?.job === job) continue;
+      else if (lane.job.slotKey === job.slotKey && lane.slot?.serve) found = lane;
+    }
+    return found;
+  }
+
+  /** This job's busy lane with the shortest queue, if that queue is at most half full. */
+  laneWithRoom(job: Job): Lane | undefined {
+    const { depth } = job.profile;
+    let found: Lane | undefined;
+    for (const lane of this.#lanes.values()) {
+      if (lane.job !== job || !lane.holds) continue;
+      if (lane.state !== "ready" || lane.dropping) continue;
+      if (lane.waiting.length > 0 || lane.givenCount > depth / 2) continue;
+      if (!found || lane.givenCount < found.givenCount) found = lane;
+    }
+    return depth > 1 ? found : undefined;
+  }
+
+  /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
+  startLane(job: Job): Lane | undefined {
+    const { room, clock, executor, slotsMax } = this.#o;
+    if (clock.now() < this.#startAfter) {
+      this.#tryLater();
+      return undefined;
+    }
+    while (this.#idle.size > 0) {
+      if (room.fitsBesideWarm(job.needs) && this.#lanes.size < slotsMax) break;
+      this.#stopLongestIdle();
+    }
+    if (this.#lanes.size >= slotsMax) return undefined;
+    const lane = new Lane(++this.#lastId, job);
+    this.#lanes.set(lane.id, lane);
+    lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));
+    return this.#lanes.has(lane.id) ? lane : undefined;
+  }
+
+  /** A timer may fire slightly early. In that case this is simply called again. */
+  #tryLater(): void {
+    const { clock, onRetry } = this.#o;
+    this.#startTimer ??= clock.after(Math.max(1, this.#startAfter - clock.now()), () => {
+      this.#startTimer = undefined;
+      onRetry();
+    });
+  }
+
+  // ── busy and idle ──────────────────────────────────────────────────────────────────────
+
+  /** Makes a lane hold the job's amounts, unless it is already busy. */
+  occupy(lane: Lane, job: Job): void {
+    if (lane.holds) return;
+    const { room, clock } = this.#o;
+    if (this.#idle.delete(lane)) room.cool(lane.job.needs);
+    room.take(job.needs);
+    lane.holds = job.needs;
+    lane.movedAt = clock.now();
+  }
+
+  /** Releases the amounts of a lane that has no attempts left, and marks it idle. */
+  settle(lane: Lane): void {
+    if (lane.busy) return;
+    const { room, clock } = this.#o;
+    if (lane.holds) {
+      room.release(lane.holds);
+      lane.holds = undefined;
+    }
+    if (lane.state !== "ready" || this.#idle.has(lane)) return;
+    lane.movedAt = clock.now();
+    this.#idle.add(lane);
+    room.warm(lane.job.needs);
+    this.#idleTimer ??= clock.after(idleStopMs, () => this.#stopIdle());
+  }
+
+  #stopIdle(): void {
+    this.#idleTimer = undefined;
+    const { clock } = this.#o;
+    for (const lane of this.#idle) {
+      const leftMs = lane.movedAt + idleStopMs - clock.now();
+      if (leftMs > 0) {
+        this.#idleTimer = clock.after(leftMs, () => this.#stopIdle());
+        return;
+      }
+      this.#stopLongestIdle();
+    }
+  }
+
+  #stopLongestIdle(): void {
+    for (const lane of this.#idle) {
+      // The lane gets no more attempts, so it stops counting before its process exits.
+      this.remove(lane);
+      lane.state = "stopping";
+      lane.slot?.stop(false);
+      return;
+    }
+  }
+
+  // ── exits and failures ─────────────────────────────────────────────────────────────────
+
+  /** Returns false if the lane was already removed. */
+  remove(lane: Lane): boolean {
+    if (this.#idle.delete(lane)) this.#o.room.cool(lane.job.needs);
+    return this.#lanes.delete(lane.id);
+  }
+
+  /** Counts a slot that exited without running anything. Returns the delay before the next start. */
+  slotFailed(): number {
+    const waitMs = Math.min(5_000, startRetryMs * 2 ** ++this.#failures);
+    this.#startAfter = this.#o.clock.now() + waitMs;
+    return waitMs;
+  }
+
+  slotWorked(): void {
+    this.#failures = 0;
+  }
+
+  get keepsFailing(): boolean {
+    return this.#failures >= failuresMax;
+  }
+
+  /** Stops all slots and kills running attempts. */
+  stop(): void {
+    this.#idleTimer?.();
+    this.#startTimer?.();
+    for (const lane of this.#lanes.values()) lane.slot?.stop(true);
+  }
+}

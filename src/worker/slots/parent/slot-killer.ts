@@ -1,0 +1,101 @@
+// Ends a slot's attempts by force. An attempt that is cancelled or times out is asked to abort, and the slot
+// is killed after a grace period. Exceeding the memory limit gets no grace period.
+
+import type { CancelTimer } from "../../../lib/clock.ts";
+import type { JobDescriptor } from "../../../protocol/messages.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { killGroup } from "../shared/process-tree.ts";
+import type { AttemptQueue, Entry, Verdict } from "./attempt-queue.ts";
+import type { Watched } from "./memory-watch.ts";
+import type { SlotChild } from "./slot-child.ts";
+import type { SlotSupport } from "./slot-support.ts";
+
+/** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
+const commandGraceMs = 2_000;
+
+export class SlotKiller {
+  readonly #child: SlotChild;
+  readonly #queue: AttemptQueue;
+  readonly #support: SlotSupport;
+  readonly #runsCommands: boolean;
+  #cancelKill: CancelTimer | undefined;
+  /** The attempt whose grace period the kill timer measures. */
+  #aborting: Entry | undefined;
+  #watched: Watched | undefined;
+  /** The attempt that exceeded the memory limit. */
+  killedFor: Entry | undefined;
+  /** The process group of the running command, or 0. */
+  commandGroup = 0;
+
+  constructor(child: SlotChild, queue: AttemptQueue, job: JobDescriptor, support: SlotSupport) {
+    this.#child = child;
+    this.#queue = queue;
+    this.#support = support;
+    this.#runsCommands = job.code.kind === "command";
+  }
+
+  /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
+  abort(entry: Entry, verdict: Verdict): void {
+    if (entry.done) return;
+    const { code, reason, graceMs } = verdict;
+    if (!entry.verdict) {
+      entry.verdict = verdict;
+      this.#child.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
+    } else if (graceMs < entry.verdict.graceMs) {
+      // The first verdict stands, but a leaving worker may shorten the grace period.
+      entry.verdict = { ...entry.verdict, graceMs };
+      if (entry === this.#aborting) this.#aborting = undefined;
+    }
+    this.armKill();
+  }
+
+  /** Call this when the oldest attempt changes. Only that one can be running and need a kill. */
+  armKill(): void {
+    const { head } = this.#queue;
+    const aborting = head?.verdict && head;
+    if (aborting === this.#aborting) return;
+    this.#aborting = aborting;
+    this.#cancelKill?.();
+    if (!aborting?.verdict) return;
+    const more = this.#runsCommands ? commandGraceMs : 0;
+    this.killAfter(aborting.verdict.graceMs + more);
+  }
+
+  killAfter(ms: number): void {
+    this.#cancelKill?.();
+    this.#cancelKill = this.#support.clock.after(Math.max(1, ms), () => this.kill());
+  }
+
+  kill(): void {
+    // The slot dies first. Otherwise it could report the killed command as a failure of the task.
+    this.#child.kill();
+    killGroup(this.commandGroup);
+  }
+
+  watchMemory(limitMiB: number, onIdleKill: (reason: string) => void): void {
+    const command = this.#runsCommands;
+    this.#watched = {
+      limitMiB,
+      // The slot's own 50 MiB do not count against a command.
+      groups: () => [command ? this.commandGroup : (this.#child.pid ?? 0)],
+      onExceeded: (usedMiB) => {
+        const entry = this.#queue.head;
+        const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
+        const code = endReasons.outOfMemory.code;
+        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
+        else onIdleKill(`while idle ${reason}`);
+        this.killedFor = entry;
+        if (command) killGroup(this.commandGroup);
+        else this.kill();
+      },
+    };
+    this.#support.memory.add(this.#watched);
+  }
+
+  /** Cleans up after the slot's process has exited. */
+  exited(): void {
+    this.#cancelKill?.();
+    if (this.#watched) this.#support.memory.remove(this.#watched);
+    killGroup(this.commandGroup);
+  }
+}
