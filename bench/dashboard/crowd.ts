@@ -9,7 +9,7 @@ import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
 import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
-import { Sessions } from "../../src/worker/sessions/sessions.ts";
+import { MasterConnections } from "../../src/worker/sessions/sessions.ts";
 import { fakeExecutor } from "./fake-slot.ts";
 
 const [url = "", count = "1", seed = "1"] = process.argv.slice(2);
@@ -48,7 +48,7 @@ function join(id: string, pool: string): void {
     namespace: "default",
     by: "worker",
   };
-  const sessions: Sessions = new Sessions({
+  const sessions: MasterConnections = new MasterConnections({
     masters: [url],
     token,
     identity,

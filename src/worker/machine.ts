@@ -30,7 +30,7 @@ export function warnWithoutInit(log: Log, first = firstProgram()): void {
 }
 
 /** Polls the free disk space so that `free` is cheap. */
-export class Machine {
+export class MachineMonitor {
   readonly #folder: string;
   readonly #clock: Clock;
   #diskFreeBytes = 0;

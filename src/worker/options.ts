@@ -1,23 +1,36 @@
-// Validates a worker's options before anything is opened. Otherwise masters would reject them later.
+// A worker's options. They are validated before anything is opened, so that masters need not reject them.
 
+import type { Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Amounts, Labels } from "../protocol/model.ts";
 import { originOf } from "./sessions/sessions.ts";
 
-export interface CheckedOptions {
+export interface WorkerOptions {
   readonly id: string;
+  readonly dataDir: string;
+  /** http://host:port of at least one master. */
   readonly masters: readonly string[];
-  readonly labels?: Labels;
+  readonly token?: string | undefined;
+  readonly version: string;
+  /** Amounts in thousandths that extend or override the detected ones. */
   readonly amounts?: Amounts;
+  readonly labels?: Labels;
   readonly pool?: string;
+  readonly namespace?: string;
+  readonly by?: string;
+  /** The host of the worker's exit port. The default is loopback. */
+  readonly listenHost?: string;
+  /** The maximum number of slot processes, however small their needs. */
+  readonly slotsMax?: number;
+  readonly log: Log;
 }
 
 const nameRule = "Letters, digits and _ . : @ # -, at most 128.";
 
 /** @throws SkeinError `usage` */
-export function checkOptions(options: CheckedOptions): void {
+export function checkOptions(options: WorkerOptions): void {
   const { id, masters, labels = {}, amounts = {}, pool } = options;
   const wrong = masters.find((url) => originOf(url) === undefined);
   if (wrong !== undefined || masters.length === 0) {

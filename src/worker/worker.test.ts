@@ -13,7 +13,8 @@ import { endReasons } from "../protocol/model.ts";
 import { FakeMaster } from "./sessions/master.fixture.ts";
 import { endsIn, jobOf, namesIn, rangeOf } from "./agent/agent.fixture.ts";
 import type { RunningWorker } from "./lives.ts";
-import { startWorker, type WorkerOptions } from "./worker.ts";
+import type { WorkerOptions } from "./options.ts";
+import { startWorker } from "./worker.ts";
 
 const bundle = `
 import { existsSync } from "node:fs";

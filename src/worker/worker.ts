@@ -5,57 +5,34 @@
 import { randomBytes } from "node:crypto";
 import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
-import { systemClock } from "../lib/clock.ts";
 import { delay } from "../lib/abort.ts";
-import type { Log } from "../lib/log.ts";
+import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
-import { protocolVersion, type MasterMessage } from "../protocol/messages.ts";
-import { commandsLabel } from "../protocol/model.ts";
-import type { Amounts, JournalPosition, Labels, WorkerInfo } from "../protocol/model.ts";
+import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
+import { commandsLabel, type JournalPosition, type WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
-import { busyController } from "./payloads/busy-signal.ts";
-import { Bundles } from "./payloads/bundles.ts";
-import { checkOptions } from "./options.ts";
 import { openExitPort } from "./exit-port.ts";
-import { fetchPieces } from "./payloads/fetch-pieces.ts";
-import { Inputs } from "./payloads/inputs.ts";
-import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
 import { Health } from "./health.ts";
+import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
-import { detectAmounts, Machine, warnWithoutInit } from "./machine.ts";
+import { detectAmounts, MachineMonitor, warnWithoutInit } from "./machine.ts";
+import { checkOptions, type WorkerOptions } from "./options.ts";
+import { Bundles } from "./payloads/bundles.ts";
+import { busyController } from "./payloads/busy-signal.ts";
+import { fetchPieces, InputResolver } from "./payloads/inputs.ts";
 import { MasterHttp } from "./payloads/master-http.ts";
-import { hashesIn } from "./reports/reports.ts";
 import { findResults, type FoundResult, Results } from "./payloads/results.ts";
+import { UnstoredResults } from "./payloads/store-failures.ts";
+import { hashesIn } from "./reports/reports.ts";
+import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { Seen } from "./sessions/seen.ts";
 import type { SessionNumber, WorkerIdentity } from "./sessions/session.ts";
-import { Sessions } from "./sessions/sessions.ts";
+import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
-import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
-import { Unstored } from "./payloads/unstored.ts";
 import { lockDataDir } from "./worker-lock.ts";
-
-export interface WorkerOptions {
-  readonly id: string;
-  readonly dataDir: string;
-  /** http://host:port of at least one master. */
-  readonly masters: readonly string[];
-  readonly token?: string | undefined;
-  readonly version: string;
-  /** Amounts in thousandths that extend or override the detected ones. */
-  readonly amounts?: Amounts;
-  readonly labels?: Labels;
-  readonly pool?: string;
-  readonly namespace?: string;
-  readonly by?: string;
-  /** The host of the worker's exit port. The default is loopback. */
-  readonly listenHost?: string;
-  /** The maximum number of slot processes, however small their needs. */
-  readonly slotsMax?: number;
-  readonly log: Log;
-}
 
 /** How long a stop waits for killed attempts to be reported and recorded. */
 const stopMs = 3_000;
@@ -117,21 +94,6 @@ function resultsFolder({ dataDir }: WorkerOptions): string {
   return join(dataDir, "results");
 }
 
-/** The first SIGTERM or SIGINT drains, the second ends at once. */
-export function endOnSignals(worker: RunningWorker, deadlineMs = 0): void {
-  let seen = 0;
-  const onSignal = (): void => {
-    if (++seen === 1) worker.drain(deadlineMs);
-    else worker.stop();
-  };
-  process.on("SIGTERM", onSignal);
-  process.on("SIGINT", onSignal);
-  void worker.closed.finally(() => {
-    process.off("SIGTERM", onSignal);
-    process.off("SIGINT", onSignal);
-  });
-}
-
 interface Parts {
   readonly identity: WorkerIdentity;
   readonly info: WorkerInfo;
@@ -150,16 +112,16 @@ class WorkerProcess implements Life {
   readonly closed: Promise<WorkerExit>;
   readonly #o: WorkerOptions;
   readonly #parts: Parts;
-  readonly #sessions: Sessions;
+  readonly #sessions: MasterConnections;
   readonly #http: MasterHttp;
   readonly #bundles: Bundles;
   readonly #executor: SlotExecutor;
   readonly #logs: LogRequests;
   readonly #logPush: LogPush;
   readonly #shipper: LogShipper;
-  readonly #machine: Machine;
+  readonly #machine: MachineMonitor;
   readonly #results: Results;
-  readonly #unstored = new Unstored();
+  readonly #unstored = new UnstoredResults();
   readonly #health: Health;
   /** Aborts all requests to masters. */
   readonly #ending = busyController();
@@ -179,7 +141,7 @@ class WorkerProcess implements Life {
       all: () => this.#sessions.urls(this.agent.leader),
     };
     this.#http = new MasterHttp({ urls, token, log });
-    this.#machine = new Machine(dataDir, systemClock);
+    this.#machine = new MachineMonitor(dataDir, systemClock);
     const { signal } = this.#ending;
     const folder = resultsFolder(options);
     this.#results = new Results({ folder, http: this.#http, log, signal, found: parts.results });
@@ -191,7 +153,7 @@ class WorkerProcess implements Life {
       log,
       onChange: (ails) => this.agent.ails(ails),
     });
-    this.#sessions = new Sessions({
+    this.#sessions = new MasterConnections({
       masters,
       token,
       log,
@@ -282,7 +244,7 @@ class WorkerProcess implements Life {
         executor: this.#health,
         spool,
         results: this.#results,
-        resolveInput: new Inputs(this.#http, log).resolve,
+        resolveInput: new InputResolver(this.#http, log).resolve,
         log,
         send: (session, messages) => this.#sessions.send(session, messages),
         close: (session, reason) => this.#sessions.close(session, reason),

@@ -23,7 +23,7 @@ import type {
 import { endReasons, type JournalPosition, type WorkerInfo } from "../../protocol/model.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
-import { Outbox } from "../reports/outbox.ts";
+import { ReportOutbox } from "../reports/outbox.ts";
 import { Reports, type Spool } from "../reports/reports.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { Executor } from "../slots/executor.ts";
@@ -61,7 +61,7 @@ export class Agent {
   readonly #ports: AgentPorts;
   readonly #info: WorkerInfo;
   readonly #reports: Reports;
-  readonly #outbox: Outbox;
+  readonly #outbox: ReportOutbox;
   readonly #hints: ProgressHints;
   #term = 0;
   #leader: SessionNumber | undefined;
@@ -95,7 +95,7 @@ export class Agent {
         if (this.#leader !== undefined) ports.send(this.#leader, [message]);
       },
     );
-    this.#outbox = new Outbox({
+    this.#outbox = new ReportOutbox({
       clock,
       reports: this.#reports,
       results: ports.results,

@@ -12,7 +12,7 @@ export function needList(amounts: Amounts): NeedList {
   return Object.entries(amounts).filter(([, amount]) => amount > 0);
 }
 
-export class Room {
+export class WorkerResources {
   readonly #capacity: ReadonlyMap<string, number>;
   readonly #used = new Map<string, number>();
   readonly #warm = new Map<string, number>();

@@ -15,13 +15,13 @@ import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messa
 import { type Amounts, endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
-import type { Outbox } from "../reports/outbox.ts";
+import type { ReportOutbox } from "../reports/outbox.ts";
 import { RangeList } from "../reports/ranges.ts";
 import type { Reports } from "../reports/reports.ts";
-import { Room } from "./amounts.ts";
-import { type AttemptKey, endItem } from "./ends.ts";
-import { type Job, Jobs } from "./jobs.ts";
-import { Lanes, type LanesOptions } from "./lanes.ts";
+import { WorkerResources } from "./amounts.ts";
+import { type WorkerJob, Jobs } from "./jobs.ts";
+import { type AttemptKey, endItem } from "./lane.ts";
+import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { Leaving } from "./leaving.ts";
 import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
@@ -29,7 +29,7 @@ import type { ProgressHints } from "./progress.ts";
 export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | "events"> {
   readonly amounts: Amounts;
   readonly reports: Reports;
-  readonly outbox: Outbox;
+  readonly outbox: ReportOutbox;
   readonly results: ResultKeeper;
   readonly hints: ProgressHints;
   readonly leaving: Pick<Leaving, "rests">;
@@ -41,14 +41,14 @@ export class WorkerAttempts {
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
   readonly #orders = new OrderQueue();
-  readonly #room: Room;
-  readonly #lanes: Lanes;
+  readonly #room: WorkerResources;
+  readonly #lanes: SlotLanes;
 
   constructor(options: AttemptsOptions) {
     const { amounts, hints, onChange } = options;
     this.#o = options;
-    this.#room = new Room(amounts);
-    this.#lanes = new Lanes({
+    this.#room = new WorkerResources(amounts);
+    this.#lanes = new SlotLanes({
       ...options,
       room: this.#room,
       orders: this.#orders,
@@ -82,13 +82,13 @@ export class WorkerAttempts {
   }
 
   /** Why this job's attempts cannot be accepted now, or undefined if they can. */
-  #refusal(job: Job): string | undefined {
+  #refusal(job: WorkerJob): string | undefined {
     if (this.#o.leaving.rests) return "nothing is started here now";
     if (this.#o.reports.full) return "too many outcomes wait to be recorded";
     return this.#room.lacks(job.needs);
   }
 
-  #decline(job: Job, range: StartRange, why: string): void {
+  #decline(job: WorkerJob, range: StartRange, why: string): void {
     const known = this.#jobs.known(job.number);
     let declined = 0;
     for (let task = range.first; task < range.first + range.count; task++) {
@@ -225,7 +225,7 @@ export class WorkerAttempts {
     return this.#room.used;
   }
 
-  get slots(): Lanes["slots"] {
+  get slots(): SlotLanes["slots"] {
     return this.#lanes.slots;
   }
 

@@ -9,9 +9,10 @@
 // Memory use is therefore bounded by the attempts that the leader has sent but not recorded.
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { needList, type NeedList } from "./amounts.ts";
-import { Profile } from "./profile.ts";
 
 /** How many idle descriptors to keep. A leader describes a job once per session, then sends its number. */
 const idleJobsMax = 20_000;
@@ -48,7 +49,7 @@ export class KnownAttempts {
   }
 }
 
-export class Job {
+export class WorkerJob {
   readonly number: JobNumber;
   descriptor: JobDescriptor;
   readonly needs: NeedList;
@@ -68,14 +69,14 @@ export class Job {
 }
 
 export class Jobs {
-  readonly #jobs = new Map<JobNumber, Job>();
+  readonly #jobs = new Map<JobNumber, WorkerJob>();
   /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
   readonly #known = new Map<JobNumber, KnownAttempts>();
   /** Described jobs without a known attempt, the longest idle first. */
   readonly #idle = new Set<JobNumber>();
   readonly #profiles = new Map<string, Profile>();
 
-  get(number: JobNumber): Job | undefined {
+  get(number: JobNumber): WorkerJob | undefined {
     return this.#jobs.get(number);
   }
 
@@ -88,7 +89,7 @@ export class Jobs {
     }
     const slotKey = slotKeyOf(descriptor);
     const profile = this.#profile(`${slotKey} ${descriptor.task}`);
-    this.#jobs.set(number, new Job(descriptor, slotKey, profile));
+    this.#jobs.set(number, new WorkerJob(descriptor, slotKey, profile));
     this.settle(number);
   }
 
@@ -156,4 +157,45 @@ function slotKeyOf({ id, code, needs }: JobDescriptor): string {
   // The job's stdin file is in the slot's folder, so such a slot cannot serve another job.
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   return `${code.kind === "function" ? code.bundle : command} ${JSON.stringify(amounts)}`;
+}
+
+const busyMicros = 10_000;
+/** The slot's own cost per attempt, for parsing the input and writing the outcome. */
+const overheadMicros = 4;
+/** One block in progress and one queued. */
+const depthMax = 2 * limits.blockTasksMax;
+
+/**
+ * Decides how many attempts a slot gets at once: about 10 ms of work, by measured run time.
+ *
+ * Long or unmeasured tasks go one at a time, so nothing waits behind them while another slot is free. Short
+ * tasks go in batches, because each handoff between processes costs 50 µs.
+ */
+class Profile {
+  #meanMicros: number | undefined;
+  /** Doubles with every batch of outcomes: the first few runs may not be typical. */
+  #ceiling = 1;
+
+  /** Attempts that a slot may have, the running one included. */
+  get depth(): number {
+    if (this.#meanMicros === undefined) return 1;
+    const fitting = Math.floor(busyMicros / (this.#meanMicros + overheadMicros));
+    return Math.max(1, Math.min(this.#ceiling, fitting));
+  }
+
+  measured(items: readonly OutcomeItem[]): void {
+    if (items.length === 0) return;
+    let sum = 0;
+    for (const item of items) sum += item.micros;
+    const mean = sum / items.length;
+    this.#meanMicros =
+      this.#meanMicros === undefined ? mean : this.#meanMicros + (mean - this.#meanMicros) * 0.3;
+    this.#ceiling = Math.min(depthMax, this.#ceiling * 2);
+  }
+
+  /** Records that an attempt has already taken this long and is still running. */
+  slow(micros: number): void {
+    this.#meanMicros = Math.max(this.#meanMicros ?? 0, micros);
+    this.#ceiling = 1;
+  }
 }

@@ -7,14 +7,14 @@
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
-import type { Room } from "./amounts.ts";
-import type { Job } from "./jobs.ts";
+import type { WorkerResources } from "./amounts.ts";
+import type { WorkerJob } from "./jobs.ts";
 import { Lane } from "./lane.ts";
 
 export interface LanePoolOptions {
   readonly clock: Clock;
   readonly executor: Executor;
-  readonly room: Room;
+  readonly room: WorkerResources;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax: number;
   readonly handlersOf: (lane: Lane) => SlotHandlers;
@@ -53,7 +53,7 @@ export class LanePool {
   // ── finding a lane ─────────────────────────────────────────────────────────────────────
 
   /** The most recently used idle lane that can serve this job. */
-  idleLane(job: Job): Lane | undefined {
+  idleLane(job: WorkerJob): Lane | undefined {
     let found: Lane | undefined;
     for (const lane of this.#idle) {
       if (lane.job === job) found = lane;
@@ -64,7 +64,7 @@ export class LanePool {
   }
 
   /** This job's busy lane with the shortest queue, if that queue is at most half full. */
-  laneWithRoom(job: Job): Lane | undefined {
+  laneWithRoom(job: WorkerJob): Lane | undefined {
     const { depth } = job.profile;
     let found: Lane | undefined;
     for (const lane of this.#lanes.values()) {
@@ -77,7 +77,7 @@ export class LanePool {
   }
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
-  startLane(job: Job): Lane | undefined {
+  startLane(job: WorkerJob): Lane | undefined {
     const { room, clock, executor, slotsMax } = this.#o;
     if (clock.now() < this.#startAfter) {
       this.#tryLater();
@@ -106,7 +106,7 @@ export class LanePool {
   // ── busy and idle ──────────────────────────────────────────────────────────────────────
 
   /** Makes a lane hold the job's amounts, unless it is already busy. */
-  occupy(lane: Lane, job: Job): void {
+  occupy(lane: Lane, job: WorkerJob): void {
     if (lane.holds) return;
     const { room, clock } = this.#o;
     if (this.#idle.delete(lane)) room.cool(lane.job.needs);

@@ -3,25 +3,26 @@
 // `waiting` attempts have not reached the slot, because it is starting or an input is being fetched. `given`
 // attempts are with the slot, and the first of them is probably running.
 
-import type { Assigned } from "./assigned.ts";
-import type { Slot } from "../slots/executor.ts";
+import { endReason, type TaskError } from "../../protocol/model.ts";
+import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import type { Slot, SlotAttempt } from "../slots/executor.ts";
 import type { NeedList } from "./amounts.ts";
-import type { Job } from "./jobs.ts";
+import type { WorkerJob } from "./jobs.ts";
 
 export type LaneState = "starting" | "ready" | "stopping" | "gone";
 
 /** A slot with `serve` can switch to another job with the same code. Other slots serve one job. */
 export interface ReusableSlot extends Slot {
   /** Switches the slot to this job. Called only while the slot is idle. */
-  serve?(job: Job["descriptor"]): void;
+  serve?(job: WorkerJob["descriptor"]): void;
 }
 
 export class Lane {
   readonly id: number;
-  job: Job;
+  job: WorkerJob;
   state: LaneState = "starting";
   slot: ReusableSlot | undefined;
-  waiting: Assigned[] = [];
+  waiting: AssignedAttempt[] = [];
   /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;
   /** A drop request is unanswered. The slot gets no more attempts until it responds. */
@@ -36,10 +37,10 @@ export class Lane {
   proven = false;
   /** The amounts that the lane holds, or undefined while it has no attempts. */
   holds: NeedList | undefined;
-  #given: Assigned[] = [];
+  #given: AssignedAttempt[] = [];
   #head = 0;
 
-  constructor(id: number, job: Job) {
+  constructor(id: number, job: WorkerJob) {
     this.id = id;
     this.job = job;
   }
@@ -53,7 +54,7 @@ export class Lane {
   }
 
   /** The attempts with the slot, oldest first. */
-  get given(): readonly Assigned[] {
+  get given(): readonly AssignedAttempt[] {
     if (this.#head > 0) {
       this.#given = this.#given.slice(this.#head);
       this.#head = 0;
@@ -78,14 +79,14 @@ export class Lane {
     this.slot?.give(attempts);
   }
 
-  find(task: number, attempt: number): Assigned | undefined {
+  find(task: number, attempt: number): AssignedAttempt | undefined {
     const first = this.#given[this.#head];
     if (first?.task === task && first.attempt === attempt) return first;
     return this.given.find((given) => given.task === task && given.attempt === attempt);
   }
 
   /** Takes an attempt that ended or was dropped; undefined when the slot does not have it. */
-  end(task: number, attempt: number): Assigned | undefined {
+  end(task: number, attempt: number): AssignedAttempt | undefined {
     const first = this.#given[this.#head];
     if (first?.task === task && first.attempt === attempt) {
       this.#head++;
@@ -103,17 +104,56 @@ export class Lane {
   }
 
   /** Takes everything the slot has. */
-  takeGiven(): Assigned[] {
+  takeGiven(): AssignedAttempt[] {
     const given = [...this.given];
     this.#given = [];
     return given;
   }
 
-  takeWaiting(): Assigned[] {
+  takeWaiting(): AssignedAttempt[] {
     this.cancelInput?.();
     this.cancelInput = undefined;
     const waiting = this.waiting;
     this.waiting = [];
     return waiting;
   }
+}
+
+/**
+ * An attempt assigned to a slot. It is created once and always has the same shape: at 100,000 attempts per
+ * second, copying it with a spread would cost more than the rest of the agent.
+ */
+export interface AssignedAttempt extends SlotAttempt {
+  /** The slot reported that the attempt is running. */
+  started: boolean;
+  /** If the slot drops the attempt, it returns to the leader instead of the queue. */
+  recalled: boolean;
+  /** The end reason, once the attempt has been cancelled. */
+  cancelCode: number | undefined;
+}
+
+export function assigned(
+  task: number,
+  attempt: number,
+  fence: number,
+  input: Uint8Array,
+): AssignedAttempt {
+  return { task, attempt, fence, input, started: false, recalled: false, cancelCode: undefined };
+}
+
+export interface AttemptKey {
+  readonly task: number;
+  readonly attempt: number;
+}
+
+/** An outcome for an attempt that never reached a slot, or whose slot is gone. */
+export function endItem(
+  { task, attempt }: AttemptKey,
+  code: number,
+  message?: string,
+): OutcomeItem {
+  const reason = endReason(code);
+  const error: TaskError = { name: reason.name, message: message ?? reason.text };
+  const value = new TextEncoder().encode(JSON.stringify(error));
+  return { task, attempt, code, micros: 0, logBytes: 0, value };
 }

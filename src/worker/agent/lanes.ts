@@ -15,19 +15,17 @@ import { endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
-import { type Assigned, assigned } from "./assigned.ts";
-import { type AttemptKey, endItem } from "./ends.ts";
-import type { Job } from "./jobs.ts";
+import type { WorkerJob } from "./jobs.ts";
 import { LanePool, type LanePoolOptions } from "./lane-pool.ts";
-import type { Lane } from "./lane.ts";
+import { type AssignedAttempt, assigned, type AttemptKey, endItem, type Lane } from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
 
 export interface LaneEvents {
-  ended(job: Job, items: readonly OutcomeItem[]): void;
+  ended(job: WorkerJob, items: readonly OutcomeItem[]): void;
   /** The attempt goes back to the leader unstarted. */
-  returned(job: Job, attempt: AttemptKey): void;
-  started(job: Job, task: number, attempt: number): void;
-  progress(job: Job, at: AttemptKey, percent: number, message?: string): void;
+  returned(job: WorkerJob, attempt: AttemptKey): void;
+  started(job: WorkerJob, task: number, attempt: number): void;
+  progress(job: WorkerJob, at: AttemptKey, percent: number, message?: string): void;
   /** Resources may have been freed. */
   changed(): void;
 }
@@ -47,7 +45,7 @@ interface Cancel {
 /** Once an attempt has run this long, the attempts queued behind it are taken back. */
 const stuckMs = 50;
 
-export class Lanes {
+export class SlotLanes {
   readonly #o: LanesOptions;
   readonly #pool: LanePool;
   #dispatching = false;
@@ -108,7 +106,7 @@ export class Lanes {
     this.#dispatching = false;
   }
 
-  #place(job: Job): boolean {
+  #place(job: WorkerJob): boolean {
     const { orders, room } = this.#o;
     const reference = isReferenceLine(orders.nextInput ?? new Uint8Array());
     if (room.fits(job.needs)) {
@@ -127,7 +125,7 @@ export class Lanes {
     return true;
   }
 
-  #assign(lane: Lane, job: Job, count: number, reference: boolean): void {
+  #assign(lane: Lane, job: WorkerJob, count: number, reference: boolean): void {
     const attempts = this.#o.orders.take(count, isReferenceLine);
     this.#pool.occupy(lane, job);
     if (lane.job !== job) {
@@ -270,7 +268,7 @@ export class Lanes {
   }
 
   /** Sends unstarted attempts back to the front of the queue, or to the leader. */
-  #backToQueue(job: Job, attempts: readonly Assigned[]): void {
+  #backToQueue(job: WorkerJob, attempts: readonly AssignedAttempt[]): void {
     const again = attempts.filter((attempt) => {
       if (attempt.cancelCode !== undefined) {
         this.#o.events.ended(job, [endItem(attempt, attempt.cancelCode)]);
@@ -286,7 +284,7 @@ export class Lanes {
   // ── recall and cancel ──────────────────────────────────────────────────────────────────
 
   /** Recalls up to `count` unstarted attempts of a job. */
-  recall(job: Job, count: number): void {
+  recall(job: WorkerJob, count: number): void {
     let left = count;
     for (const lane of [...this.#pool.all].toReversed()) {
       if (left === 0) return;
@@ -320,7 +318,7 @@ export class Lanes {
   }
 
   /** Cancels the attempts in `range` that are on lanes. */
-  cancel(job: Job, range: AttemptRange, code: number): void {
+  cancel(job: WorkerJob, range: AttemptRange, code: number): void {
     for (const lane of this.#pool.all) {
       if (lane.job === job) this.#cancelOn(lane, range, { code });
     }

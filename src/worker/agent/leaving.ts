@@ -29,7 +29,7 @@ export interface LeavingOptions {
   readonly end: (reason: string) => void;
 }
 
-export interface DrainWish {
+export interface DrainRequest {
   readonly exit: boolean;
   /** The worker started this drain, not the leader. */
   readonly own: boolean;
@@ -45,7 +45,7 @@ const waitsMax = 6;
 
 export class Leaving {
   readonly #o: LeavingOptions;
-  #wish: DrainWish | undefined;
+  #wish: DrainRequest | undefined;
   #deadline: CancelTimer | undefined;
   #until = 0;
   #waiting: CancelTimer | undefined;
@@ -79,7 +79,7 @@ export class Leaving {
     return { deadlineMs: this.#deadline ? Math.max(1, left) : 0 };
   }
 
-  begin(wish: DrainWish): void {
+  begin(wish: DrainRequest): void {
     const own = this.#wish?.own === true ? this.#wish : undefined;
     this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
     this.#deadline?.();

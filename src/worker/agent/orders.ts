@@ -1,19 +1,19 @@
 // The queue of attempts that wait for a slot, in the order sent. It stores whole ranges. An attempt becomes
 // an object only when it is assigned to a slot.
 
-import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
 import { splitLines } from "../../protocol/lines.ts";
-import { type Assigned, assigned } from "./assigned.ts";
-import type { SlotAttempt } from "../slots/executor.ts";
-import type { Job } from "./jobs.ts";
+import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
 import type { RangeList } from "../reports/ranges.ts";
+import type { SlotAttempt } from "../slots/executor.ts";
+import type { WorkerJob } from "./jobs.ts";
+import { type AssignedAttempt, assigned } from "./lane.ts";
 
 /**
  * Tasks `base + next` … `base + end - 1` of a job; line i of `inputs` is offsets[i] … offsets[i +
  * 1] - 1.
  */
 interface Order {
-  readonly job: Job;
+  readonly job: WorkerJob;
   readonly attempt: number;
   readonly fence: number;
   readonly base: number;
@@ -35,7 +35,7 @@ export class OrderQueue {
   }
 
   /** Queues the tasks that `isNew` accepts. Throws a RangeError if the inputs do not match the range. */
-  push(job: Job, range: StartRange, isNew: (task: number) => boolean): number {
+  push(job: WorkerJob, range: StartRange, isNew: (task: number) => boolean): number {
     const offsets = splitLines(range.inputs, range.count);
     let added = 0;
     let from = 0;
@@ -53,7 +53,7 @@ export class OrderQueue {
   }
 
   /** Puts attempts that a slot dropped back at the front, in their original order. */
-  pushFront(job: Job, attempts: readonly SlotAttempt[]): void {
+  pushFront(job: WorkerJob, attempts: readonly SlotAttempt[]): void {
     for (const { task, attempt, fence, input } of attempts.toReversed()) {
       const offsets = Uint32Array.of(0, input.length + 1);
       const order = { job, attempt, fence, inputs: input, offsets, base: task, next: 0, end: 1 };
@@ -63,7 +63,7 @@ export class OrderQueue {
     this.#count(job, attempts.length);
   }
 
-  get nextJob(): Job | undefined {
+  get nextJob(): WorkerJob | undefined {
     return this.#first()?.job;
   }
 
@@ -73,8 +73,8 @@ export class OrderQueue {
   }
 
   /** Takes up to `count` attempts of the next job. After the first, stops at an input that matches `stop`. */
-  take(count: number, stop: (input: Uint8Array) => boolean): Assigned[] {
-    const taken: Assigned[] = [];
+  take(count: number, stop: (input: Uint8Array) => boolean): AssignedAttempt[] {
+    const taken: AssignedAttempt[] = [];
     const job = this.nextJob;
     if (!job) return taken;
     for (let order = this.#first(); order?.job === job; order = this.#first()) {
@@ -90,7 +90,7 @@ export class OrderQueue {
   }
 
   /** Takes back up to `count` attempts of a job, newest first. Returns how many. */
-  takeBack(job: Job, count: number, into: RangeList): number {
+  takeBack(job: WorkerJob, count: number, into: RangeList): number {
     let left = Math.min(count, job.queued);
     const total = left;
     for (let i = this.#orders.length - 1; i >= this.#head && left > 0; i--) {
@@ -117,7 +117,7 @@ export class OrderQueue {
   }
 
   /** Removes the attempts in `range` and calls `out` for each one that was queued. */
-  remove(job: Job, range: AttemptRange, out: (task: number) => void): void {
+  remove(job: WorkerJob, range: AttemptRange, out: (task: number) => void): void {
     if (job.queued === 0) return;
     for (let i = this.#head; i < this.#orders.length; i++) {
       const order = this.#orders[i];
@@ -143,7 +143,7 @@ export class OrderQueue {
     }
   }
 
-  #count(job: Job, by: number): void {
+  #count(job: WorkerJob, by: number): void {
     job.queued += by;
     this.#size += by;
   }

@@ -7,8 +7,8 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
-import { readLog, type LogPart, type LogQuery } from "./log-reader.ts";
-import { BelievedClock, removeOldLogs } from "./log-retention.ts";
+import { readLog, type LogFilePart, type LogQuery } from "./log-reader.ts";
+import { ConservativeClock, removeOldLogs } from "./log-retention.ts";
 
 const job = "0123456789abcdef";
 let dataDir: string;
@@ -35,7 +35,7 @@ function end(): void {
 }
 
 function reading(query: Partial<LogQuery> = {}) {
-  const parts: LogPart[] = [];
+  const parts: LogFilePart[] = [];
   const records = new LogRecordReader();
   let text = "";
   const all: LogQuery = {
@@ -47,7 +47,7 @@ function reading(query: Partial<LogQuery> = {}) {
     follow: false,
     ...query,
   };
-  const onPart = (part: LogPart) => {
+  const onPart = (part: LogFilePart) => {
     parts.push(part);
     for (const { stream, bytes } of records.push(part.bytes)) {
       text += `${stream === "stderr" ? "!" : ""}${Buffer.from(bytes).toString()}`;
@@ -294,7 +294,7 @@ describe("old logs", () => {
   });
 
   test("stay when the clock is ahead for a moment, and go when it still says so after a day", async () => {
-    const clock = new BelievedClock();
+    const clock = new ConservativeClock();
     const removeAt = (wall: number, at: number) =>
       removeOldLogs({
         folder: join(dataDir, "logs"),

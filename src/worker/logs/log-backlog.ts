@@ -46,7 +46,7 @@ export interface LogBacklogOptions {
 }
 
 /** A request body. Call `done` after pushing it to advance the logs it contains. */
-export interface Body {
+export interface PushBody {
   readonly bytes: Uint8Array;
   readonly done: () => void;
 }
@@ -121,7 +121,7 @@ export class LogBacklog implements LogSink {
   }
 
   /** Undefined when there is nothing to push now. */
-  async next(): Promise<Body | undefined> {
+  async next(): Promise<PushBody | undefined> {
     if (this.#waiting.size === 0) await this.#lookOn();
     const pieces: Uint8Array[] = [];
     const done: (() => void)[] = [];

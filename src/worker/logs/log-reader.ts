@@ -19,7 +19,7 @@ export interface LogQuery {
   readonly follow: boolean;
 }
 
-export interface LogPart {
+export interface LogFilePart {
   readonly offset: number;
   /** The position to resume from. */
   readonly next: number;
@@ -39,7 +39,7 @@ export interface LogReaderOptions {
 /** Streams a log to `onPart` in order, awaiting each call. Returns a cancel function. */
 export function readLog(
   query: LogQuery,
-  onPart: (part: LogPart) => void | Promise<void>,
+  onPart: (part: LogFilePart) => void | Promise<void>,
   options: LogReaderOptions,
 ): () => void {
   const run = new LogRead(query, onPart, options);
@@ -49,7 +49,7 @@ export function readLog(
 
 class LogRead {
   readonly #query: LogQuery;
-  readonly #onPart: (part: LogPart) => void | Promise<void>;
+  readonly #onPart: (part: LogFilePart) => void | Promise<void>;
   readonly #options: LogReaderOptions;
   readonly #records: LogRecordReader;
   /** The file has been read up to here and delivered up to `#told`. */
@@ -63,7 +63,7 @@ class LogRead {
 
   constructor(
     query: LogQuery,
-    onPart: (part: LogPart) => void | Promise<void>,
+    onPart: (part: LogFilePart) => void | Promise<void>,
     options: LogReaderOptions,
   ) {
     this.#query = query;

@@ -5,10 +5,10 @@
 import { delay } from "../../lib/abort.ts";
 import type { LogChunk, LogRequest, LogStop } from "../../protocol/messages.ts";
 import type { SessionNumber } from "../sessions/session.ts";
-import type { LogPart, LogQuery } from "./log-reader.ts";
+import type { LogFilePart, LogQuery } from "./log-reader.ts";
 
 export interface LogRequestsOptions {
-  readonly readLog: (query: LogQuery, onPart: (part: LogPart) => Promise<void>) => () => void;
+  readonly readLog: (query: LogQuery, onPart: (part: LogFilePart) => Promise<void>) => () => void;
   readonly send: (session: SessionNumber, chunks: readonly LogChunk[]) => void;
   /** Bytes that wait in the session's socket. */
   readonly bufferedBytes: (session: SessionNumber) => number;
@@ -67,7 +67,11 @@ export class LogRequests {
       await delay(lookMs);
   }
 
-  #send(session: SessionNumber, request: number, { offset, bytes, end, problem }: LogPart): void {
+  #send(
+    session: SessionNumber,
+    request: number,
+    { offset, bytes, end, problem }: LogFilePart,
+  ): void {
     const chunks: LogChunk[] = [];
     for (let from = 0; from === 0 || from < bytes.length; from += pieceBytesMax) {
       const to = Math.min(bytes.length, from + pieceBytesMax);

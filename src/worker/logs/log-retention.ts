@@ -5,12 +5,12 @@ import { readdir, rm, rmdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { JobId } from "../../protocol/ids.ts";
 
-export interface Retention {
+export interface WorkerLogRetention {
   readonly keepMs: number;
   readonly keepBytes: number;
 }
 
-export const defaultRetention: Retention = {
+export const defaultRetention: WorkerLogRetention = {
   keepMs: 7 * 24 * 3_600_000,
   keepBytes: 1_024 * 1_024 * 1_024,
 };
@@ -30,7 +30,7 @@ const believedAfterMs = 24 * 3_600_000;
  * A conservative wall clock: the earliest current time implied by any reading of the past day. The system
  * clock may be briefly ahead after a suspend or before it is synchronized. Returns 0 for the first day.
  */
-export class BelievedClock {
+export class ConservativeClock {
   #looks: { readonly at: number; readonly ahead: number }[] = [];
 
   /** Takes a reading. `at` is monotonic time, and both values are in milliseconds. */
@@ -52,7 +52,7 @@ export interface RemoveOptions {
   readonly believed?: number;
   /** Files that are being written, by job. */
   readonly spare: ReadonlyMap<JobId, ReadonlySet<string>>;
-  readonly retention?: Retention;
+  readonly retention?: WorkerLogRetention;
 }
 
 /** Returns the jobs that had logs removed. */

@@ -13,7 +13,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { writeWhole } from "../../lib/files/whole-file.ts";
 import { limits } from "../../protocol/limits.ts";
-import { type Body, LogBacklog } from "./log-backlog.ts";
+import { type PushBody, LogBacklog } from "./log-backlog.ts";
 import type { LogPush, Pushed } from "./log-push.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
 
@@ -42,7 +42,7 @@ export class LogShipper {
   #timer: CancelTimer | undefined;
   #shipping = false;
   /** The current body, until a master has stored it. */
-  #body: Body | undefined;
+  #body: PushBody | undefined;
   #tries = 0;
   #waitMs: number = limits.logPushMs;
   #notedAt = Number.NEGATIVE_INFINITY;

@@ -8,7 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import { jobOf } from "../agent/agent.fixture.ts";
 import { FakeMaster } from "../sessions/master.fixture.ts";
 import { Bundles } from "./bundles.ts";
-import { Inputs, type ResolvedInput, spliced } from "./inputs.ts";
+import { InputResolver, type ResolvedInput, spliced } from "./inputs.ts";
 import { MasterHttp } from "./master-http.ts";
 
 let master: FakeMaster;
@@ -46,7 +46,7 @@ function serve(answers: Record<string, string | number>): void {
 const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex");
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-function resolve(inputs: Inputs, reference: unknown): Promise<ResolvedInput> {
+function resolve(inputs: InputResolver, reference: unknown): Promise<ResolvedInput> {
   const line = new TextEncoder().encode(`@${JSON.stringify(reference)}`);
   return new Promise((done) => void inputs.resolve(jobOf(1), line, done));
 }
@@ -55,7 +55,7 @@ const upstream = "00000000000000aa";
 
 test("results of another job are put in as the bytes they are", async () => {
   serve({ [`/v1/jobs/${upstream}/results`]: '{"a": 1.0}\n"b"\n[3]\n' });
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const value = { frames: { $skein: 0 }, title: "film", all: [{ $skein: 0 }] };
   const resolved = await resolve(inputs, { value, refs: [{ job: upstream }] });
   if (resolved.kind !== "input") throw new Error(resolved.message);
@@ -65,7 +65,7 @@ test("results of another job are put in as the bytes they are", async () => {
 
 test("many tasks that share an upstream fetch it once", async () => {
   serve({ [`/v1/jobs/${upstream}/results`]: "1\n2\n" });
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const reference = { value: { $skein: 0 }, refs: [{ job: upstream }] };
   const all = await Promise.all(Array.from({ length: 20 }, () => resolve(inputs, reference)));
   await resolve(inputs, reference);
@@ -75,7 +75,7 @@ test("many tasks that share an upstream fetch it once", async () => {
 
 test("one task's result is one line", async () => {
   serve({ [`/v1/jobs/${upstream}/results?from=5`]: '"five"\n"six"\n' });
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const reference = { value: { $skein: 0 }, refs: [{ job: upstream, task: 5 }] };
   const resolved = await resolve(inputs, reference);
   expect(resolved.kind === "input" && textOf(resolved.input)).toBe('"five"');
@@ -85,14 +85,14 @@ test("a stored input is fetched by its hash", async () => {
   const text = '{"large":true}\n';
   const hash = hashOf(text);
   serve({ [`/v1/payloads/${hash}`]: text });
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const resolved = await resolve(inputs, { stored: { hash, size: text.length } });
   expect(resolved.kind === "input" && textOf(resolved.input)).toBe('{"large":true}');
 });
 
 test("what the leader does not have is gone", async () => {
   serve({});
-  const resolved = await resolve(new Inputs(http, silentLog), {
+  const resolved = await resolve(new InputResolver(http, silentLog), {
     stored: { hash: "a".repeat(64), size: 1 },
   });
   expect(resolved.kind).toBe("gone");
@@ -101,7 +101,7 @@ test("what the leader does not have is gone", async () => {
 test("a reference that is no JSON ends its attempt", async () => {
   const line = new TextEncoder().encode("@{");
   const resolved = await new Promise<ResolvedInput>(
-    (done) => void new Inputs(http, silentLog).resolve(jobOf(1), line, done),
+    (done) => void new InputResolver(http, silentLog).resolve(jobOf(1), line, done),
   );
   expect(resolved.kind).toBe("gone");
 });
@@ -109,7 +109,7 @@ test("a reference that is no JSON ends its attempt", async () => {
 test("only the leader's word that something is gone counts", async () => {
   serve({});
   leads = false;
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const resolved = resolve(inputs, { stored: { hash: "a".repeat(64), size: 1 } });
   await master.until(() => asked.length >= 2);
   leads = true;
@@ -123,14 +123,14 @@ test("a master that fails is asked again", async () => {
     else response.end("1\n");
   };
   const reference = { value: { $skein: 0 }, refs: [{ job: upstream }] };
-  const resolved = await resolve(new Inputs(http, silentLog), reference);
+  const resolved = await resolve(new InputResolver(http, silentLog), reference);
   expect(resolved.kind).toBe("input");
 });
 
 test("an input that is too large with what it names is refused before that is fetched", async () => {
   const half = { stored: { hash: "a".repeat(64), size: 0.6 * limits.inputBytesMax } };
   serve({ [`/v1/jobs/${upstream}/results`]: `@${JSON.stringify(half)}\n`.repeat(2) });
-  const inputs = new Inputs(http, silentLog);
+  const inputs = new InputResolver(http, silentLog);
   const joined = await resolve(inputs, { value: { $skein: 0 }, refs: [{ job: upstream }] });
   expect(joined).toMatchObject({ kind: "too large", message: expect.stringMatching("256 MiB") });
   const size = limits.inputBytesMax + 1;

@@ -7,14 +7,16 @@
 // Many tasks share an upstream job, so fetches are deduplicated and cached.
 
 import { createHash } from "node:crypto";
+import { open } from "node:fs/promises";
 import type { Dispatcher } from "undici";
-import { limits } from "../../protocol/limits.ts";
-import { isReferenceLine, type OutputRef, type ReferenceLine } from "../../protocol/lines.ts";
-import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
-import type { JobDescriptor } from "../../protocol/messages.ts";
 import { linkAbortController } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { isReferenceLine, type OutputRef, type ReferenceLine } from "../../protocol/lines.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { StdinPiece } from "../../protocol/model.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
 
 export type ResolvedInput =
@@ -52,7 +54,7 @@ interface Cached {
   readonly stop: AbortController;
 }
 
-export class Inputs {
+export class InputResolver {
   readonly #http: MasterHttp;
   readonly #log: Log;
   /** Keyed by path, least recently used first. */
@@ -308,4 +310,35 @@ function linesOf(bytes: Uint8Array): Uint8Array[] {
 
 function withoutLineEnd(bytes: Uint8Array): Uint8Array {
   return bytes.at(-1) === newline ? bytes.subarray(0, -1) : bytes;
+}
+
+/** Builds a command's stdin file by streaming stored payloads into it, one after another. */
+export async function fetchPieces(
+  http: Pick<MasterHttp, "request">,
+  pieces: readonly StdinPiece[],
+  file: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await using handle = await open(file, "w");
+  let start = 0;
+  for (const { hash, size } of pieces) {
+    // A retry overwrites the bytes of an interrupted download.
+    const from = start;
+    const path = `/v1/payloads/${hash}`;
+    const answer = await http.request({ method: "GET", path, signal }, async (body) => {
+      const sum = createHash("sha256");
+      let at = from;
+      for await (const chunk of body as AsyncIterable<Uint8Array>) {
+        sum.update(chunk);
+        await handle.write(chunk, 0, chunk.length, at);
+        at += chunk.length;
+      }
+      if (sum.digest("hex") !== hash) throw new Error(`payload ${hash} came with another hash`);
+    });
+    if (answer.kind !== "ok") {
+      const message = `A part of the command's stdin is not stored: ${answer.message}`;
+      throw new SkeinError("payload_missing", message);
+    }
+    start += size;
+  }
 }

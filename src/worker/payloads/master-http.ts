@@ -45,7 +45,7 @@ export interface LeaderFailure {
   readonly detail: string;
 }
 
-export type Answer<T> =
+export type MasterResponse<T> =
   | { readonly kind: "ok"; readonly value: T }
   /** A 404 or 410 from the leader. */
   | { readonly kind: "gone"; readonly message: string }
@@ -79,7 +79,7 @@ export class MasterHttp implements AsyncDisposable {
   async request<T>(
     request: MasterRequest,
     read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
-  ): Promise<Answer<T>> {
+  ): Promise<MasterResponse<T>> {
     for (let tries = 0; ; tries++) {
       request.signal?.throwIfAborted();
       const leader = this.#o.urls.leader();
@@ -99,7 +99,7 @@ export class MasterHttp implements AsyncDisposable {
     { method, path, signal, contentType, bytes, body, onFailed }: MasterRequest,
     read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
     leads: boolean,
-  ): Promise<Answer<T> | undefined> {
+  ): Promise<MasterResponse<T> | undefined> {
     const { token, log } = this.#o;
     const headers = {
       ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),

@@ -10,14 +10,13 @@
 
 import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { systemClock, type Clock } from "../../lib/clock.ts";
+import { type Clock, systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
 import type { MasterHttp } from "./master-http.ts";
-import { Patience } from "./store-failures.ts";
-import type { SessionNumber } from "../sessions/session.ts";
-import { Turns } from "./turns.ts";
+import { StoreDeadline } from "./store-failures.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
 
 /** The agent's view of stored results. All calls return immediately. */
@@ -35,7 +34,7 @@ export interface ResultKeeper {
   forget(hashes: readonly string[]): void;
 }
 
-export interface ResultsOptions {
+export interface ResultKeeperOptions {
   readonly folder: string;
   readonly http: MasterHttp;
   readonly log: Log;
@@ -46,7 +45,7 @@ export interface ResultsOptions {
 }
 
 /** Options for storing one result. */
-export interface StoreWishes {
+export interface StoreResultOptions {
   /** Aborted when the outcome is no longer needed. */
   readonly signal?: AbortSignal;
   /** How long to retry while the leader responds that it cannot store the result. */
@@ -99,7 +98,7 @@ interface Kept {
 }
 
 export class Results implements ResultKeeper {
-  readonly #o: ResultsOptions;
+  readonly #o: ResultKeeperOptions;
   readonly #kept = new Map<string, Kept>();
   /** Removals in progress. */
   readonly #removing = new Map<string, Promise<void>>();
@@ -107,14 +106,14 @@ export class Results implements ResultKeeper {
   /** Results that neither this session's leader nor this worker has. */
   readonly #lost = new Set<string>();
   readonly #bringing = new Map<string, Promise<void>>();
-  readonly #asks = new Turns(asksMax);
-  readonly #uploads = new Turns(uploadsMax);
+  readonly #asks = new Semaphore(asksMax);
+  readonly #uploads = new Semaphore(uploadsMax);
   #session: SessionNumber | undefined;
   #sessionEnds = busyController();
   #bytes = 0;
   #unstoredBytes = 0;
 
-  constructor(options: ResultsOptions) {
+  constructor(options: ResultKeeperOptions) {
     this.#o = options;
     for (const { hash, claims, size } of options.found) {
       const source = { file: this.#file(hash) };
@@ -135,7 +134,7 @@ export class Results implements ResultKeeper {
    * Keeps a local copy of one outcome's result and uploads it, waiting indefinitely for a leader. The caller
    * still owns a source file. If the result cannot be stored, rejects and keeps nothing.
    */
-  async store(source: ResultSource, wishes: StoreWishes = {}): Promise<StoredResult> {
+  async store(source: ResultSource, wishes: StoreResultOptions = {}): Promise<StoredResult> {
     const stored = await identify(source);
     const kept = this.#claim(stored, source);
     const signal = AbortSignal.any([this.#o.signal, ...(wishes.signal ? [wishes.signal] : [])]);
@@ -158,10 +157,10 @@ export class Results implements ResultKeeper {
     stored: StoredResult,
     kept: Kept,
     source: ResultSource,
-    { signal, patienceMs, onWaits }: StoreWishes & { readonly signal: AbortSignal },
+    { signal, patienceMs, onWaits }: StoreResultOptions & { readonly signal: AbortSignal },
   ): Promise<void> {
     const { http, clock = systemClock } = this.#o;
-    const patience = new Patience({
+    const patience = new StoreDeadline({
       clock,
       size: stored.size,
       ...(patienceMs === undefined ? {} : { forMs: patienceMs }),
@@ -341,6 +340,30 @@ async function linkOrCopy(from: string, to: string): Promise<void> {
       await rename(draft, to);
     } finally {
       await rm(draft, { force: true });
+    }
+  }
+}
+
+/** Limits how many async steps run at once. The others wait in order. */
+class Semaphore {
+  readonly #max: number;
+  #running = 0;
+  #waiting: (() => void)[] = [];
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  async run<T>(step: () => Promise<T>): Promise<T> {
+    if (this.#running < this.#max) this.#running++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      return await step();
+    } finally {
+      // Hand the permit over directly so that a new caller cannot jump the queue.
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#running--;
     }
   }
 }

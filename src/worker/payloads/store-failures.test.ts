@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { limits } from "../../protocol/limits.ts";
-import { Patience } from "./store-failures.ts";
+import { StoreDeadline } from "./store-failures.ts";
 
 const full = { status: 507, code: "journal_full", detail: "The disk is full" };
 
 function patient(size = 400_000_000) {
   const clock = new HandClock();
   const said: string[] = [];
-  const patience = new Patience({ clock, size, onWaits: (why) => said.push(why) });
+  const patience = new StoreDeadline({ clock, size, onWaits: (why) => said.push(why) });
   return { clock, said, patience };
 }
 

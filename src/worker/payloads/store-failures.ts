@@ -1,4 +1,4 @@
-// Limits how long a leader may fail to store a result before the task fails.
+// Limits how long a leader may fail to store a result before the task fails, and tracks waiting results.
 //
 // Only error responses count. While no leader responds, the worker waits indefinitely, because an outage of
 // the masters is not the task's fault.
@@ -6,9 +6,10 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { UnstoredResult } from "../../protocol/messages.ts";
 import type { LeaderFailure } from "./master-http.ts";
 
-export interface PatienceOptions {
+export interface StoreDeadlineOptions {
   readonly clock: Clock;
   /** The result's size in bytes. */
   readonly size: number;
@@ -20,12 +21,12 @@ export interface PatienceOptions {
 /** A longer gap between failures means that no leader responded meanwhile, so the timer restarts. */
 const apartMs = 60_000;
 
-export class Patience {
-  readonly #o: PatienceOptions;
+export class StoreDeadline {
+  readonly #o: StoreDeadlineOptions;
   #since = 0;
   #last = Number.NEGATIVE_INFINITY;
 
-  constructor(options: PatienceOptions) {
+  constructor(options: StoreDeadlineOptions) {
     this.#o = options;
   }
 
@@ -53,4 +54,23 @@ function whyOf({ status, code, detail }: LeaderFailure, size: number): string | 
 function sizeText(bytes: number): string {
   if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
   return bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+}
+
+/** A few examples are enough to show the problem. */
+const namedMax = 20;
+
+/** Tracks the results that no master can store, so the cluster can explain why their tasks are waiting. */
+export class UnstoredResults {
+  readonly #all = new Map<string, UnstoredResult>();
+
+  /** An undefined `why` means that the result is no longer waiting. */
+  set(at: Omit<UnstoredResult, "why">, why: string | undefined): void {
+    const key = `${at.job}/${at.task}/${at.attempt}`;
+    if (why === undefined) this.#all.delete(key);
+    else this.#all.set(key, { ...at, why });
+  }
+
+  first(): readonly UnstoredResult[] {
+    return [...this.#all.values()].slice(0, namedMax);
+  }
 }

@@ -31,7 +31,7 @@ export interface OutboxOptions {
 const registerBytesMax = limits.frameBytesMax / 2;
 const inheritedWaitMs = 5_000;
 
-export class Outbox {
+export class ReportOutbox {
   readonly #o: OutboxOptions;
   #session: SessionNumber | undefined;
   #isRegistered = false;

@@ -46,7 +46,3 @@ function compress(job: JobNumber, attempt: number, tasks: number[], into: Attemp
     first = i;
   }
 }
-
-export function countAttempts(ranges: readonly AttemptRange[]): number {
-  return ranges.reduce((sum, range) => sum + range.count, 0);
-}

@@ -5,14 +5,14 @@ import { silentLog } from "../../lib/log.ts";
 import type { MasterMessage, WorkerReport } from "../../protocol/messages.ts";
 import { FakeMaster } from "./master.fixture.ts";
 import type { WorkerIdentity } from "./session.ts";
-import { type Refusal, Sessions } from "./sessions.ts";
+import { type SessionRefusal, MasterConnections } from "./sessions.ts";
 
 class Side implements Disposable {
   readonly messages: MasterMessage[] = [];
   readonly closed: number[] = [];
-  readonly refusals: Refusal[] = [];
+  readonly refusals: SessionRefusal[] = [];
   readonly identity: WorkerIdentity;
-  readonly sessions: Sessions;
+  readonly sessions: MasterConnections;
   last = 0;
 
   constructor(
@@ -22,7 +22,7 @@ class Side implements Disposable {
   ) {
     const seen = () => ({ position: null, term: 0 });
     this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId, seen };
-    this.sessions = new Sessions({
+    this.sessions = new MasterConnections({
       masters,
       token: "secret",
       identity: this.identity,

@@ -45,7 +45,7 @@ export interface WorkerIdentity {
   seen: () => Required<Pick<WorkerHello, "position" | "term">>;
 }
 
-export interface ConnectionOptions {
+export interface MasterConnectionOptions {
   readonly url: string;
   readonly token: string | undefined;
   readonly identity: WorkerIdentity;
@@ -65,8 +65,8 @@ const bufferedBytesMax = 64 * 1024 * 1024;
 /** The HTTP statuses with which a master rejects this worker. */
 const refusalStatuses = new Set([401, 403, 421, 426]);
 
-export class Connection {
-  readonly #o: ConnectionOptions;
+export class MasterConnection {
+  readonly #o: MasterConnectionOptions;
   readonly #socket: WebSocket;
   #tcp: Socket | undefined;
   #outbox: WorkerMessage[] = [];
@@ -80,7 +80,7 @@ export class Connection {
   #suspectAfterMs: number = limits.suspectAfterMs;
   #timer: CancelTimer;
 
-  constructor(options: ConnectionOptions) {
+  constructor(options: MasterConnectionOptions) {
     this.#o = options;
     const { url, token, clock, identity } = options;
     this.#heardAt = this.#spokeAt = this.#checkedAt = clock.now();
@@ -112,11 +112,6 @@ export class Connection {
   /** Bytes that the master has not taken from the socket yet. */
   get bufferedBytes(): number {
     return this.#socket.bufferedAmount;
-  }
-
-  /** The local address of the connection. */
-  get localAddress(): string | undefined {
-    return this.#tcp?.localAddress;
   }
 
   /** Messages of one turn travel in one frame. */
@@ -248,7 +243,7 @@ export class Connection {
 /** The worker checks compatibility too, because an older master may not. */
 function refusalOf(
   { protocol, journalId, version }: MasterWelcome,
-  { identity, url }: ConnectionOptions,
+  { identity, url }: MasterConnectionOptions,
 ): ConnectionOutcome | undefined {
   if (protocol < protocolVersionMin || protocol > protocolVersion) {
     const ours = `${protocolVersionMin} to ${protocolVersion}`;

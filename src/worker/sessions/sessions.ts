@@ -11,13 +11,13 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { MasterMessage, MasterWelcome, WorkerMessage } from "../../protocol/messages.ts";
 import {
-  Connection,
+  MasterConnection,
   type ConnectionOutcome,
   type SessionNumber,
   type WorkerIdentity,
 } from "./session.ts";
 
-export interface SessionsOptions {
+export interface MasterConnectionsOptions {
   /** http://host:port */
   readonly masters: readonly string[];
   readonly token: string | undefined;
@@ -27,12 +27,12 @@ export interface SessionsOptions {
   readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
   readonly onClosed: (session: SessionNumber) => void;
   /** Called if every master refuses this worker and none ever accepted it, or if its id is in use. */
-  readonly onRefused: (refusal: Refusal) => void;
+  readonly onRefused: (refusal: SessionRefusal) => void;
   /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;
 }
 
-export interface Refusal {
+export interface SessionRefusal {
   readonly code: string;
   readonly message: string;
 }
@@ -45,7 +45,7 @@ interface Master {
   /** The last connection ended in a refusal. */
   refused: boolean;
   session: SessionNumber;
-  connection: Connection | undefined;
+  connection: MasterConnection | undefined;
   welcome: MasterWelcome | undefined;
   openedAt: number;
   tries: number;
@@ -59,15 +59,15 @@ const steadyMs = 1_000;
 /** The maximum number of addresses. A longer list must be the sender's mistake. */
 const mastersMax = 64;
 
-export class Sessions {
-  readonly #o: SessionsOptions;
+export class MasterConnections {
+  readonly #o: MasterConnectionsOptions;
   readonly #masters = new Map<string, Master>();
   readonly #open = new Map<SessionNumber, Master>();
   #lastSession = 0;
   #wasWelcomed = false;
   #stopped = false;
 
-  constructor(options: SessionsOptions) {
+  constructor(options: MasterConnectionsOptions) {
     this.#o = options;
   }
 
@@ -168,7 +168,7 @@ export class Sessions {
     master.state = "dialling";
     master.session = session;
     master.tries++;
-    master.connection = new Connection({
+    master.connection = new MasterConnection({
       url: master.url,
       token,
       identity,
@@ -240,7 +240,7 @@ export class Sessions {
     }
   }
 
-  #refused(master: Master, { code, message }: Refusal): void {
+  #refused(master: Master, { code, message }: SessionRefusal): void {
     const { log, onRefused, onOlderCopy } = this.#o;
     if (code === "older_copy" && onOlderCopy(message)) return;
     const tell = !master.refused || isToldAgain(master.tries);

@@ -9,23 +9,22 @@
 import { Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
-import { endReasons } from "../../protocol/model.ts";
 import { silentLog } from "../../lib/log.ts";
 import { startExport } from "../../lib/tracing.ts";
-import { FrameReader } from "./shared/frames.ts";
+import { endReasons } from "../../protocol/model.ts";
 import { killSlot } from "./child/kill-slot.ts";
-import { cell, phase, RowBuffer } from "./shared/rows.ts";
+import { MemoryRoom } from "./child/memory-room.ts";
 import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
-import { markProcess } from "./shared/process-mark.ts";
-import { cookieName } from "./shared/process-tree.ts";
-import { RealPipes } from "./shared/real-pipes.ts";
-import { MemoryRoom } from "./child/memory-room.ts";
-import { Outbox } from "./child/slot-outbox.ts";
+import { SlotOutbox } from "./child/slot-outbox.ts";
 import { captureOutput, createPrint } from "./child/slot-print.ts";
-import { Runner, type Performer } from "./child/slot-runner.ts";
-import { errorText, toTaskError } from "./shared/task-errors.ts";
+import { type AttemptPerformer, Runner } from "./child/slot-runner.ts";
+import { SlotFrameReader } from "./shared/frames.ts";
+import { cookieName, markProcess } from "./shared/process-tree.ts";
+import { RealPipes } from "./shared/real-pipes.ts";
+import { cell, phase, RowBuffer } from "./shared/rows.ts";
+import { errorJson, toTaskError } from "./shared/task-errors.ts";
 import type { SlotJob, ToSlot } from "./shared/wire.ts";
 
 const mib = 1_048_576;
@@ -44,7 +43,7 @@ markProcess(process.env[cookieName] ?? "0");
 // The worker has already logged any tracing problem.
 const exporting = startExport("skein-slot", silentLog);
 const socket = new Socket({ fd: 3, readable: true, writable: true });
-const outbox = new Outbox(socket, rows);
+const outbox = new SlotOutbox(socket, rows);
 const runner = new Runner(outbox, rows, {
   wake: () => thread.postMessage("look"),
   performerOf,
@@ -56,7 +55,7 @@ const room = new MemoryRoom(memoryMiB * mib);
 const print = createPrint(runner);
 const prepared: PreparedTasks = new Map();
 const pipes = new RealPipes();
-const reader = new FrameReader();
+const reader = new SlotFrameReader();
 
 captureOutput(print);
 socket.on("data", (chunk) => {
@@ -88,7 +87,7 @@ function take(message: ToSlot): void {
   }
 }
 
-function performerOf(job: SlotJob, of: Runner): Performer {
+function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
   const { code } = job;
   if (code.kind === "function") return new FunctionPerformer(job, code.file, of, prepared);
   const onGroup = (pid: number) => {
@@ -108,7 +107,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   if (running) {
     const loading = Atomics.load(rows.cells, cell.phase) === phase.load;
     const reason = loading ? endReasons.load : endReasons.error;
-    runner.end(running, reason.code, errorText({ ...problem, message }));
+    runner.end(running, reason.code, errorJson({ ...problem, message }));
   }
   leave(message);
 }

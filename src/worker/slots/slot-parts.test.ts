@@ -5,23 +5,23 @@ import { AttemptQueue } from "./parent/attempt-queue.ts";
 import {
   parseProgress,
   ProgressScanner,
-  Tail,
+  OutputTail,
   type ProgressLine,
 } from "./shared/command-output.ts";
-import { encodeFrame, FrameReader } from "./shared/frames.ts";
-import { readRows, RowBuffer } from "./shared/rows.ts";
-import { errorText } from "./shared/task-errors.ts";
+import { encodeSlotFrame, SlotFrameReader } from "./shared/frames.ts";
+import { decodeRows, RowBuffer } from "./shared/rows.ts";
+import { errorJson } from "./shared/task-errors.ts";
 
 describe("frames", () => {
   test("arrive whole however they are cut", () => {
     const messages = [{ kind: "a", bytes: new Uint8Array(300).fill(7) }, { kind: "b" }, { n: 1 }];
     const bytes = Buffer.concat([
-      encodeFrame(messages.slice(0, 2)),
-      encodeFrame([]),
-      encodeFrame(messages.slice(2)),
+      encodeSlotFrame(messages.slice(0, 2)),
+      encodeSlotFrame([]),
+      encodeSlotFrame(messages.slice(2)),
     ]);
     for (const size of [1, 3, 7, 64, 5_000]) {
-      const reader = new FrameReader();
+      const reader = new SlotFrameReader();
       const seen: unknown[] = [];
       for (let at = 0; at < bytes.length; at += size) {
         seen.push(...reader.push(bytes.subarray(at, at + size)));
@@ -54,7 +54,7 @@ describe("rows", () => {
     const rows = new RowBuffer();
     rows.add(1, 0, 12.5, "null");
     rows.add(4_000_000_000, 7, 1e12, JSON.stringify("é€😀".repeat(100)));
-    const read = readRows(rows.take()).map((row) => ({
+    const read = decodeRows(rows.take()).map((row) => ({
       ...row,
       value: String(Buffer.from(row.value)),
     }));
@@ -76,11 +76,11 @@ describe("errors", () => {
       { name: "E", message: "exit code 1", tail: `${long("line\n")}the end` },
     ];
     for (const error of cases) {
-      const text = errorText(error);
+      const text = errorJson(error);
       expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limits.errorBytesMax);
       expect(JSON.parse(text)).toMatchObject({ cut: true });
     }
-    expect(JSON.parse(errorText(cases[3] ?? { name: "", message: "" })).tail).toMatch(/the end$/);
+    expect(JSON.parse(errorJson(cases[3] ?? { name: "", message: "" })).tail).toMatch(/the end$/);
   });
 });
 
@@ -106,7 +106,7 @@ describe("the output of a command", () => {
   });
 
   test("has a tail that begins with a whole character", () => {
-    const tail = new Tail(10);
+    const tail = new OutputTail(10);
     for (const part of ["aaaaaaaaaaaaaaa", "é", "éééé", "x"]) tail.push(Buffer.from(part));
     expect(tail.toString()).toBe("ééééx");
   });

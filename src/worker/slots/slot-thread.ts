@@ -10,7 +10,7 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { encodeFrame } from "./shared/frames.ts";
+import { encodeSlotFrame } from "./shared/frames.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { cell, cellBytes } from "./shared/rows.ts";
 import type { FromSlot } from "./shared/wire.ts";
@@ -90,5 +90,5 @@ function lookAtRows(): void {
 }
 
 function send(message: FromSlot): void {
-  if (socket.writable) socket.write(encodeFrame([message]));
+  if (socket.writable) socket.write(encodeSlotFrame([message]));
 }

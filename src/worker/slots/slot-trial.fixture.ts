@@ -6,15 +6,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../lib/log.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import { endReason, type Code } from "../../protocol/model.ts";
-import { decodeStored, storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
+import { type Code, endReason } from "../../protocol/model.ts";
+import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
+import type { ResultSource } from "../payloads/upload.ts";
 import {
   createExecutor,
   type ExecutorOptions,
   type SlotExecutor,
 } from "./parent/process-executor.ts";
 import type { ProcessSlot } from "./parent/process-slot.ts";
-import type { StoreSource } from "./parent/slot-support.ts";
 
 /** Shorter than the test timeout, so that a failed wait can report what happened instead. */
 const waitMs = 240_000;
@@ -182,7 +182,7 @@ export class Trial {
     this.events.push(`${reason} ${item.task}`);
   }
 
-  #store(source: StoreSource): Promise<{ hash: string; size: number }> {
+  #store(source: ResultSource): Promise<{ hash: string; size: number }> {
     const bytes = "file" in source ? readFileSync(source.file) : Buffer.from(source.bytes);
     const hash = createHash("sha256").update(bytes).digest("hex");
     this.payloads.set(hash, bytes);

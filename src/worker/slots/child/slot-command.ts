@@ -4,24 +4,28 @@
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
-import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Readable } from "node:stream";
 import { commandArguments } from "../../../protocol/command-line.ts";
-import { endReasons, type CommandResult, type EndReason } from "../../../protocol/model.ts";
-import { commandEnvironment } from "./command-environment.ts";
-import { ProgressScanner, Tail } from "../shared/command-output.ts";
+import {
+  type CommandResult,
+  type EndReason,
+  endReasons,
+  type Labels,
+} from "../../../protocol/model.ts";
+import { ProgressScanner, OutputTail } from "../shared/command-output.ts";
+import { keptEnvironment } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, killStrays, listPids } from "../shared/process-tree.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../shared/real-pipes.ts";
 import { removeTree } from "../shared/remove-tree.ts";
-import { startFailure } from "./start-failure.ts";
+import { errorJson } from "../shared/task-errors.ts";
+import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
 import { endWithText, slotFolder } from "./slot-result.ts";
-import type { Attempt, Performer, Runner } from "./slot-runner.ts";
+import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
 import { traceAttempt } from "./slot-trace.ts";
-import { errorText } from "../shared/task-errors.ts";
-import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
 
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
@@ -31,7 +35,7 @@ const signalMs = 20;
 
 type Command = Extract<SlotCode, { kind: "command" }>;
 
-export interface CommandOptions {
+export interface CommandRunOptions {
   readonly print: Print;
   readonly pipes: RealPipes;
   /** Tells the slot's other thread and the worker which group runs; 0 for none. */
@@ -40,20 +44,20 @@ export interface CommandOptions {
   readonly onBroken: (reason: string) => void;
 }
 
-export class CommandPerformer implements Performer {
+export class CommandPerformer implements AttemptPerformer {
   readonly #job: SlotJob;
   readonly #code: Command;
   readonly #runner: Runner;
-  readonly #options: CommandOptions;
+  readonly #options: CommandRunOptions;
 
-  constructor(job: SlotJob, code: Command, runner: Runner, options: CommandOptions) {
+  constructor(job: SlotJob, code: Command, runner: Runner, options: CommandRunOptions) {
     this.#job = job;
     this.#code = code;
     this.#runner = runner;
     this.#options = options;
   }
 
-  perform(attempt: Attempt): void {
+  perform(attempt: RunnerAttempt): void {
     const folder = join(slotFolder, `a${attempt.seq}`);
     attempt.trace = traceAttempt(this.#job, attempt);
     const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
@@ -70,19 +74,23 @@ export class CommandPerformer implements Performer {
 
 class CommandRun {
   readonly #runner: Runner;
-  readonly #attempt: Attempt;
+  readonly #attempt: RunnerAttempt;
   readonly #folder: string;
-  readonly #options: CommandOptions;
+  readonly #options: CommandRunOptions;
   readonly #before = new Set(listPids());
-  readonly #tail = new Tail(tailBytes);
-  readonly #stdout = new Tail(tailBytes);
+  readonly #tail = new OutputTail(tailBytes);
+  readonly #stdout = new OutputTail(tailBytes);
   #killTimer: NodeJS.Timeout | undefined;
   #percent = 0;
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
   #ended = false;
 
-  constructor(runner: Runner, attempt: Attempt, options: CommandOptions & { folder: string }) {
+  constructor(
+    runner: Runner,
+    attempt: RunnerAttempt,
+    options: CommandRunOptions & { folder: string },
+  ) {
     this.#runner = runner;
     this.#attempt = attempt;
     this.#folder = options.folder;
@@ -207,7 +215,7 @@ class CommandRun {
     if (this.#ended) return;
     this.#ended = true;
     this.#removeFolder();
-    const text = errorText({ name: "CommandFailed", message, ...more });
+    const text = errorJson({ name: "CommandFailed", message, ...more });
     this.#runner.end(this.#attempt, reason.code, text);
   }
 
@@ -233,4 +241,87 @@ function outputFiles(folder: string): { name: string; file: string }[] {
     );
   }
   return files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/**
+ * Builds a command's environment.
+ *
+ * A command inherits only some of the worker's variables (kept-environment.ts) and gets its own TMPDIR. The
+ * job's `env` overrides those, and SKEIN_* overrides everything.
+ *
+ *   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   identify the attempt
+ *   SKEIN_INPUT   a file with the input as JSON
+ *   SKEIN_OUT     a folder whose files become outputs
+ *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
+ *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
+ */
+function commandEnvironment(
+  job: string,
+  env: Labels,
+  attempt: RunnerAttempt,
+  folder: string,
+): Record<string, string> {
+  return {
+    PATH: defaultPath,
+    LANG: "C.UTF-8",
+    ...keptEnvironment(process.env),
+    TMPDIR: join(folder, "tmp"),
+    ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
+    ...env,
+    SKEIN_JOB: job,
+    SKEIN_TASK: String(attempt.task),
+    SKEIN_ATTEMPT: String(attempt.attempt),
+    SKEIN_FENCE: String(attempt.fence),
+    SKEIN_INPUT: join(folder, "input.json"),
+    SKEIN_OUT: join(folder, "out"),
+    [cookieName]: process.env[cookieName] ?? "",
+  };
+}
+
+interface StartFailure {
+  readonly message: string;
+  /** 127 if the program does not exist, 126 if it cannot be executed. */
+  readonly exitCode: 126 | 127;
+}
+
+const pathCharsMax = 200;
+
+/** Explains why a command could not start, with the exit code that shells, env, and xargs would use. */
+function startFailure(
+  program: string,
+  error: NodeJS.ErrnoException,
+  folder?: string,
+): StartFailure {
+  const failed = `the command "${program}" could not be started`;
+  if (folder !== undefined && !existsSync(folder)) {
+    const message = `${failed}: there is no folder ${folder} on this worker`;
+    return { message, exitCode: 126 };
+  }
+  if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
+    const why =
+      error.code === "EACCES" ? "it is no program, or may not be executed" : error.message;
+    return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
+  }
+  return { message: `${failed}: ${whyMissing(program, folder)}`, exitCode: 127 };
+}
+
+function whyMissing(program: string, folder: string | undefined): string {
+  if (!program.includes("/")) {
+    const { PATH: path = "" } = process.env;
+    const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
+    const hint = `Install it on this worker, or name it by its path (PATH is ${shown})`;
+    return `there is no such program. ${hint}`;
+  }
+  if (program.startsWith("/")) {
+    return existsSync(program)
+      ? "the program that its first line names does not exist on this worker"
+      : "there is no such file on this worker";
+  }
+  if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
+  return (
+    "it runs in an empty folder of its own on a worker. " +
+    "Give an absolute path, or the folder to start in (skein run --cwd)"
+  );
 }

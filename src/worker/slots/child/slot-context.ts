@@ -3,14 +3,14 @@
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import type { Attempt, Runner } from "./slot-runner.ts";
+import type { RunnerAttempt, Runner } from "./slot-runner.ts";
 import type { SlotAbort, SlotJob } from "../shared/wire.ts";
 
 const progressMs = 50;
 
-export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
+export type SlotTaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
-export class TaskContext {
+export class SlotTaskContext {
   /** The job's id. */
   readonly job: string;
   /** The task's number within its job, from 0. */
@@ -25,11 +25,11 @@ export class TaskContext {
   readonly worker: string;
   /** The attempt's W3C trace context, or undefined if the submit had none. */
   readonly traceparent: string | undefined;
-  readonly #attempt: Attempt;
+  readonly #attempt: RunnerAttempt;
   readonly #runner: Runner;
   #controller: AbortController | undefined;
 
-  constructor(job: SlotJob, attempt: Attempt, runner: Runner, setup: unknown) {
+  constructor(job: SlotJob, attempt: RunnerAttempt, runner: Runner, setup: unknown) {
     this.job = job.job;
     this.task = attempt.task;
     this.attempt = attempt.attempt;
@@ -51,7 +51,7 @@ export class TaskContext {
     return controller.signal;
   }
 
-  get log(): TaskLog {
+  get log(): SlotTaskLog {
     return taskLog;
   }
 
@@ -62,7 +62,7 @@ export class TaskContext {
 }
 
 /** The context of `setup`. Its result outlives the first attempt, so the signal is the slot's. */
-export class SetupContext {
+export class SlotSetupContext {
   readonly worker: string;
 
   constructor(job: SlotJob) {
@@ -74,7 +74,7 @@ export class SetupContext {
     return slotEnd.signal;
   }
 
-  get log(): TaskLog {
+  get log(): SlotTaskLog {
     return taskLog;
   }
 }
@@ -128,7 +128,7 @@ function tell(runner: Runner, seq: number, percent: number, message?: string): v
 const onStdout = createLog({ level: "debug", write: (line) => void process.stdout.write(line) });
 const onStderr = createLog({ level: "debug", write: (line) => void process.stderr.write(line) });
 
-const taskLog: TaskLog = {
+const taskLog: SlotTaskLog = {
   debug: onStdout.debug,
   info: onStdout.info,
   warn: onStderr.warn,

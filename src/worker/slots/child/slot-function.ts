@@ -4,7 +4,7 @@
 import { validateJson } from "../../../lib/validate-json.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
-import { SetupContext, TaskContext } from "./slot-context.ts";
+import { SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
   loadTask,
   ModuleProblem,
@@ -14,8 +14,8 @@ import {
 } from "./slot-module.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
-import type { Attempt, Performer, Runner } from "./slot-runner.ts";
-import { errorText, isFinalError, toTaskError } from "../shared/task-errors.ts";
+import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
+import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
 
 interface Prepared {
@@ -23,7 +23,7 @@ interface Prepared {
   readonly setup: unknown;
 }
 
-export class FunctionPerformer implements Performer {
+export class FunctionPerformer implements AttemptPerformer {
   readonly #job: SlotJob;
   readonly #file: string;
   readonly #runner: Runner;
@@ -39,14 +39,14 @@ export class FunctionPerformer implements Performer {
     this.#ready = prepared.get(job.name);
   }
 
-  perform(attempt: Attempt): void {
+  perform(attempt: RunnerAttempt): void {
     attempt.trace = traceAttempt(this.#job, attempt);
     if (this.#ready) this.#run(this.#ready, attempt);
     else void this.#prepare(attempt);
   }
 
   /** Never rejects. Any failure ends the attempt. */
-  async #prepare(attempt: Attempt): Promise<void> {
+  async #prepare(attempt: RunnerAttempt): Promise<void> {
     const runner = this.#runner;
     let task: TaskDefinition;
     runner.enter(phase.load);
@@ -56,13 +56,13 @@ export class FunctionPerformer implements Performer {
     } catch (error) {
       const inside = error instanceof ModuleProblem && error.insideTask;
       const reason = inside ? endReasons.insideTask : endReasons.load;
-      return runner.end(attempt, reason.code, errorText(toTaskError(error)));
+      return runner.end(attempt, reason.code, errorJson(toTaskError(error)));
     } finally {
       runner.outbox.send({ kind: "loading", on: false });
     }
     runner.enter(phase.setup);
     try {
-      const setup = await task.setup?.(new SetupContext(this.#job));
+      const setup = await task.setup?.(new SlotSetupContext(this.#job));
       this.#ready = { task, setup };
     } catch (error) {
       return this.#fail(attempt, error);
@@ -73,7 +73,7 @@ export class FunctionPerformer implements Performer {
     this.#run(this.#ready, attempt);
   }
 
-  #run(ready: Prepared, attempt: Attempt): void {
+  #run(ready: Prepared, attempt: RunnerAttempt): void {
     let input: unknown;
     try {
       input = JSON.parse(attempt.input);
@@ -95,14 +95,14 @@ export class FunctionPerformer implements Performer {
     }
   }
 
-  #callValidated(ready: Prepared, attempt: Attempt, validated: Validated): void {
+  #callValidated(ready: Prepared, attempt: RunnerAttempt, validated: Validated): void {
     if (this.#runner.endsUnstarted(attempt)) return;
     if (validated.issues) this.#refuse(attempt, issuesText(validated.issues));
     else this.#call(ready, attempt, validated.value);
   }
 
-  #call(ready: Prepared, attempt: Attempt, input: unknown): void {
-    const context = new TaskContext(this.#job, attempt, this.#runner, ready.setup);
+  #call(ready: Prepared, attempt: RunnerAttempt, input: unknown): void {
+    const context = new SlotTaskContext(this.#job, attempt, this.#runner, ready.setup);
     let result: unknown;
     try {
       const { trace } = attempt;
@@ -119,7 +119,7 @@ export class FunctionPerformer implements Performer {
     );
   }
 
-  #succeed(attempt: Attempt, result: unknown): void {
+  #succeed(attempt: RunnerAttempt, result: unknown): void {
     const runner = this.#runner;
     let text: string | undefined;
     try {
@@ -130,25 +130,25 @@ export class FunctionPerformer implements Performer {
     endWithText(runner, attempt, text);
   }
 
-  #fail(attempt: Attempt, error: unknown): void {
+  #fail(attempt: RunnerAttempt, error: unknown): void {
     const final = isFinalError(error, this.#job.finalErrors);
     const reason = final ? endReasons.finalError : endReasons.error;
-    this.#runner.end(attempt, reason.code, errorText(toTaskError(error)));
+    this.#runner.end(attempt, reason.code, errorJson(toTaskError(error)));
   }
 
-  #refuse(attempt: Attempt, message: string): void {
+  #refuse(attempt: RunnerAttempt, message: string): void {
     const error = { name: "BadInput", message };
-    this.#runner.end(attempt, endReasons.badInput.code, errorText(error));
+    this.#runner.end(attempt, endReasons.badInput.code, errorJson(error));
   }
 
-  #refuseResult(attempt: Attempt, error: unknown): void {
+  #refuseResult(attempt: RunnerAttempt, error: unknown): void {
     // V8 throws this error for strings above 512 MiB.
     if (error instanceof RangeError && error.message === "Invalid string length") {
       return endTooLarge(this.#runner, attempt, "more than 512 MiB");
     }
     const why = error instanceof Error ? (error.message.split("\n", 1)[0] ?? "") : String(error);
     const message = `the result cannot be written as JSON: ${why}. Return plain values`;
-    const text = errorText({ name: "BadResult", message });
+    const text = errorJson({ name: "BadResult", message });
     this.#runner.end(attempt, endReasons.badResult.code, text);
   }
 }

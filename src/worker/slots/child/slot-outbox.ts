@@ -3,14 +3,14 @@
 // while a task blocks the thread.
 
 import type { Socket } from "node:net";
-import { encodeFrame } from "../shared/frames.ts";
+import { encodeSlotFrame } from "../shared/frames.ts";
 import type { RowBuffer } from "../shared/rows.ts";
 import type { FromSlot } from "../shared/wire.ts";
 
 const rowsMax = 256;
 const rowsMs = 2;
 
-export class Outbox {
+export class SlotOutbox {
   readonly #socket: Socket;
   readonly #rows: RowBuffer;
   #firstAt = 0;
@@ -62,6 +62,6 @@ export class Outbox {
   }
 
   #write(messages: readonly FromSlot[]): void {
-    if (this.#socket.writable) this.#socket.write(encodeFrame(messages));
+    if (this.#socket.writable) this.#socket.write(encodeSlotFrame(messages));
   }
 }

@@ -4,15 +4,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Attempt, Runner } from "./slot-runner.ts";
-import { errorText, toTaskError } from "../shared/task-errors.ts";
+import type { RunnerAttempt, Runner } from "./slot-runner.ts";
+import { errorJson, toTaskError } from "../shared/task-errors.ts";
 import { pipeBytesMax } from "../shared/wire.ts";
 
 /** A slot is started in its own folder; user code may change directory later. */
 export const slotFolder = process.cwd();
 
 /** Ends an attempt with a result that is JSON already. */
-export function endWithText(runner: Runner, attempt: Attempt, text: string): void {
+export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string): void {
   if (text.length * 3 <= limits.inlineBytesMax) return runner.end(attempt, 0, text);
   const size = Buffer.byteLength(text);
   if (size <= limits.inlineBytesMax) return runner.end(attempt, 0, text);
@@ -23,15 +23,15 @@ export function endWithText(runner: Runner, attempt: Attempt, text: string): voi
     writeFileSync(file, text);
   } catch (error) {
     const problem = new Error(`the result could not be written to ${file}`, { cause: error });
-    return runner.end(attempt, endReasons.error.code, errorText(toTaskError(problem)));
+    return runner.end(attempt, endReasons.error.code, errorJson(toTaskError(problem)));
   }
   runner.endWithValue(attempt, { file });
 }
 
-export function endTooLarge(runner: Runner, attempt: Attempt, size: string): void {
+export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string): void {
   const most = Math.floor(limits.payloadBytesMax / 1_048_576);
   const message = `the result has ${size}, more than the ${most} MiB allowed: split the task`;
-  runner.end(attempt, endReasons.tooLarge.code, errorText({ name: "ResultTooLarge", message }));
+  runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
 /** Converts a result to JSON. Throws a TypeError for a value that JSON would silently lose. */

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { FrameReader } from "../shared/frames.ts";
-import { cell, phase, readRows, RowBuffer } from "../shared/rows.ts";
+import { SlotFrameReader } from "../shared/frames.ts";
+import { cell, phase, decodeRows, RowBuffer } from "../shared/rows.ts";
 import { FunctionPerformer } from "./slot-function.ts";
-import { Outbox } from "./slot-outbox.ts";
+import { SlotOutbox } from "./slot-outbox.ts";
 import { Runner } from "./slot-runner.ts";
 import type { FromSlot, SlotJob } from "../shared/wire.ts";
 
@@ -67,7 +67,7 @@ function slot(awaited: string) {
   const said = new PassThrough();
   const buffer = new RowBuffer();
   // The outbox only writes to the socket.
-  const outbox = new Outbox(said as unknown as Socket, buffer);
+  const outbox = new SlotOutbox(said as unknown as Socket, buffer);
   const runner = new Runner(outbox, buffer, {
     wake: () => {},
     between: () => {},
@@ -84,12 +84,12 @@ function job(file: string): SlotJob {
 }
 
 async function rowsOf(said: PassThrough, count: number) {
-  const reader = new FrameReader();
+  const reader = new SlotFrameReader();
   const rows: { seq: number; code: number; micros: number; value: string }[] = [];
   for await (const chunk of said) {
     for (const message of reader.push(chunk as Buffer) as FromSlot[]) {
       if (message.kind !== "rows") continue;
-      for (const row of readRows(message.bytes))
+      for (const row of decodeRows(message.bytes))
         rows.push({ ...row, value: String(Buffer.from(row.value)) });
     }
     if (rows.length >= count) break;

@@ -6,9 +6,9 @@
 //   short tasks.
 
 import { endReasons } from "../../../protocol/model.ts";
-import type { Outbox } from "./slot-outbox.ts";
+import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";
-import { errorText } from "../shared/task-errors.ts";
+import { errorJson } from "../shared/task-errors.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import type { SlotAbort, SlotGive, SlotJob } from "../shared/wire.ts";
 
@@ -16,7 +16,7 @@ const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
 const betweenMs = 20;
 
-export interface Attempt {
+export interface RunnerAttempt {
   readonly seq: number;
   readonly task: number;
   readonly attempt: number;
@@ -33,28 +33,28 @@ export interface Attempt {
 }
 
 /** Runs one attempt and calls one of the runner's `end…` exactly once, now or later. */
-export interface Performer {
-  perform(attempt: Attempt): void;
+export interface AttemptPerformer {
+  perform(attempt: RunnerAttempt): void;
 }
 
 export interface RunnerOptions {
   /** Wakes the watchdog thread when an attempt starts after an idle period. */
   readonly wake: () => void;
-  readonly performerOf: (job: SlotJob, runner: Runner) => Performer;
+  readonly performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   /** Called periodically between attempts. It may close the runner. */
   readonly between: () => void;
 }
 
 export class Runner {
-  readonly outbox: Outbox;
+  readonly outbox: SlotOutbox;
   readonly #cells: Int32Array;
   readonly #wake: () => void;
-  readonly #performerOf: (job: SlotJob, runner: Runner) => Performer;
+  readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   readonly #between: () => void;
-  #performer: Performer | undefined;
-  #queue: Attempt[] = [];
+  #performer: AttemptPerformer | undefined;
+  #queue: RunnerAttempt[] = [];
   #head = 0;
-  #running: Attempt | undefined;
+  #running: RunnerAttempt | undefined;
   #lastSeq = 0;
   #now = 0;
   #turnEndsAt = 0;
@@ -64,7 +64,7 @@ export class Runner {
   #flushComes = false;
   #closed = false;
 
-  constructor(outbox: Outbox, rows: RowBuffer, options: RunnerOptions) {
+  constructor(outbox: SlotOutbox, rows: RowBuffer, options: RunnerOptions) {
     this.outbox = outbox;
     this.#cells = rows.cells;
     this.#wake = options.wake;
@@ -77,7 +77,7 @@ export class Runner {
     return this.#running?.seq ?? this.#lastSeq;
   }
 
-  get running(): Attempt | undefined {
+  get running(): RunnerAttempt | undefined {
     return this.#running;
   }
 
@@ -133,7 +133,7 @@ export class Runner {
   }
 
   /** Ends an attempt that was aborted during loading, setup, or validation. Returns whether it was aborted. */
-  endsUnstarted(attempt: Attempt): boolean {
+  endsUnstarted(attempt: RunnerAttempt): boolean {
     if (!attempt.abort) return false;
     if (this.#running !== attempt) return true;
     const now = performance.now();
@@ -144,7 +144,7 @@ export class Runner {
 
   #sayUnstarted({ seq, code, reason }: SlotAbort, now: number): void {
     const message = `${reason}; it had not started`;
-    this.outbox.row(seq, code, 0, errorText({ name: "Cancelled", message }), now);
+    this.outbox.row(seq, code, 0, errorJson({ name: "Cancelled", message }), now);
   }
 
   /** Sets the running attempt's phase. */
@@ -153,19 +153,19 @@ export class Runner {
   }
 
   /** Starts the run phase. Loading and setup do not count as run time. */
-  begin(attempt: Attempt): void {
+  begin(attempt: RunnerAttempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
   }
 
-  end(attempt: Attempt, code: number, value: string): void {
+  end(attempt: RunnerAttempt, code: number, value: string): void {
     if (this.#running !== attempt) return;
     const now = performance.now();
     this.outbox.row(attempt.seq, code, (now - attempt.startedAt) * 1_000, value, now);
     this.#ended(now, code);
   }
 
-  endWithValue(attempt: Attempt, value: { bytes: Uint8Array } | { file: string }): void {
+  endWithValue(attempt: RunnerAttempt, value: { bytes: Uint8Array } | { file: string }): void {
     if (this.#running !== attempt) return;
     const now = performance.now();
     const micros = (now - attempt.startedAt) * 1_000;
@@ -174,7 +174,7 @@ export class Runner {
   }
 
   endWithOutputs(
-    attempt: Attempt,
+    attempt: RunnerAttempt,
     outputs: { stdout: string; folder: string; files: { name: string; file: string }[] },
   ): void {
     if (this.#running !== attempt) return;
@@ -237,7 +237,7 @@ export class Runner {
     this.#betweenAt = this.#now + betweenMs;
   }
 
-  #start(attempt: Attempt): void {
+  #start(attempt: RunnerAttempt): void {
     this.#running = attempt;
     attempt.startedAt = this.#now;
     // Reset the phase, in case the previous attempt ended during setup.

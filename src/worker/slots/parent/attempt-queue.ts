@@ -36,7 +36,7 @@ export const bystander: Verdict = {
 };
 
 /** An attempt that was sent to the process. */
-export interface Entry {
+export interface SentAttempt {
   readonly seq: number;
   readonly given: SlotAttempt;
   readonly job: JobDescriptor;
@@ -50,7 +50,7 @@ export interface Entry {
 export class AttemptQueue {
   #held: SlotAttempt[] = [];
   #heldHead = 0;
-  #sent: Entry[] = [];
+  #sent: SentAttempt[] = [];
   #sentHead = 0;
   #base = 1;
   #open = 0;
@@ -58,7 +58,7 @@ export class AttemptQueue {
   /** The moving average of run times. Undefined until an attempt has ended. */
   #micros: number | undefined;
   /** The attempt that ended last. Late output is attributed to it. */
-  last: Entry | undefined;
+  last: SentAttempt | undefined;
 
   get heldCount(): number {
     return this.#held.length - this.#heldHead;
@@ -74,7 +74,7 @@ export class AttemptQueue {
   }
 
   /** The oldest sent attempt that has not ended. */
-  get head(): Entry | undefined {
+  get head(): SentAttempt | undefined {
     while (this.#sent[this.#sentHead]?.done) this.#sentHead++;
     return this.#sent[this.#sentHead];
   }
@@ -83,12 +83,12 @@ export class AttemptQueue {
     for (const attempt of attempts) this.#held.push(attempt);
   }
 
-  find(seq: number): Entry | undefined {
+  find(seq: number): SentAttempt | undefined {
     const entry = this.#sent[seq - this.#base];
     return entry ?? (this.last?.seq === seq ? this.last : undefined);
   }
 
-  findSent(task: number, attempt: number): Entry | undefined {
+  findSent(task: number, attempt: number): SentAttempt | undefined {
     for (let i = this.#sentHead; i < this.#sent.length; i++) {
       const entry = this.#sent[i];
       if (entry && !entry.done && matches(entry.given, task, attempt)) return entry;
@@ -119,7 +119,7 @@ export class AttemptQueue {
   }
 
   /** Returns false if the attempt had already ended. Omit `micros` if it never ran. */
-  end(entry: Entry, micros?: number): boolean {
+  end(entry: SentAttempt, micros?: number): boolean {
     if (entry.done) return false;
     entry.done = true;
     this.#open--;
@@ -152,7 +152,7 @@ export class AttemptQueue {
   }
 
   /** Removes all sent attempts that have not ended. */
-  takeOpen(): Entry[] {
+  takeOpen(): SentAttempt[] {
     const open = this.#sent.slice(this.#sentHead).filter((entry) => !entry.done);
     for (const entry of open) entry.done = true;
     this.#open = 0;

@@ -4,8 +4,8 @@
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Entry, Verdict } from "./attempt-queue.ts";
 import { phase } from "../shared/rows.ts";
+import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 
 const loadMs = 120_000;
 const setupMs = 600_000;
@@ -13,12 +13,12 @@ const setupMs = 600_000;
 export interface TimersOptions {
   readonly clock: Clock;
   /** Called when the attempt times out. */
-  readonly onExpired: (entry: Entry, verdict: Verdict) => void;
+  readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
 }
 
 export class AttemptTimers {
   readonly #options: TimersOptions;
-  #entry: Entry | undefined;
+  #entry: SentAttempt | undefined;
   #phase: number = phase.run;
   #since = 0;
   #movedAt = 0;
@@ -29,7 +29,7 @@ export class AttemptTimers {
   }
 
   /** Records that the attempt has been in phase `at` for `forMs`. */
-  running(entry: Entry, at: number, forMs: number): void {
+  running(entry: SentAttempt, at: number, forMs: number): void {
     const now = this.#options.clock.now();
     if (this.#entry !== entry) this.#movedAt = now - forMs;
     this.#entry = entry;
@@ -43,7 +43,7 @@ export class AttemptTimers {
     this.#movedAt = this.#options.clock.now();
   }
 
-  ended(entry: Entry): void {
+  ended(entry: SentAttempt): void {
     if (this.#entry === entry) this.stop();
   }
 
@@ -97,5 +97,54 @@ export class AttemptTimers {
     );
     if (runMs === 0) return silenceMs === 0 ? undefined : silence;
     return silenceMs === 0 || run.at <= silence.at ? run : silence;
+  }
+}
+
+const noticeMs = 50;
+
+/**
+ * Reports the running attempt to the agent at most once every 50 ms. Short attempts are skipped, but one that
+ * keeps running is always reported.
+ */
+export class StartedNotices {
+  readonly #clock: Clock;
+  readonly #tell: (entry: SentAttempt) => void;
+  #told: SentAttempt | undefined;
+  #toldAt = -Infinity;
+  #next: SentAttempt | undefined;
+  #cancel: CancelTimer | undefined;
+
+  constructor(clock: Clock, tell: (entry: SentAttempt) => void) {
+    this.#clock = clock;
+    this.#tell = tell;
+  }
+
+  running(entry: SentAttempt): void {
+    if (entry === this.#told) return;
+    this.#next = entry;
+    const wait = this.#toldAt + noticeMs - this.#clock.now();
+    if (wait <= 0) this.#notice();
+    else this.#cancel ??= this.#clock.after(wait, () => this.#notice());
+  }
+
+  ended(entry: SentAttempt): void {
+    if (this.#next === entry) this.#next = undefined;
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    this.#next = undefined;
+  }
+
+  #notice(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    const entry = this.#next;
+    this.#next = undefined;
+    if (!entry) return;
+    this.#told = entry;
+    this.#toldAt = this.#clock.now();
+    this.#tell(entry);
   }
 }

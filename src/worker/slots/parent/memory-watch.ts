@@ -11,7 +11,7 @@ const lookMs = 500;
 const page = pageBytes();
 const mib = 1_048_576;
 
-export interface Watched {
+export interface WatchedSlot {
   readonly limitMiB: number;
   /** Process groups whose memory counts. */
   groups(): readonly number[];
@@ -20,20 +20,20 @@ export interface Watched {
 
 export class MemoryWatch {
   readonly #clock: Clock;
-  readonly #watched = new Set<Watched>();
+  readonly #watched = new Set<WatchedSlot>();
   #looking = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  add(watched: Watched): void {
+  add(watched: WatchedSlot): void {
     if (process.platform !== "linux") return;
     this.#watched.add(watched);
     this.#lookLater();
   }
 
-  remove(watched: Watched): void {
+  remove(watched: WatchedSlot): void {
     this.#watched.delete(watched);
   }
 

@@ -6,25 +6,27 @@ import type { Log } from "../../../lib/log.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
+  type CommandResult,
   endReason,
   endReasons,
-  type CommandResult,
   type StoredPayload,
   type TaskError,
 } from "../../../protocol/model.ts";
-import { encodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { Entry, Verdict } from "./attempt-queue.ts";
+import { encodeStored, type OutcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
+import type { StoreResultOptions } from "../../payloads/results.ts";
+import type { ResultSource } from "../../payloads/upload.ts";
 import type { Row } from "../shared/rows.ts";
-import { removeFiles } from "./slot-folder.ts";
-import type { ForgetResults, StoreResult, StoreSource, StoreWishes } from "./slot-support.ts";
 import { errorBytes, toTaskError } from "../shared/task-errors.ts";
 import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
+import type { SentAttempt, Verdict } from "./attempt-queue.ts";
+import { removeFiles } from "./slot-folder.ts";
+import type { ForgetResults, StoreResult } from "./slot-support.ts";
 
 const storeTriesMax = 5;
 const notStoredName = "result_not_stored";
 
 function outcomeItem(
-  { given, logBytes }: Entry,
+  { given, logBytes }: SentAttempt,
   code: number,
   micros: number,
   value: Uint8Array,
@@ -32,16 +34,25 @@ function outcomeItem(
   return { task: given.task, attempt: given.attempt, code, micros, logBytes, value };
 }
 
-export function errorItem(entry: Entry, code: number, error: TaskError, micros = 0): OutcomeItem {
+export function errorItem(
+  entry: SentAttempt,
+  code: number,
+  error: TaskError,
+  micros = 0,
+): OutcomeItem {
   return outcomeItem(entry, code, micros, errorBytes(error));
 }
 
-export function verdictItem(entry: Entry, { code, reason }: Verdict, micros = 0): OutcomeItem {
+export function verdictItem(
+  entry: SentAttempt,
+  { code, reason }: Verdict,
+  micros = 0,
+): OutcomeItem {
   return errorItem(entry, code, { name: endReason(code).name, message: reason }, micros);
 }
 
 /** A verdict overrides the process's outcome, except that a success beats a late cancel. */
-export function rowItem(entry: Entry, row: Row): OutcomeItem {
+export function rowItem(entry: SentAttempt, row: Row): OutcomeItem {
   const { verdict } = entry;
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
     return outcomeItem(entry, row.code, row.micros, row.value);
@@ -50,7 +61,7 @@ export function rowItem(entry: Entry, row: Row): OutcomeItem {
 }
 
 /** The verdict as an error. A command's exit status and last output are preserved. */
-function verdictError({ verdict }: Entry, row: Row): TaskError {
+function verdictError({ verdict }: SentAttempt, row: Row): TaskError {
   const said = row.code === 0 ? {} : readError(row.value);
   return {
     name: endReason(verdict?.code ?? 0).name,
@@ -69,7 +80,7 @@ export interface StoreContext {
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly log: Log;
-  readonly wishes: StoreWishes;
+  readonly wishes: StoreResultOptions;
   /** The end reason's code if the attempt was cancelled, otherwise undefined. */
   readonly cancelled: () => number | undefined;
   /** Whether the worker is being stopped. An attempt whose result is not stored then reruns elsewhere. */
@@ -78,7 +89,7 @@ export interface StoreContext {
 
 /** Stores a large result. Never rejects: a storage failure becomes a failed outcome. */
 export async function storedItem(
-  entry: Entry,
+  entry: SentAttempt,
   said: SlotValue,
   context: StoreContext,
 ): Promise<OutcomeItem> {
@@ -95,7 +106,7 @@ export async function storedItem(
 
 /** Stores what a command left in $SKEIN_OUT. Never rejects. */
 export async function outputsItem(
-  entry: Entry,
+  entry: SentAttempt,
   said: SlotOutputs,
   context: StoreContext,
 ): Promise<OutcomeItem> {
@@ -130,7 +141,7 @@ export async function removeResult(said: SlotValue | SlotOutputs, log: Log): Pro
 }
 
 async function store(
-  source: StoreSource,
+  source: ResultSource,
   encoding: "json" | "bytes",
   { storeResult, log, isForced, wishes }: StoreContext,
 ): Promise<StoredPayload> {
@@ -158,7 +169,7 @@ function isRefused(error: unknown): boolean {
 }
 
 function notStored(
-  entry: Entry,
+  entry: SentAttempt,
   error: unknown,
   micros: number,
   { isForced, cancelled }: StoreContext,

@@ -9,8 +9,8 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { StdinPiece } from "../../../protocol/model.ts";
 import type { Executor, Slot, SlotHandlers } from "../executor.ts";
 import { AttemptLogs } from "../../logs/attempt-logs.ts";
-import { readLog, type LogPart, type LogQuery } from "../../logs/log-reader.ts";
-import { BelievedClock, removeOldLogs } from "../../logs/log-retention.ts";
+import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.ts";
+import { ConservativeClock, removeOldLogs } from "../../logs/log-retention.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
@@ -54,7 +54,7 @@ export interface SlotExecutor extends Executor {
    */
   readLog(
     query: LogQuery,
-    onPart: (part: LogPart) => void | Promise<void>,
+    onPart: (part: LogFilePart) => void | Promise<void>,
     waits?: Waits,
   ): () => void;
   /** Stops all slots by force and waits until they are gone and their output is written. */
@@ -71,7 +71,7 @@ class ProcessExecutor implements SlotExecutor {
   readonly #slots = new Set<ProcessSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
   readonly #retention: NodeJS.Timeout;
-  readonly #believed = new BelievedClock();
+  readonly #believed = new ConservativeClock();
   #onEmpty: (() => void) | undefined;
 
   constructor(options: ExecutorOptions) {
@@ -128,7 +128,7 @@ class ProcessExecutor implements SlotExecutor {
 
   readLog(
     query: LogQuery,
-    onPart: (part: LogPart) => void | Promise<void>,
+    onPart: (part: LogFilePart) => void | Promise<void>,
     waits: Waits = () => false,
   ): () => void {
     const isHeld: Waits = (job, task, attempt) => {

@@ -12,21 +12,20 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../executor.ts";
-import { Tail } from "../shared/command-output.ts";
+import { OutputTail } from "../shared/command-output.ts";
 import { killStraysGently } from "../shared/process-tree.ts";
-import { readRows } from "../shared/rows.ts";
+import { decodeRows } from "../shared/rows.ts";
 import { errorBytes } from "../shared/task-errors.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
-import { AttemptQueue, type Entry, interrupted } from "./attempt-queue.ts";
-import { AttemptTimers } from "./attempt-timers.ts";
+import { AttemptQueue, type SentAttempt, interrupted } from "./attempt-queue.ts";
+import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
 import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
-import { Storing } from "./result-uploads.ts";
+import { ResultUploads } from "./result-uploads.ts";
 import { type ChildExit, SlotChild } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import { SlotKiller } from "./slot-killer.ts";
 import type { SlotSupport } from "./slot-support.ts";
-import { StartedNotices } from "./started-notices.ts";
 
 const stopMs = 5_000;
 /** The limit on results waiting for upload. More could fill the disk while no master takes them. */
@@ -48,8 +47,8 @@ export class ProcessSlot implements Slot {
   readonly #queue = new AttemptQueue();
   readonly #timers: AttemptTimers;
   readonly #started: StartedNotices;
-  readonly #stderr = new Tail(stderrBytes);
-  readonly #uploads: Storing;
+  readonly #stderr = new OutputTail(stderrBytes);
+  readonly #uploads: ResultUploads;
   readonly #heapMiB: number | undefined;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
@@ -76,7 +75,7 @@ export class ProcessSlot implements Slot {
     this.#started = new StartedNotices(support.clock, ({ given }) =>
       handlers.onStarted(given.task, given.attempt),
     );
-    this.#uploads = new Storing(support, {
+    this.#uploads = new ResultUploads(support, {
       isForced: () => this.#forced,
       onDone: (item) => {
         handlers.onOutcomes([item]);
@@ -204,7 +203,7 @@ export class ProcessSlot implements Slot {
       case "running":
         return this.#onRunning(message.seq, message.phase, message.forMs);
       case "rows":
-        for (const row of readRows(message.bytes)) {
+        for (const row of decodeRows(message.bytes)) {
           const entry = this.#end(row.seq, row.micros);
           if (entry) this.#items.push(rowItem(entry, row));
         }
@@ -257,7 +256,7 @@ export class ProcessSlot implements Slot {
     this.#support.log.debug("a slot printed before it had work", { slot: this.id, text });
   }
 
-  #print(entry: Entry | undefined, stream: "stdout" | "stderr", bytes: Uint8Array): void {
+  #print(entry: SentAttempt | undefined, stream: "stdout" | "stderr", bytes: Uint8Array): void {
     if (!entry) return;
     this.#timers.moved();
     if (bytes.length === 0) return;
@@ -282,7 +281,7 @@ export class ProcessSlot implements Slot {
     this.#uploads.begin(entry, message);
   }
 
-  #end(seq: number, micros?: number): Entry | undefined {
+  #end(seq: number, micros?: number): SentAttempt | undefined {
     const entry = this.#queue.find(seq);
     if (!entry || !this.#queue.end(entry, micros)) return undefined;
     this.#timers.ended(entry);
@@ -294,7 +293,7 @@ export class ProcessSlot implements Slot {
   }
 
   /** An attempt hit by the signal that also drains the worker is not at fault. */
-  #excuse(entry: Entry): void {
+  #excuse(entry: SentAttempt): void {
     if (entry.interrupted && this.#support.isLeaving()) entry.verdict ??= interrupted;
   }
 
@@ -401,7 +400,7 @@ export class ProcessSlot implements Slot {
     this.#handlers.onExit(this.#ready || stderr === "" ? why : `${why}: ${stderr}`);
   }
 
-  #blame(entry: Entry, exit: ChildExit): OutcomeItem | undefined {
+  #blame(entry: SentAttempt, exit: ChildExit): OutcomeItem | undefined {
     this.#excuse(entry);
     return exitItem(entry, {
       exit,

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import type { StoreResultOptions } from "../../payloads/results.ts";
 import { Trial } from "../slot-trial.fixture.ts";
-import type { StoreWishes } from "./slot-support.ts";
 
 const why = "the master's disk has no room for its 400 MB";
 const leavesOutput = {
@@ -16,7 +16,7 @@ const leavesOutput = {
 /** A slot whose results wait for a master's disk until they are not wanted, or `giveUp` is called. */
 function waiting(runMs = 0) {
   const told: (string | undefined)[] = [];
-  const all: StoreWishes[] = [];
+  const all: StoreResultOptions[] = [];
   let giveUp = (): void => {};
   const trial = new Trial({
     command: leavesOutput,

@@ -4,19 +4,19 @@
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { Entry } from "./attempt-queue.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
 import { outputsItem, storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
 
-export interface StoringHandlers {
+export interface UploadHandlers {
   /** The slot is stopped by force. */
   readonly isForced: () => boolean;
   readonly onDone: (item: OutcomeItem) => void;
 }
 
 interface Stored {
-  readonly entry: Entry;
+  readonly entry: SentAttempt;
   readonly ending: AbortController;
   done: Promise<void>;
   /** The leader responded that it cannot store the result. */
@@ -27,12 +27,12 @@ interface Stored {
 /** The minimum retry period, even if the run timeout has almost expired. */
 const patienceLeastMs = 10_000;
 
-export class Storing {
+export class ResultUploads {
   readonly #support: SlotSupport;
-  readonly #handlers: StoringHandlers;
+  readonly #handlers: UploadHandlers;
   readonly #all = new Set<Stored>();
 
-  constructor(support: SlotSupport, handlers: StoringHandlers) {
+  constructor(support: SlotSupport, handlers: UploadHandlers) {
     this.#support = support;
     this.#handlers = handlers;
   }
@@ -41,7 +41,7 @@ export class Storing {
     return this.#all.size;
   }
 
-  begin(entry: Entry, said: SlotValue | SlotOutputs): void {
+  begin(entry: SentAttempt, said: SlotValue | SlotOutputs): void {
     const { onUnstored } = this.#support;
     const { task, attempt } = entry.given;
     const at = { job: entry.job.number, task, attempt };
@@ -88,7 +88,7 @@ export class Storing {
 }
 
 /** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
-function patienceOf({ job }: Entry, micros: number): number {
+function patienceOf({ job }: SentAttempt, micros: number): number {
   const { runMs } = job.timeouts;
   const left = runMs === 0 ? limits.storePatienceMs : runMs - micros / 1_000;
   return Math.min(limits.storePatienceMs, Math.max(patienceLeastMs, left));

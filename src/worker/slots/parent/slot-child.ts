@@ -5,7 +5,7 @@ import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
 import { runnableFile } from "../../../lib/thread.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { encodeFrame, FrameReader } from "../shared/frames.ts";
+import { encodeSlotFrame, SlotFrameReader } from "../shared/frames.ts";
 import { passEnvName } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
 import type { Piped, RealPipes } from "../shared/real-pipes.ts";
@@ -25,7 +25,7 @@ export interface ChildHandlers {
   readonly onExit: (exit: ChildExit) => void;
 }
 
-export interface ChildOptions {
+export interface SlotChildOptions {
   readonly folder: string;
   readonly cookie: string;
   /** MiB of heap; undefined means Node's own limit. */
@@ -59,7 +59,7 @@ export class SlotChild {
   #exit: ChildExit | undefined;
   #finished = false;
 
-  constructor(options: ChildOptions, handlers: ChildHandlers) {
+  constructor(options: SlotChildOptions, handlers: ChildHandlers) {
     this.#handlers = handlers;
     const { child, stdout, stderr } = startProcess(options);
     this.#child = child;
@@ -93,7 +93,7 @@ export class SlotChild {
     queueMicrotask(() => {
       const messages = this.#outgoing;
       this.#outgoing = [];
-      if (this.#pipe?.writable) this.#pipe.write(encodeFrame(messages));
+      if (this.#pipe?.writable) this.#pipe.write(encodeSlotFrame(messages));
     });
   }
 
@@ -113,7 +113,7 @@ export class SlotChild {
   }
 
   #read(pipe: Duplex, push: (message: FromSlot) => void): void {
-    const reader = new FrameReader(frameBytesMax);
+    const reader = new SlotFrameReader(frameBytesMax);
     pipe.on("data", (chunk: Buffer) => {
       if (this.#problem !== undefined) return;
       try {
@@ -173,7 +173,7 @@ function checked(message: unknown): FromSlot {
   return message as FromSlot;
 }
 
-function startProcess({ folder, cookie, heapMiB, pipes }: ChildOptions): Piped {
+function startProcess({ folder, cookie, heapMiB, pipes }: SlotChildOptions): Piped {
   const main = runnableFile(new URL("../slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =

@@ -8,7 +8,7 @@ import { createLog } from "../../../lib/log.ts";
 import { startTime } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";
-import type { Entry } from "./attempt-queue.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
 import { outputsItem, storedItem, type StoreContext } from "./outcome-items.ts";
 import { killLeftovers, removeFiles } from "./slot-folder.ts";
 
@@ -80,7 +80,7 @@ describe("a process that an earlier worker wrote down", () => {
 });
 
 describe("files that cannot be removed", () => {
-  const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as Entry;
+  const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as SentAttempt;
   const context: StoreContext = {
     storeResult: () => Promise.resolve({ hash: "a".repeat(64), size: 3 }),
     forgetResults: () => {},

@@ -5,8 +5,8 @@ import type { CancelTimer } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { killGroup } from "../shared/process-tree.ts";
-import type { AttemptQueue, Entry, Verdict } from "./attempt-queue.ts";
-import type { Watched } from "./memory-watch.ts";
+import type { AttemptQueue, SentAttempt, Verdict } from "./attempt-queue.ts";
+import type { WatchedSlot } from "./memory-watch.ts";
 import type { SlotChild } from "./slot-child.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
@@ -20,10 +20,10 @@ export class SlotKiller {
   readonly #runsCommands: boolean;
   #cancelKill: CancelTimer | undefined;
   /** The attempt whose grace period the kill timer measures. */
-  #aborting: Entry | undefined;
-  #watched: Watched | undefined;
+  #aborting: SentAttempt | undefined;
+  #watched: WatchedSlot | undefined;
   /** The attempt that exceeded the memory limit. */
-  killedFor: Entry | undefined;
+  killedFor: SentAttempt | undefined;
   /** The process group of the running command, or 0. */
   commandGroup = 0;
 
@@ -35,7 +35,7 @@ export class SlotKiller {
   }
 
   /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
-  abort(entry: Entry, verdict: Verdict): void {
+  abort(entry: SentAttempt, verdict: Verdict): void {
     if (entry.done) return;
     const { code, reason, graceMs } = verdict;
     if (!entry.verdict) {

@@ -4,24 +4,17 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
-import type { MemoryWatch } from "./memory-watch.ts";
+import type { StoreResultOptions } from "../../payloads/results.ts";
+import type { ResultSource } from "../../payloads/upload.ts";
 import type { RealPipes } from "../shared/real-pipes.ts";
 import type { SlotCode } from "../shared/wire.ts";
-
-export type StoreSource = { readonly file: string } | { readonly bytes: Uint8Array };
-
-/** Options for storing one result. */
-export interface StoreWishes {
-  readonly signal?: AbortSignal;
-  readonly patienceMs?: number;
-  readonly onWaits?: (why: string) => void;
-}
+import type { MemoryWatch } from "./memory-watch.ts";
 
 /** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
 export type StoreResult = (
-  source: StoreSource,
+  source: ResultSource,
   encoding: "json" | "bytes",
-  wishes: StoreWishes,
+  wishes: StoreResultOptions,
 ) => Promise<{ hash: string; size: number }>;
 
 /** Reports why an attempt's result is not stored yet. An undefined `why` means that the wait is over. */

@@ -52,7 +52,7 @@ export class ProgressScanner {
 }
 
 /** The last bytes of a stream, as text. */
-export class Tail {
+export class OutputTail {
   readonly #max: number;
   #chunks: Uint8Array[] = [];
   #length = 0;

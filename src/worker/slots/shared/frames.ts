@@ -11,7 +11,7 @@ const encoderBytesMax = 1_024 * 1_024;
 /** A worker's inputs are bounded by the largest payload, so no frame is near this. */
 const frameBytesMax = 1_024 * 1_024 * 1_024;
 
-export function encodeFrame(messages: readonly unknown[]): Uint8Array {
+export function encodeSlotFrame(messages: readonly unknown[]): Uint8Array {
   const body = encoder.encodeSharedRef(messages);
   const frame = new Uint8Array(4 + body.length);
   new DataView(frame.buffer).setUint32(0, body.length);
@@ -21,7 +21,7 @@ export function encodeFrame(messages: readonly unknown[]): Uint8Array {
 }
 
 /** Cuts frames out of chunks as they arrive. The bytes in messages are views into the chunks. */
-export class FrameReader {
+export class SlotFrameReader {
   readonly #bytesMax: number;
   #chunks: Uint8Array[] = [];
   #length = 0;

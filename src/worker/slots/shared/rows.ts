@@ -38,7 +38,7 @@ export interface Row {
 }
 
 /** Values are views into `bytes`. */
-export function readRows(bytes: Uint8Array): Row[] {
+export function decodeRows(bytes: Uint8Array): Row[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const rows: Row[] = [];
   let offset = 0;

@@ -6,7 +6,7 @@ import type { TaskError } from "../../../protocol/model.ts";
 
 const hintCharsMax = 1_000;
 
-export function errorText(error: TaskError): string {
+export function errorJson(error: TaskError): string {
   const text = JSON.stringify(error);
   if (text.length * 3 <= limits.errorBytesMax) return text;
   if (Buffer.byteLength(text) <= limits.errorBytesMax) return text;
@@ -14,7 +14,7 @@ export function errorText(error: TaskError): string {
 }
 
 export function errorBytes(error: TaskError): Uint8Array {
-  return Buffer.from(errorText(error));
+  return Buffer.from(errorJson(error));
 }
 
 /** Converts any thrown value, and appends its causes to the stack. */
