@@ -63,8 +63,8 @@ test("a worker whose slots all fail says why, and is well again by itself", () =
 });
 
 test("a job whose slots fail alone is no illness of the worker", () => {
-  start().onExit("its code could not be had");
-  start().onExit("its code could not be had");
+  start().onExit("its code could not be fetched");
+  start().onExit("its code could not be fetched");
   last().onOutcomes([]);
   expect([health.ailing, changes, trials()]).toEqual([undefined, [], 1]);
 });

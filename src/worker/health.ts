@@ -127,7 +127,7 @@ export class Health implements Executor {
         this.#try();
       });
       if (before === this.#ailing) return;
-      log.warn("this worker can start nothing: it gives its work back until it can", { reason });
+      log.warn("this worker cannot start tasks and returns them until it recovers", { reason });
     }
     onChange(this.#ailing !== undefined);
   }

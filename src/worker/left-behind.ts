@@ -44,7 +44,7 @@ export async function deliverLeftBehind(options: LeftBehindOptions): Promise<voi
       turn.release();
     }
   } catch (error) {
-    log.warn("what other workers left in this directory could not be looked at", { error });
+    log.warn("could not check the folders of other workers in this directory", { error });
   }
 }
 

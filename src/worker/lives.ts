@@ -29,7 +29,7 @@ export interface RunningWorker extends AsyncDisposable {
 /** One incarnation of a worker. */
 export interface Life extends RunningWorker {
   /** This life ended so that a new one can start. */
-  readonly beginsAnew: boolean;
+  readonly restarts: boolean;
 }
 
 export interface LivesOptions {
@@ -77,15 +77,15 @@ export class Lives implements RunningWorker {
     try {
       for (;;) {
         const exit = await this.#life.closed;
-        if (!this.#life.beginsAnew) return exit;
+        if (!this.#life.restarts) return exit;
         await setAside(this.#o);
         if (this.#isLeaving) return exit;
         this.#life = await this.#o.begin();
         if (this.#isLeaving) this.#life.stop(); // drained or stopped during the restart
       }
     } catch (error) {
-      this.#o.log.error("the worker could not begin anew", { error });
-      return { code: 1, reason: `it could not begin anew: ${String(error)}` };
+      this.#o.log.error("the worker could not restart", { error });
+      return { code: 1, reason: `it could not restart: ${String(error)}` };
     } finally {
       await this.#o.lock[Symbol.asyncDispose]();
     }

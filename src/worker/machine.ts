@@ -24,9 +24,7 @@ export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts 
 export function warnWithoutInit(log: Log, first = firstProgram()): void {
   if (first !== "node") return;
   const whose = process.pid === 1 ? "this worker is process 1" : "process 1 is node";
-  log.warn(
-    `${whose}: what commands leave behind piles up as zombies; start the container with --init`,
-  );
+  log.warn(`${whose}: orphaned processes will pile up as zombies; start the container with --init`);
 }
 
 /** Polls the free disk space so that `free` is cheap. */

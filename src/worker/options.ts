@@ -34,7 +34,8 @@ export function checkOptions(options: WorkerOptions): void {
   const { id, masters, labels = {}, amounts = {}, pool } = options;
   const wrong = masters.find((url) => originOf(url) === undefined);
   if (wrong !== undefined || masters.length === 0) {
-    const message = wrong === undefined ? "A worker needs a master" : `${wrong} is no address`;
+    const message =
+      wrong === undefined ? "A worker needs a master" : `${wrong} is not a valid address`;
     throw new SkeinError("usage", message, { hint: "Name masters as http://host:7420." });
   }
   checkName("id", id);

@@ -1,6 +1,6 @@
 // Wires a worker together: sessions, the agent, slots, the spool, and files.
 //
-// This file only orders startup and shutdown. The decisions are in agent.ts.
+// This file only orders startup and shutdown. The decisions are in agent/.
 
 import { randomBytes } from "node:crypto";
 import { availableParallelism, hostname } from "node:os";
@@ -39,7 +39,7 @@ const stopMs = 3_000;
 /** How long to wait for the goodbye to leave the socket. */
 const goodbyeMs = 200;
 /** How often unused bundles are removed. */
-const lookMs = 3_600_000;
+const bundleCleanupMs = 3_600_000;
 /** How long shutdown waits for the last output to be pushed. */
 const lastOutputMs = 2_000;
 
@@ -107,7 +107,7 @@ interface Parts {
 
 class WorkerProcess implements Life {
   readonly info: WorkerInfo;
-  beginsAnew = false;
+  restarts = false;
   readonly agent: Agent;
   readonly closed: Promise<WorkerExit>;
   readonly #o: WorkerOptions;
@@ -162,7 +162,7 @@ class WorkerProcess implements Life {
       onMessages: (session, messages) => this.#receive(session, messages),
       onOlderCopy: (reason) => {
         if (this.agent.leader !== undefined) return false;
-        this.beginsAnew = true;
+        this.restarts = true;
         this.#end({ code: 0, reason });
         return true;
       },
@@ -218,7 +218,7 @@ class WorkerProcess implements Life {
     } catch (error) {
       this.#o.log.warn("old bundles could not be removed; trying again in an hour", { error });
     }
-    systemClock.after(lookMs, () => this.#removeBundles());
+    systemClock.after(bundleCleanupMs, () => this.#removeBundles());
   }
 
   #createShipper(): LogShipper {
@@ -297,8 +297,8 @@ class WorkerProcess implements Life {
   async #close(exit: WorkerExit): Promise<void> {
     const { log } = this.#o;
     const { reason } = exit;
-    if (this.beginsAnew) log.warn("this worker ends what it runs, and begins anew", { reason });
-    else log[exit.code === 0 ? "info" : "error"]("the worker ends", { reason });
+    if (this.restarts) log.warn("this worker is stopping its tasks and restarting", { reason });
+    else log[exit.code === 0 ? "info" : "error"]("the worker is exiting", { reason });
     this.#ending.abort(new Error("the worker ends"));
     this.#machine.stop();
     this.#health.stop();
@@ -314,7 +314,7 @@ class WorkerProcess implements Life {
       await this.#results[Symbol.asyncDispose]();
       await closeAll(this.#parts.opened);
     } catch (error) {
-      log.error("the worker did not end cleanly", { error });
+      log.error("the worker did not exit cleanly", { error });
     }
     this.#resolveClosed(exit);
   }

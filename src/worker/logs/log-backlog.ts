@@ -51,7 +51,7 @@ export interface PushBody {
   readonly done: () => void;
 }
 
-const lookFiles = 500;
+const scanFilesMax = 500;
 const filePattern = /^(\d{1,10})\.(\d{1,10})\.log$/;
 
 export class LogBacklog implements LogSink {
@@ -61,7 +61,7 @@ export class LogBacklog implements LogSink {
   readonly #places = new Map<string, { readonly from: number; readonly place: LogPlace }>();
   /** Jobs whose folders must be scanned for files written after the given wall time. */
   readonly #jobs = new Map<string, number>();
-  #look: { readonly job: string; readonly after: number; names: string[] } | undefined;
+  #scan: { readonly job: string; readonly after: number; names: string[] } | undefined;
   #bytes = 0;
 
   constructor(options: LogBacklogOptions) {
@@ -69,12 +69,12 @@ export class LogBacklog implements LogSink {
   }
 
   get empty(): boolean {
-    return this.#waiting.size === 0 && this.#jobs.size === 0 && this.#look === undefined;
+    return this.#waiting.size === 0 && this.#jobs.size === 0 && this.#scan === undefined;
   }
 
   /** All output written before this wall time has been pushed. */
   get pushedBefore(): number {
-    if (this.#jobs.size > 0 || this.#look) return 0;
+    if (this.#jobs.size > 0 || this.#scan) return 0;
     const [oldest] = this.#waiting.values();
     return oldest?.since ?? this.#o.wall();
   }
@@ -115,14 +115,14 @@ export class LogBacklog implements LogSink {
   }
 
   /** Queues a scan for files that a predecessor wrote after this wall time. */
-  async lookThrough(after: number): Promise<void> {
+  async scanSince(after: number): Promise<void> {
     for (const job of await readdir(this.#o.folder).catch(() => [])) this.#jobs.set(job, after);
     if (this.#jobs.size > 0) this.#o.onWaiting();
   }
 
   /** Undefined when there is nothing to push now. */
   async next(): Promise<PushBody | undefined> {
-    if (this.#waiting.size === 0) await this.#lookOn();
+    if (this.#waiting.size === 0) await this.#continueScan();
     const pieces: Uint8Array[] = [];
     const done: (() => void)[] = [];
     let room: number = limits.logPushBytesMax;
@@ -237,19 +237,19 @@ export class LogBacklog implements LogSink {
   }
 
   /** Continues the scan, a few files at a time. */
-  async #lookOn(): Promise<void> {
+  async #continueScan(): Promise<void> {
     while (this.#waiting.size === 0) {
-      if (!this.#look) {
+      if (!this.#scan) {
         const [first] = this.#jobs;
         if (!first) return;
         const [job, after] = first;
         this.#jobs.delete(job);
         const names = await readdir(join(this.#o.folder, job)).catch(() => []);
-        this.#look = { job, after, names };
+        this.#scan = { job, after, names };
       }
-      const { job, after, names } = this.#look;
-      for (const name of names.splice(0, lookFiles)) await this.#found(job, name, after);
-      if (names.length === 0) this.#look = undefined;
+      const { job, after, names } = this.#scan;
+      for (const name of names.splice(0, scanFilesMax)) await this.#found(job, name, after);
+      if (names.length === 0) this.#scan = undefined;
     }
   }
 

@@ -46,7 +46,7 @@ export class LogShipper {
   #tries = 0;
   #waitMs: number = limits.logPushMs;
   #notedAt = Number.NEGATIVE_INFINITY;
-  #dry: (() => void)[] = [];
+  #onEmpty: (() => void)[] = [];
   #closed = false;
 
   constructor(options: LogShipperOptions) {
@@ -66,7 +66,7 @@ export class LogShipper {
   /** Queues the output that a predecessor in this data directory did not push. */
   async start(): Promise<void> {
     const text = await readFile(this.#file, "utf8").catch(() => "");
-    await this.#backlog.lookThrough(Number(text) || 0);
+    await this.#backlog.scanSince(Number(text) || 0);
   }
 
   /** Keeps pushing for up to `ms`, then stops. */
@@ -75,7 +75,7 @@ export class LogShipper {
       this.#timer?.();
       this.#timer = undefined;
       await new Promise<void>((resolve) => {
-        this.#dry.push(resolve);
+        this.#onEmpty.push(resolve);
         this.#o.clock.after(ms, resolve);
         this.#wake(0);
       });
@@ -103,8 +103,9 @@ export class LogShipper {
       this.#o.log.warn("output could not be pushed to the masters; trying again", { error });
     }
     this.#shipping = false;
-    if (this.#backlog.empty && !this.#body) for (const dry of this.#dry.splice(0)) dry();
-    else this.#wake(this.#dry.length > 0 ? Math.min(waitMs, retry.firstMs) : waitMs);
+    if (this.#backlog.empty && !this.#body)
+      for (const resolve of this.#onEmpty.splice(0)) resolve();
+    else this.#wake(this.#onEmpty.length > 0 ? Math.min(waitMs, retry.firstMs) : waitMs);
   }
 
   /** Returns the delay before the next push. */
@@ -117,7 +118,7 @@ export class LogShipper {
       return Math.max(afterMs, backoffMs(this.#tries++, retry));
     }
     this.#tries = 0;
-    if (stored === 0) this.#o.log.warn("masters refuse what tasks printed", { why: refused });
+    if (stored === 0) this.#o.log.warn("the masters rejected task output", { why: refused });
     this.#body = undefined;
     body.done();
     if (this.#o.clock.now() - this.#notedAt > noteMs) await this.#note();
@@ -156,7 +157,7 @@ export class LogShipper {
     const before = this.#body ? 0 : this.#backlog.pushedBefore - slackMs;
     if (before <= 0) return;
     await writeWhole(this.#file, `${before}\n`).catch((error: unknown) => {
-      this.#o.log.debug("what was pushed could not be noted", { error });
+      this.#o.log.debug("could not save the log push position", { error });
     });
   }
 }

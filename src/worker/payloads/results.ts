@@ -267,7 +267,7 @@ export class Results implements ResultKeeper {
         this.#bringing.delete(hash);
         if (kept && this.#kept.get(hash) !== kept) return; // recorded meanwhile
         this.#lost.add(hash);
-        const said = "a result is not with the leader and cannot be stored again";
+        const said = "the leader is missing a result that cannot be uploaded again";
         this.#o.log.error(said, { hash, error });
       },
     );
@@ -296,7 +296,7 @@ export class Results implements ResultKeeper {
         await rm(this.#file(hash), { force: true });
         throw new Error("its bytes are gone or damaged here");
       }
-      log.info("a leader lacks a result that is not recorded: it is stored again", { hash, size });
+      log.info("the leader is missing an unrecorded result; uploading it again", { hash, size });
       await this.#upload(here, kept, source, { signal: ends });
     });
   }

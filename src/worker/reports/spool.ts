@@ -69,7 +69,7 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
     .filter((record) => isReport(record))
     .map((report, i) => ({ ...report, n: i + 1 }));
   const cut = bytes.length - end;
-  if (cut > 0) log.warn("the spool ended in half a record, which was cut", { file, bytes: cut });
+  if (cut > 0) log.warn("discarded a partial record at the end of the spool", { file, bytes: cut });
   if (reports.length > 0) log.info("found outcomes of an earlier run", { reports: reports.length });
   const { journalId, position = null } = header;
   const reached = rest.filter((record) => isReached(record)).map((record) => record.position);

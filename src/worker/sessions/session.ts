@@ -170,7 +170,7 @@ export class MasterConnection {
       this.#take(messages);
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
-      this.#end({ kind: "lost", reason: `the master sent what is no frame: ${error.message}` });
+      this.#end({ kind: "lost", reason: `the master sent an invalid frame: ${error.message}` });
     }
   }
 
@@ -185,7 +185,7 @@ export class MasterConnection {
     }
     const [welcome, ...rest] = messages;
     if (!welcome) return;
-    if (welcome.kind !== "welcome") throw new FrameError("a master that does not say welcome");
+    if (welcome.kind !== "welcome") throw new FrameError("the first message is not a welcome");
     this.#welcomed = true;
     this.#suspectAfterMs = welcome.suspectAfterMs;
     const outcome = refusalOf(welcome, this.#o) ?? this.#o.onWelcome(welcome);

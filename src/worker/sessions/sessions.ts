@@ -131,7 +131,7 @@ export class MasterConnections {
   #add(address: string, newest: readonly string[]): void {
     const url = originOf(address);
     if (url === undefined) {
-      this.#o.log.warn("ignored a master's address that is no URL", { address });
+      this.#o.log.warn("ignored a master's address that is not a valid URL", { address });
       return;
     }
     if (this.#masters.has(url)) return;
@@ -157,7 +157,7 @@ export class MasterConnections {
     for (const { url, state, connection } of this.#masters.values()) {
       if (state === "open" || kept.has(url)) continue;
       this.#masters.delete(url);
-      connection?.close({ kind: "closed", reason: "the masters do not name it any more" });
+      connection?.close({ kind: "closed", reason: "the masters no longer list this address" });
     }
   }
 
@@ -191,7 +191,7 @@ export class MasterConnections {
         return { kind: "closed", reason: `the same master as ${other.url}` };
       }
       // The master has restarted, so the old connection is stale.
-      other.connection?.close({ kind: "lost", reason: "the master has started anew" });
+      other.connection?.close({ kind: "lost", reason: "the master has restarted" });
     }
     this.#wasWelcomed = true;
     master.refused = false;

@@ -59,9 +59,9 @@ export class Runner {
   #now = 0;
   #turnEndsAt = 0;
   #betweenAt = 0;
-  #pumping = false;
-  #pumpComes = false;
-  #flushComes = false;
+  #looping = false;
+  #runScheduled = false;
+  #flushScheduled = false;
   #closed = false;
 
   constructor(outbox: SlotOutbox, rows: RowBuffer, options: RunnerOptions) {
@@ -194,34 +194,34 @@ export class Runner {
     this.#lastSeq = this.#running?.seq ?? 0;
     this.#running = undefined;
     this.#now = now;
-    if (this.#pumping) return;
+    if (this.#looping) return;
     // The attempt ended in a promise callback. A long chain of those must not starve the event loop.
-    if (now < this.#turnEndsAt) this.#pump();
-    else this.#pumpSoon();
+    if (now < this.#turnEndsAt) this.#runQueued();
+    else this.#runSoon();
   }
 
   #turn(): void {
     this.#now = performance.now();
     this.#turnEndsAt = this.#now + turnMs;
-    if (!this.#pumpComes) this.#pump();
+    if (!this.#runScheduled) this.#runQueued();
   }
 
-  #pump(): void {
-    if (this.#pumping || this.#running || this.#closed) return;
-    this.#pumping = true;
+  #runQueued(): void {
+    if (this.#looping || this.#running || this.#closed) return;
+    this.#looping = true;
     while (this.#running === undefined) {
       if (this.#now >= this.#betweenAt && this.#lastSeq > 0) this.#pause();
       if (this.#closed) break;
       const attempt = this.#queue[this.#head];
       if (!attempt) break;
       if (this.#now >= this.#turnEndsAt) {
-        this.#pumpSoon();
+        this.#runSoon();
         break;
       }
       this.#head++;
       this.#start(attempt);
     }
-    this.#pumping = false;
+    this.#looping = false;
     if (this.#head > 1_024 || this.#head === this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;
@@ -259,20 +259,20 @@ export class Runner {
     }
   }
 
-  #pumpSoon(): void {
-    if (this.#pumpComes) return;
-    this.#pumpComes = true;
+  #runSoon(): void {
+    if (this.#runScheduled) return;
+    this.#runScheduled = true;
     setImmediate(() => {
-      this.#pumpComes = false;
+      this.#runScheduled = false;
       this.#turn();
     });
   }
 
   #flushSoon(): void {
-    if (this.#flushComes || !this.outbox.waiting) return;
-    this.#flushComes = true;
+    if (this.#flushScheduled || !this.outbox.waiting) return;
+    this.#flushScheduled = true;
     setImmediate(() => {
-      this.#flushComes = false;
+      this.#flushScheduled = false;
       this.outbox.flush();
     });
   }

@@ -21,8 +21,7 @@ import type { SlotCode } from "../shared/wire.ts";
 const recycleAfterDefault = 100_000;
 const retentionMs = 3_600_000;
 const closeMs = 10_000;
-const noPipes =
-  "no pipes could be made: tasks print into sockets and cannot open /dev/stdout; is `mkfifo` there?";
+const noPipes = "could not create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
 
 export interface ExecutorOptions {
   readonly dataDir: string;

@@ -129,7 +129,7 @@ export class ProcessSlot implements Slot {
       const now = this.#job;
       this.#code = now.code.kind === "command" && now.id !== job.id ? now.code : code;
     } catch (error) {
-      this.#leaving ??= `its code could not be had: ${(error as Error).message}`;
+      this.#leaving ??= `its code could not be fetched: ${(error as Error).message}`;
       this.#killer.kill();
       return;
     }
