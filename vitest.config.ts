@@ -1,29 +1,30 @@
+// Divides the tests into projects, and sets their order, parallelism and timeouts.
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer } from "vitest/node";
 import type { TestSpecification } from "vitest/node";
 
-/** Minutes each: `npm run test:long`, and each merge. */
+/** These tests take minutes each. They run with `npm run test:long` and on every merge. */
 const long = [
   "test/chaos/rounds.test.ts",
   "test/processes/{master,worker,both}-killed.test.ts",
   "test/processes/{snapshot-restart,stopped-in-commit}.test.ts",
-  // Some thirty processes one after the other.
+  // This test runs about thirty processes in sequence.
   "test/processes/commands-document.test.ts",
   "test/operations/long-*.test.ts",
 ];
 const processes = [
   "test/{processes,faults,operations}/**/*.test.ts",
   "test/released/{data,program}.test.ts",
-  // Beside the code, and yet they start whole clusters.
+  // These tests live next to the code, but they start whole clusters.
   "src/cli/{up,compiled}.test.ts",
 ];
 const browser = ["test/{browser,acceptance}/**/*.test.ts"];
-/** They fetch other versions of Node: `npm run versions`. */
+/** These tests download other versions of Node. They run with `npm run versions`. */
 const versions = ["test/versions/**/*.test.ts"];
 const cluster = ["test/{simulator,scenarios,golden}/**/*.test.ts"];
 
-/** Small files that take long. Vitest begins with the largest, and would run these alone in the end. */
+/** Small but slow files. Vitest starts with the largest files, so these would otherwise run alone at the end. */
 const slow = ["clients-follow"];
 
 class SlowFirst extends BaseSequencer {
@@ -35,24 +36,26 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
-/** One more than there are cores, for some tests wait. */
+/** One extra worker keeps the cores busy while a test waits. */
 const busyWorkers = Math.min(availableParallelism(), 4) + 1;
 
-// Four projects in two groups, one group after the other, and two that `npm test` leaves out:
-//   unit       what stands beside the code, conformance of the engines, tidy, examples: all the rest.
-//              Its files share a process, so that what many import is loaded once: no file may leave anything behind
-//   cluster    the simulator's seeds, scenarios, golden journals: deterministic, busy on one core each
-//   processes  real masters and workers, killed and cut off
-//   browser    the dashboard of such a cluster in Chromium
-//   long       masters and workers killed many times, a round of chaos for every nemesis
-//   long-versions  a cluster whose masters and workers run on different versions of Node
-// In a group vitest begins with the project whose name comes first: it has the longest files.
+// `npm test` runs the first four projects, in two consecutive groups.
+// - unit: everything not listed below. Files share a process so that common imports load once, so each must
+//   clean up.
+// - cluster: simulator seeds, scenarios and golden journals. They are deterministic, and each file keeps one
+//   core busy.
+// - processes: real masters and workers that are killed and disconnected.
+// - browser: the dashboard of a real cluster in Chromium.
+// - long: repeated kills of masters and workers, and a chaos round for every nemesis.
+// - long-versions: a cluster whose masters and workers run on different versions of Node.
+// Within a group, Vitest starts projects in alphabetical order, so the one with the slowest files must sort
+// first.
 export default defineConfig({
   plugins: mutantPlugins(),
   test: {
     pool: "forks",
     sequence: { sequencer: SlowFirst },
-    // Bounds for what hangs. On a busy machine a sound test takes many times as long as on a quiet one.
+    // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 240_000 } },
@@ -80,7 +83,7 @@ export default defineConfig({
         test: {
           name: "cluster",
           include: cluster,
-          // A seed cannot be interrupted: this only says afterwards that it took long.
+          // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
           testTimeout: 900_000,
           maxWorkers: busyWorkers,
           sequence: { groupOrder: 0 },
@@ -113,7 +116,7 @@ export default defineConfig({
           name: "long",
           include: long,
           globalSetup: ["test/processes/no-process-left.ts"],
-          // The machine to itself: these are about clocks.
+          // These tests depend on timing, so each file runs alone.
           maxWorkers: 1,
           sequence: { groupOrder: 2 },
         },
@@ -132,7 +135,7 @@ export default defineConfig({
   },
 });
 
-/** A hunt for generated mutants changes a source as it is loaded: see test/simulator/mutant-units.ts. */
+/** Applies a generated mutant to a source file as it is loaded. See test/simulator/mutant-units.ts. */
 function mutantPlugins() {
   const text = process.env["SKEIN_MUTANT"];
   if (text === undefined) return [];

@@ -1,5 +1,5 @@
-// The last step of a build: the compiled CLI becomes executable, and what was compiled from sources that are gone is
-// removed, so that no package holds it.
+// The last build step. It makes the CLI executable and removes the output of deleted sources, so that it is
+// not packaged.
 import { chmod, readdir, rm } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
-// Runs by itself after `npm ci` in a checkout, and when npm installs Skein from a git URL: a checkout has no `dist`, and
-// without it nothing that was installed would run. What is built already is left alone.
+// Builds `dist` if it is missing. npm runs this script after `npm ci` in a checkout and when it installs
+// Skein from a git URL.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ if (!has("dist/cli/main.js") || !has("dist/dashboard/index.html")) {
     const { status } = spawnSync("npm", ["run", "build"], { cwd: root, stdio: "inherit" });
     process.exitCode = status ?? 1;
   } else {
-    // `npm ci --omit=dev` in a checkout: its `dist` may be about to be copied there.
+    // This is `npm ci --omit=dev` in a checkout. Do not fail, because `dist` may be copied in later.
     console.error("Skein is not built: that takes its development dependencies. Run `npm ci`.");
   }
 }

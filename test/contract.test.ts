@@ -1,4 +1,4 @@
-// CLI and SDK ask for nothing that does not stand in the table of routes, and so in the OpenAPI document.
+// The CLI and the SDK use only routes that are in the route table, and therefore in the OpenAPI document.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ describe("CLI and SDK", () => {
         const text = readFileSync(join(folder(layer), file), "utf8");
         const code = text.replaceAll(/\/\/.*$|^\s*\*.*$/gm, "");
         if (/["'`]\/v1\b/.test(code) && !known.has(path)) found.push(path);
-        // What talks HTTP beside the client's own transport would go past the table.
+        // Code that sends HTTP without the client's transport could bypass the table.
         const talks = /\bfrom "(undici|node:https?|node:net|ws)"|(?<![.#])\bfetch\(/.test(code);
         if (talks && !talkers.has(path)) found.push(path);
       }
@@ -36,15 +36,15 @@ describe("CLI and SDK", () => {
   test("every call of the client asks for a route of the table, and takes its answer from there", async () => {
     const asked = new Set((await operationsByCall()).values());
     expect([...asked]).not.toContain(undefined);
-    // A page for people, and what workers alone send.
+    // `reference` is a page for people, and only workers call `pushLogs`.
     const unused = Object.keys(routes).filter((name) => !asked.has(name as RouteName));
     expect(unused.toSorted()).toEqual(["pushLogs", "reference"]);
   });
 });
 
 /**
- * The client's transports, the CLI's own among them; of the laptop cluster it is the pipes of its child; the doctor's
- * looks at bare ports.
+ * Files that may use network modules: the transports, the laptop cluster (for its child's pipes), and the
+ * doctor (to probe ports).
  */
 const talkers = new Set([
   "client/transport.ts",

@@ -1,5 +1,5 @@
-// What is shipped for Prometheus and Grafana, against the registry of a master: no name in it may be wrong, no
-// alert may be without a runbook, and Prometheus's own tool must find nothing.
+// Checks the Prometheus and Grafana files against a master's metrics registry. Every name must exist, every
+// alert must have a runbook, and promtool must report no problems.
 
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -20,7 +20,7 @@ const promtool = { name: "promtool", debian: "prometheus" };
 function allMetrics(): readonly MetricInfo[] {
   const metrics = new Metrics();
   metrics.stop();
-  // Nothing of it is read before somebody asks.
+  // The sources are read only during a scrape.
   addStateGauges(metrics, {} as GaugeSources);
   return metrics.registry.all;
 }
@@ -46,7 +46,7 @@ function unknownLabels(text: string): string[] {
   return [...matched, ...grouped].filter((name) => !labels.has(name ?? "")) as string[];
 }
 
-/** Expressions of the dashboard, wherever they stand in it. */
+/** Collects the Grafana dashboard's query expressions at any depth. */
 function expressions(value: unknown): string[] {
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([key, inner]) =>

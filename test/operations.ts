@@ -1,4 +1,4 @@
-// Which operation of the API a request is, and which ones the calls of the client are.
+// Maps HTTP requests and client methods to API operations.
 
 import { createClient } from "../src/client/client.ts";
 import type { Client } from "../src/client/index.ts";
@@ -10,13 +10,13 @@ const patterns = Object.entries(routes).map(([name, { method, path }]) => {
   return [name as RouteName, new RegExp(`^${method} ${pattern}$`)] as const;
 });
 
-/** By the table of routes; undefined if it is none of them. */
+/** Looks a request up in the route table. Returns undefined if no route matches. */
 export function operationOf(method: string, url: string): RouteName | undefined {
   const asked = `${method} ${new URL(url, "http://m").pathname}`;
   return patterns.find(([, pattern]) => pattern.test(asked))?.[0];
 }
 
-/** The operation that each method of the client asks for. */
+/** Returns the operation that each client method requests. */
 export async function operationsByCall(): Promise<ReadonlyMap<string, RouteName | undefined>> {
   const found = new Map<string, RouteName | undefined>();
   let calling = "";
@@ -36,7 +36,7 @@ export async function operationsByCall(): Promise<ReadonlyMap<string, RouteName 
   return found;
 }
 
-/** Every method once; a new one does not compile until it stands here. */
+/** One call for each client method. A missing method is a compile error. */
 function callsOf(
   client: Client,
 ): Readonly<Record<Exclude<keyof Client, "clientId">, () => Promise<unknown>>> {
@@ -68,7 +68,7 @@ function callsOf(
     putPayload: () => client.putPayload(hash, new Uint8Array(1)),
     payload: () => client.payload(hash),
     eventList: () => client.eventList(),
-    // Alone it is opened anew for ever: an abort ends it.
+    // This stream reconnects until it is aborted.
     events: () => first(client.events({ signal: AbortSignal.timeout(100) })),
     workers: () => client.workers(),
     worker: () => client.worker("w1"),

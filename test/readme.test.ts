@@ -1,4 +1,4 @@
-// What the README shows as a program compiles, against the package as it is built.
+// The README's example program compiles against the built package.
 
 import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";

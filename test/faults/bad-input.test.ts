@@ -1,5 +1,5 @@
-// What people hand in and cannot be: every case says what is wrong, why, and what to do, with the exit code
-// of its kind; the job that was begun for it is cancelled, and nothing hangs (P6).
+// Invalid input produces an error with the cause, the fix and the right exit code. A job that was already
+// created for it is cancelled, and nothing hangs (P6).
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -91,7 +91,7 @@ test("inputs that cannot be serialised are named, and their job is cancelled", a
     await expect(mapped).rejects.toMatchObject({ code: "bad_input" });
     await expect(mapped).rejects.toThrow(/Input 1 cannot be serialised/);
   }
-  // Long enough to be begun before the last one is seen.
+  // There are enough inputs for the job to be created before the bad one is read.
   const many = function* () {
     for (let i = 0; i < 200_000; i++) yield i;
     yield self;
@@ -102,7 +102,7 @@ test("inputs that cannot be serialised are named, and their job is cancelled", a
 
 test("a need that does not exist is refused, not forgotten: the task would run anywhere", async () => {
   for (const needs of [{ required: { rack: "b" } }, { labels: { rack: "b" } }, { cpus: 4 }]) {
-    // What types forbid, a program that was never checked may say.
+    // A program that is not type-checked can pass these values.
     const submitted = skein.submit(square, 1, { needs: needs as object });
     await expect(submitted).rejects.toMatchObject({ code: "invalid", kind: { exit: 2 } });
     await expect(submitted).rejects.toThrow(/There is no needs\.\S+\./);
@@ -168,7 +168,7 @@ test("a job of 1,000,000 tasks: every result in its place, and lists say that th
   expect(stderr).toContain("50 of 1,000,000 tasks are shown");
 });
 
-/** The job that was submitted last; it may still be letting go of what ran. */
+/** Waits for the newest job to end. Its attempts may still be stopping. */
 async function lastJobEnded() {
   const { items } = await skein.client.jobs({ limit: 1 });
   return skein.job(items[0]?.id ?? "").wait({ timeout: "20s" });

@@ -1,5 +1,5 @@
-// Workers that say what no worker says: wrong versions, foreign journals, garbage. Each is turned away with a
-// reason; the cluster works on, and nothing of it reaches the journal.
+// Workers send wrong versions, foreign journal ids and garbage. The master rejects each with a reason, keeps
+// working, and writes none of the bad data to the journal.
 
 import { decode, encode } from "@msgpack/msgpack";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -16,7 +16,7 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 
 type Message = Readonly<Record<string, unknown>>;
 
-/** What a master said to a broken worker, and with what words it closed. */
+/** The messages and the close reason that a broken worker received. */
 interface Heard {
   readonly messages: readonly Message[];
   readonly closed: string;
@@ -25,11 +25,11 @@ interface Heard {
 
 interface Script {
   readonly hello?: Message;
-  /** Sent when a master leads; what a proper worker would say comes in. */
+  /** Takes a valid registration and returns the one to send to the leader. */
   readonly register?: (proper: Message) => unknown;
-  /** Sent when it is registered. */
+  /** Messages to send after registration. */
   readonly next?: readonly unknown[];
-  /** Sent before anything else, as it is. */
+  /** Raw bytes to send instead of the hello. */
   readonly bytes?: Uint8Array;
   readonly silent?: boolean;
 }

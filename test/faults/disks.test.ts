@@ -1,5 +1,5 @@
-// Disks that are full, and files that are not what they were. What was acknowledged is not lost (P1), nothing
-// hangs once there is room again (P6), and a master that must not start says why.
+// Tests full disks and damaged files. Acknowledged work is not lost (P1), work resumes once there is space
+// (P6), and a master that refuses to start explains why.
 
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { truncateSync, writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     expect(results.map((text) => Number.parseInt(text, 10))).toEqual([...results.keys()]);
     expect(results).toHaveLength(count);
     expect(before).toBeLessThan(count);
-    // It waited in peace: a line every two seconds, not a thousand.
+    // The master backed off, so it logged only about one line every two seconds.
     expect(cluster.stderr.match(/the state is built again/g)?.length ?? 0).toBeLessThan(60);
     await cluster.killWorker("w1");
     rmSync(elsewhere, { recursive: true, force: true });
@@ -64,7 +64,7 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
   });
 });
 
-/** A cluster whose directory is made in `folder`. */
+/** Starts a cluster with its data directory inside `folder`. */
 async function startWithin(folder: string): Promise<ProcessCluster> {
   const before = process.env["TMPDIR"];
   process.env["TMPDIR"] = folder;
@@ -94,7 +94,7 @@ describe("a master that is started on", () => {
     for (const path of [sound, copy]) rmSync(path, { recursive: true, force: true });
   });
 
-  /** Starts a master on a copy that was damaged; resolves with what it says, and how it ended. */
+  /** Starts a master on a damaged copy of the data directory. Returns its readiness, exit code and stderr. */
   async function startOn(damage: (own: string) => void) {
     rmSync(copy, { recursive: true, force: true });
     cpSync(sound, copy, { recursive: true });

@@ -1,5 +1,5 @@
-// Doors and edges of the one port (D1): what comes in that is no request, or nobody's to send. Always an
-// answer that says why, never an effect, never a hang (P6).
+// Sends malformed and unauthorized requests to a master (D1). Each gets an error with a reason, has no
+// effect, and does not hang.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startTestCluster } from "skein/testing";
@@ -112,7 +112,7 @@ test("readers that never read keep nobody from working, nor the master's memory"
     const url = `${cluster.url}/v1/jobs/${job.id}/outcomes?follow=1`;
     return { gone, answer: fetch(url, { headers, signal: gone.signal }) };
   });
-  // Each has its headers, and takes not one byte of the body.
+  // Each reader receives the headers and never reads the body.
   await Promise.all(readers.map(({ answer }) => answer));
   const more = await cluster.skein.map(square, [4]);
   expect(await more.results()).toEqual([16]);

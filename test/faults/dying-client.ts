@@ -1,4 +1,4 @@
-/** A client that feeds a map for as long as it lives. Prints the job's id. */
+/** A client that prints its job's id and streams inputs until it is killed. */
 import { connect } from "skein";
 import { square } from "./fault-tasks.ts";
 

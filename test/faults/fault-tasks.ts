@@ -1,8 +1,9 @@
+// Tasks for the fault tests.
 import { defineTask } from "skein";
 
 export const square = defineTask({ name: "square", run: (n: number) => n * n });
 
-/** Long enough to be caught in the middle. */
+/** Runs long enough for a fault to interrupt the job. */
 export const slow = defineTask({
   name: "slow",
   run: async (n: number) => {
@@ -11,7 +12,6 @@ export const slow = defineTask({
   },
 });
 
-/** Never ends by itself. */
 export const endless = defineTask({ name: "endless", run: () => new Promise(() => {}) });
 
 export const cyclic = defineTask({

@@ -1,4 +1,4 @@
-// Processes that come in the wrong place, at the wrong time, twice, or go without a word.
+// Tests processes that are misconfigured, started twice, interrupted or killed.
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -128,7 +128,7 @@ test("a client that dies half-way through an open job: what it sent is kept, the
   await until(async () => (await job.view()).tasks > 0);
   client.kill("SIGKILL");
   await once(client, "exit");
-  // What it sent last may still arrive.
+  // The client's last part may still arrive.
   await until(async () => {
     const { tasks, counts } = await job.view();
     return counts.succeeded === tasks;

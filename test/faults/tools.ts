@@ -1,4 +1,4 @@
-/** What the tests of faults share: the CLI as a process, raw bytes to a port, disks that are small. */
+/** Helpers for the fault tests: CLI processes, raw TCP requests and small disks. */
 import { execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { cli, descendantsOf, describeProcess, until } from "../processes/process-cluster.ts";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
 
-/** A process of the CLI, or of another program, with what it has said so far. */
+/** A child process, by default the CLI, with its output so far. */
 export class Said {
   readonly child: ChildProcess;
   stdout = "";
@@ -19,9 +19,9 @@ export class Said {
     args: readonly string[],
     env: Readonly<Record<string, string>> = {},
     stdin: "ignore" | "pipe" = "ignore",
-    /** Starts the program that follows it, as `nsenter` does. */
+    /** A wrapper command, such as `nsenter`, that starts Node. */
     launcher: readonly string[] = [],
-    /** What Node runs. */
+    /** The Node options and the script to run. */
     script: readonly string[] = [cli],
   ) {
     const { SKEIN_DATA: _, SKEIN_URL: __, SKEIN_TOKEN: ___, ...rest } = process.env;
@@ -30,13 +30,13 @@ export class Said {
       stdio: [stdin, "pipe", "pipe"],
       env: { ...rest, ...env },
     });
-    // It may end before it has read everything.
+    // The child may exit before it has read all its input.
     this.child.stdin?.on("error", () => {});
     this.child.stdout?.setEncoding("utf8").on("data", (text: string) => (this.stdout += text));
     this.child.stderr?.setEncoding("utf8").on("data", (text: string) => (this.stderr += text));
   }
 
-  /** Resolves with the exit code when all it said was heard; kills it after `boundMs`. */
+  /** Waits for the process and its output to end, and returns the exit code. Kills it after `boundMs`. */
   async ended(boundMs = 60_000): Promise<number | null> {
     const late = setTimeout(() => this.child.kill("SIGKILL"), boundMs);
     if (this.child.exitCode === null && this.child.signalCode === null) {
@@ -46,7 +46,7 @@ export class Said {
     return this.child.exitCode;
   }
 
-  /** Signals the CLI itself, also behind a launcher, which would keep the signal. */
+  /** Signals the CLI process directly, because a launcher would not forward the signal. */
   signal(name: NodeJS.Signals): void {
     const launched = descendantsOf(this.child.pid ?? 0);
     const own = launched.find((pid) => describeProcess(pid).includes(cli));
@@ -58,7 +58,7 @@ export class Said {
   }
 }
 
-/** Runs the CLI against a cluster to its end. */
+/** Runs the CLI against a cluster and waits for it to exit. */
 export async function skein(cluster: ProcessCluster, ...args: readonly string[]): Promise<Said> {
   const said = new Said(args, at(cluster));
   await said.ended();
@@ -69,7 +69,7 @@ export function at({ url, token }: ProcessCluster): Record<string, string> {
   return { SKEIN_URL: url, SKEIN_TOKEN: token };
 }
 
-/** Sends bytes and collects what comes until the other side closes, or `boundMs` are over. */
+/** Sends bytes and collects the response until the peer closes or `boundMs` elapses. */
 export function raw(url: string, bytes: string | Uint8Array, boundMs = 5_000): Promise<string> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve) => {
@@ -87,7 +87,7 @@ export function raw(url: string, bytes: string | Uint8Array, boundMs = 5_000): P
   });
 }
 
-/** A disk of its own, as small as asked; undefined where this process may not mount one. */
+/** Mounts a tmpfs of the given size. Returns undefined if this process cannot mount one. */
 export function smallDisk(mib: number, on?: string): SmallDisk | undefined {
   const path = on ?? mkdtempSync(join(tmpdir(), "skein-disk-"));
   try {
@@ -108,14 +108,14 @@ export class SmallDisk implements AsyncDisposable {
     this.path = path;
   }
 
-  /** Takes all that is left, to the last page. */
+  /** Fills the disk to the last page. */
   fill(): void {
     const { bavail, bsize } = statfsSync(this.path);
     for (let bytes = bavail * bsize, n = 0; bytes >= 4_096; bytes = Math.floor(bytes / 2), n++) {
       try {
         for (;;) writeFileSync(join(this.path, "fill"), Buffer.alloc(bytes), { flag: "a" });
       } catch {
-        // No room for so much: half of it, then.
+        // The chunk did not fit. Retry with half the size.
       }
     }
   }
@@ -125,7 +125,7 @@ export class SmallDisk implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    // Whoever worked there may still be letting go.
+    // Exiting processes may still have files open.
     await until(() => {
       try {
         execFileSync("umount", [this.path], { stdio: "ignore" });

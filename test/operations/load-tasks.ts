@@ -1,3 +1,4 @@
+// Tasks that put a cluster under load in the operations tests.
 import { existsSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// Work that is certain to be unfinished when a fault strikes, and the checks that end each story.
+// Work that is certain to be unfinished when a fault strikes, and the checks to run afterward.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// The power goes while a cluster works. The same command after the reboot has all that was acknowledged.
+// The power fails under load. After the reboot, the same start command recovers all acknowledged work.
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,10 +10,10 @@ import { LoopDisk, mayPlugIn } from "../tools/loop-disk.ts";
 import { Machine, mayBoot } from "../tools/machine.ts";
 
 const program = fileURLToPath(new URL("power-program.ts", import.meta.url));
-/** What `seq 1 4000` prints. */
+/** The size of the output of `seq 1 4000`. */
 const printedBytes = 18_893;
 
-/** Outside the disk that loses its power. */
+/** A folder outside the disk that loses power. */
 let folder: string;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "skein-notes-"));
@@ -24,7 +24,7 @@ async function up(machine: Machine, data: string): Promise<void> {
   const said = machine.start(["up", "--data", data, "--workers", "1"]);
   const isUp = () => said.stdout.includes("First job") || said.stderr.includes("First job");
   await until(() => isUp() || said.child.exitCode !== null, 180_000).catch(() => {});
-  // Whoever reads a failure wants to know why it did not start.
+  // Include the output, so that a failure shows why the cluster did not start.
   expect([isUp(), said.stdout, said.stderr]).toEqual([true, expect.anything(), expect.anything()]);
 }
 
@@ -49,7 +49,7 @@ test.skipIf(!mayBoot || !mayPlugIn)(
     await up(second, data);
     const check = second.startProgram(program, "check", data, notes);
     expect([await check.ended(180_000), check.stderr]).toEqual([0, ""]);
-    // Nothing else: no job is missing or has changed.
+    // Any other output would mean that a job is missing or has changed.
     expect(check.stdout).toMatch(/^\d{3,} jobs, all as they were\n$/);
     const status = await second.skein("status", "--data", data);
     expect(status.stdout).toMatch(/^Healthy: 1 worker, 0 tasks running/);

@@ -1,4 +1,4 @@
-// A disk has room, and yet takes no new file: small files have used up its inodes.
+// A disk has free space but no free inodes, so no file can be created.
 
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, statfsSync } from "node:fs";
@@ -27,7 +27,7 @@ test.skipIf(!mayMount)(
     const inputs = Array.from({ length: 50 }, (_, n) => n);
     const mapped = skein.map(square, inputs);
     const held = run(cluster, "run", "--", "echo", "held");
-    // Both have met the disk by the time that a third command has been answered.
+    // By the time this command returns, both submits have reached the disk.
     expect((await run(cluster, "status")).child.exitCode).toBe(0);
     limit(100_000);
     const job = await mapped;

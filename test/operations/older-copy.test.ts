@@ -1,5 +1,5 @@
-// The data directory is replaced by a copy that was made earlier, and a worker gets another name: what is known to
-// workers and programs, but not to the cluster, is never taken for something else, and what was done is not done again.
+// If the data directory is replaced by an older copy, jobs that the cluster has forgotten are not confused
+// with new ones. If a worker is renamed, its finished work does not run again.
 
 import {
   cpSync,
@@ -44,7 +44,7 @@ async function kill(said: Said): Promise<void> {
 const startMaster = (port = "0") => start("master", "--data", data, "--port", port);
 const portOf = ({ stdout }: Said) => new URL((JSON.parse(stdout) as { url: string }).url).port;
 
-/** With a folder of its own, as on another machine. */
+/** Starts a worker with its own data directory, as on another machine. */
 function startWorker(master: Said, id: string): Promise<Said> {
   const where = [
     "--url",
@@ -61,7 +61,7 @@ async function skein(...args: readonly string[]): Promise<string> {
   return said.stdout.trim();
 }
 
-/** A command that says when it runs, and ends when it may. */
+/** A command that records each start in `<name>.runs` and exits once `<name>.go` exists. */
 function gated(name: string, says: string): readonly string[] {
   const [runs, go] = [join(dir, `${name}.runs`), join(dir, `${name}.go`)];
   const script = `echo x >> ${runs}; until [ -e ${go} ]; do sleep 0.02; done; echo ${says}`;

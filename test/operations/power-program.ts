@@ -1,9 +1,9 @@
 /**
- * A user's program on a machine that loses its power, run by the stories about it:
- * `tsx power-program.ts load|check <data directory> <notes>`. The notes lie on a disk that keeps its power.
+ * The user program for the power failure tests: `tsx power-program.ts load|check <data directory> <notes>`.
+ * The notes file is on a disk that does not lose power.
  *
- * `load` submits without a pause, and notes each job when it is acknowledged and each result when it is told.
- * `check` waits for all jobs in the notes, and prints a line for each that is not as it was, and how many there are.
+ * `load` submits continuously, and records each acknowledged job and its results in the notes.
+ * `check` waits for all jobs in the notes, and prints each one that has changed, followed by a summary.
  */
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ async function load(to: Skein): Promise<void> {
 
 async function check(from: Skein): Promise<void> {
   const lines = readFileSync(notes, "utf8").trimEnd().split("\n");
-  // The later line of a job has its results.
+  // A job's second line, which has the results, replaces its first.
   const noted = new Map(lines.map((line) => JSON.parse(line) as Note).map((one) => [one.job, one]));
   const left = noted.values();
   let wrong = 0;

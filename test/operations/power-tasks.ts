@@ -1,8 +1,9 @@
+// The task for the power failure tests.
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 
-/** Its result is another one each time that it runs: whoever reads it twice sees whether it is still the same. */
+/** Returns a different result on every run, so that a test can detect a replaced result. */
 export const drawn = defineTask({
   name: "drawn",
   run: async (n: number) => {

@@ -1,5 +1,5 @@
-// Ordinary events in a year of a machine: it loses its power, boots again, has another name. Work that was
-// acknowledged goes on, and each task has one outcome, its own.
+// Checks the simulated power failures that other tests rely on: all processes die, and only fsynced data
+// survives.
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,5 @@
-// A worker that can start nothing, and a result that has no room: both are told, and neither stops the rest.
+// A worker cannot start tasks, or a result does not fit on the disk. The cluster reports both, and other work
+// continues.
 
 import { copyFileSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

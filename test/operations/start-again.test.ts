@@ -1,4 +1,4 @@
-// A master starts again after whatever ends machines, and never by mistake beside another one.
+// A master restarts after a machine failure, but never keeps running next to a duplicate of itself.
 
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -40,7 +40,7 @@ test.skipIf(!mayBoot)(
   async () => {
     const boots = [{ host: "one" }, { host: "two" }, { host: "two", bootId: "none" }];
     const jobs: string[] = [];
-    // Twice without a boot id, as on macOS: there is nothing to tell two lives apart by.
+    // The last two boots have no boot id, as on macOS, so nothing distinguishes them.
     for (const boot of [...boots, { host: "two", bootId: "none" }]) {
       await using machine = await Machine.boot(boot);
       await machine.start(["master", "--data", root, ...log]).says(/master ready/);

@@ -1,4 +1,5 @@
-// A cluster that nobody watches: terminals are closed, processes die, the power goes, others use the machine.
+// Tests an unattended cluster: terminals close, processes die, the power fails, and other users share the
+// machine.
 
 import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -17,10 +18,10 @@ interface ReadyLine {
   readonly pids: { readonly master: number; readonly workers: readonly { readonly pid: number }[] };
 }
 
-/** As bash starts it after `nohup`: the variable is the shell's doing. */
+/** Imitates `nohup` under bash, which sets `_` to the path of the command. */
 const nohup = { launcher: ["nohup"], env: { _: "/usr/bin/nohup" } };
 
-/** A whole cluster starts, on a machine that may be busy with other tests. */
+/** Waits for matching output, long enough for a whole cluster to start on a busy machine. */
 function hears(said: Said, pattern: RegExp): Promise<void> {
   return until(() => pattern.test(said.stdout + said.stderr), 180_000);
 }
@@ -58,7 +59,7 @@ test("a closed terminal does not end what nohup started, and what is killed is s
   for (const pid of first) process.kill(pid, "SIGKILL");
   await hears(said, /The master works again/);
   await hears(said, /The worker \S+ works again/);
-  // At the same address, with the same token.
+  // The address and the token are unchanged.
   const run = new Said(["run", "--url", url, "--data", data, "--", "echo", "hi"]);
   expect([await run.ended(), run.stdout]).toEqual([0, "hi\n"]);
   await cluster.end();
@@ -84,7 +85,7 @@ test("kill -9 of a slot, the worker, the master or `skein up` under load loses a
 
 test("a cluster that npx started ends with npx", async () => {
   const data = mkdtempSync(join(tmpdir(), "skein-unattended-"));
-  // As npm does it: a shell between the two, which ends without a word to its child.
+  // Like npm, start the CLI through a shell that exits without signaling its child.
   const launcher = ["sh", "-c", '"$@" & wait', "sh"];
   const env = { npm_lifecycle_event: "npx", npm_lifecycle_script: "'skein'", _: "/usr/bin/npx" };
   const { said, ready } = await up(data, "0", { launcher, env });

@@ -41,7 +41,7 @@ test("a master that ends on SIGTERM and starts again: nothing is lost or restart
   const job = await skein.map(work, inputs);
   await until(() => readLedger(ledger).length > 0);
   expect(await cluster.stopMaster()).toBe(0);
-  // Workers go on while there is none.
+  // Workers keep running tasks without a master.
   const before = readLedger(ledger).length;
   await until(() => readLedger(ledger).filter(({ endedAt }) => endedAt).length >= before);
   await cluster.startMaster();
@@ -71,7 +71,7 @@ test("a worker that died while there was no master is lost soon after there is o
   const again = readLedger(ledger).filter(({ attempt }) => attempt > 1);
   expect(again.map(({ worker }) => worker)).toEqual(["w2", "w2"]);
   const ms = Math.max(...again.map(({ startedAt }) => startedAt - began));
-  // Silence alone would take 15 s.
+  // The silence timeout alone would take 15 s.
   expect(ms).toBeLessThan(10_000);
   console.log(
     `a worker died without a master: its tasks run elsewhere ${ms} ms after there is one`,

@@ -13,11 +13,11 @@ const counting = defineCommand({
   argv: ["sh", "-c", "i=0; while [ $i -lt 400 ]; do echo line $i; i=$((i+1)); sleep 0.03; done"],
 });
 
-/** What a task prints, followed from its first line to its end, over any number of leaders. */
+/** Submits a task and follows its output from start to end, across leader changes. */
 async function follow(skein: Skein): Promise<string[]> {
   const { id } = await skein.submit(counting, null);
   let text = "";
-  // Before it is started there is no log to follow.
+  // A task has no log until it starts.
   while ((await skein.client.task(id, 0)).state !== "running") await sleep(20);
   for await (const record of skein.client.logs(id, 0, { follow: true })) {
     text += Buffer.from(record.bytes).toString();
@@ -29,7 +29,7 @@ test("leaders are killed and step down under clients: no error, no loss, no repe
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2, masters: 3 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 3_000 });
-  // It is told of one master only, and learns of the others.
+  // The client is given one master and discovers the others.
   await using skein = await connect({ url: cluster.url, token: cluster.token });
   onTestFailed(() => console.log(cluster.stderr));
   const printed = follow(skein);

@@ -1,4 +1,4 @@
-/** What spans are sent to: OTLP over HTTP as JSON, kept in memory. */
+/** A trace collector that accepts OTLP JSON over HTTP and keeps the spans in memory. */
 import { createServer } from "node:http";
 import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";

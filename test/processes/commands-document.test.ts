@@ -1,4 +1,4 @@
-// docs/commands.md: each command that it shows prints what stands below it.
+// Each command in docs/commands.md prints the output shown below it.
 
 import { execFile } from "node:child_process";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
@@ -31,7 +31,7 @@ test("what docs/commands.md shows is what one sees", async () => {
   await rm(folder, { recursive: true });
   const outputs = said.split(`${mark}\n`).slice(1);
   const seen = commands.map((command, i) => `${command}\n${outputs[i] ?? ""}`).join("");
-  // "…" stands for what differs each time.
+  // "…" matches output that varies between runs.
   const pieces = shown.join("").split("…");
   const pattern = pieces.map((piece) => piece.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join(".*");
   if (!new RegExp(`^${pattern}$`).test(seen)) expect(seen).toBe(shown.join(""));

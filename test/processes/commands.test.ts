@@ -1,4 +1,4 @@
-// Commands as people type them, on a real cluster: what they are given, and what is said of them.
+// Runs commands through the CLI on a real cluster, and checks their arguments, output and exit codes.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runCli } from "../../src/cli/program.ts";

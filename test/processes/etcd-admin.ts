@@ -1,4 +1,4 @@
-// What an operator does with etcdctl, for tests.
+// The etcdctl operations that tests need.
 
 import { methods, credentials, tokenAnswer } from "../../src/journal/etcd/messages.ts";
 import { bytesField, messageField, numberField } from "../../src/journal/etcd/protobuf.ts";
@@ -24,7 +24,7 @@ export const admin = {
     }
   },
 
-  /** A root, a user who may read and write below a prefix, and nobody else. */
+  /** Turns on authentication with two accounts: root, and a user who can read and write under a prefix. */
   async enableAuth(etcd: EtcdCluster, user: { name: string; password: string; prefix: string }) {
     const { name, password, prefix } = user;
     const end = `${prefix.slice(0, -1)}0`;
@@ -40,7 +40,7 @@ export const admin = {
     await etcd.call(0, `${auth}/AuthEnable`, nothing);
   },
 
-  /** Takes everything from the user that `enableAuth` gave. */
+  /** Revokes the role that `enableAuth` granted to the user. */
   async revoke(etcd: EtcdCluster, name: string) {
     const login = credentials(root.name, root.password);
     const token = tokenAnswer(await etcd.call(0, methods.authenticate, login));

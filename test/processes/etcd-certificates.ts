@@ -1,11 +1,14 @@
-// Certificates for a test, made by the openssl of this machine.
+// Generates test certificates with the local openssl.
 
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** An authority, a member's certificate for 127.0.0.1 and a client's; undefined without openssl. */
+/**
+ * Creates a CA, a server certificate for 127.0.0.1, and a client certificate. Returns undefined without
+ * openssl.
+ */
 export function makeCertificates() {
   if (spawnSync("openssl", ["version"], { stdio: "ignore" }).status !== 0) return undefined;
   const folder = mkdtempSync(join(tmpdir(), "skein-certificates-"));

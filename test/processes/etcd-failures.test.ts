@@ -1,4 +1,4 @@
-// What the etcd engine does when etcd is killed, paused, full, closed to it, or not etcd at all.
+// Tests the etcd engine against a server that is killed, is paused, is full, denies access, or is not etcd.
 
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -105,7 +105,7 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
       const { bytes, bytesMax } = await journal.usage();
       return bytes >= bytesMax;
     }, 10_000);
-    // A master that starts now must get as far as its trims.
+    // A master must be able to open a full journal, so that it can trim it.
     expect((await open(etcd.url("/skein"))).journalId).toBe(journal.journalId);
     const another = openEtcdJournal({ url: etcd.url("/another") });
     await expect(another).rejects.toThrow(/its quota is used up/);
@@ -237,7 +237,7 @@ async function unusedPort(): Promise<number> {
 
 function listening(server: Server): Promise<number> {
   return new Promise((resolve) => {
-    // On a port, so its address is an AddressInfo.
+    // A TCP server's address is an AddressInfo.
     server.listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
   });
 }

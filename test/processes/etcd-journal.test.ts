@@ -1,4 +1,4 @@
-// The etcd engine keeps the contract of journals, on a real cluster of three members.
+// Runs the journal conformance suite against a real etcd cluster with three members.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { get } from "node:http";
@@ -39,7 +39,7 @@ function etcdBench(): JournalBench {
       const key = keys.batch(index);
       await etcd.call(0, methods.txn, txn({ success: [opDelete(key, "")] }));
     },
-    // etcd writes its database, and counts what is used of it, every 100 ms.
+    // etcd writes its database and updates its usage figure every 100 ms.
     usageLagMs: 5_000,
     durable: {
       url,
@@ -52,8 +52,8 @@ function etcdBench(): JournalBench {
 }
 
 /**
- * Every commit needs the log fsynced by two of three members, though not always by the same two; with one
- * append in flight no fsync serves two commits.
+ * Halves the members' total fsync count, because every commit needs an fsync on any two of the three. With
+ * one append in flight, no fsync serves two commits.
  */
 async function syncsOfQuorum({ endpoints }: EtcdCluster): Promise<number> {
   const counts = await Promise.all(endpoints.map(syncsOf));

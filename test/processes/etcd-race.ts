@@ -1,13 +1,14 @@
-// Appenders that race for every index and settle what they do not know as masters do (J3).
+// Appenders that race for every index. Like masters, they resolve an unknown result by reading the index
+// (J3).
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { nextBatch, patiently } from "../../src/journal/batches.fixture.ts";
 import type { EncodedBatch, Journal, StoredBatch } from "../../src/journal/journal.ts";
 
 export class Race {
-  /** By index, every batch that somebody was told is stored; more than one would be a lost fence. */
+  /** The ids of the batches reported as stored, by index. Two at one index mean that fencing failed. */
   readonly won = new Map<number, string[]>();
-  /** How often a verdict had to be found by reading. */
+  /** The number of appends that returned `unknown`. */
   unknowns = 0;
   #ended = false;
   readonly #appenders: readonly Promise<void>[];
@@ -16,7 +17,7 @@ export class Race {
     this.#appenders = journals.map((journal) => this.#append(journal));
   }
 
-  /** Rejects with whatever an appender met that is not to be met. */
+  /** Stops the appenders. Rejects if one of them hit an unexpected error. */
   async end(): Promise<void> {
     this.#ended = true;
     await Promise.all(this.#appenders);
@@ -33,7 +34,7 @@ export class Race {
     }
   }
 
-  /** Whether the batch is stored: sent again, identical, until that is known. */
+  /** Returns whether the batch was stored. Resends the identical batch until that is known. */
   async #settle(journal: Journal, batch: EncodedBatch): Promise<boolean> {
     for (;;) {
       const result = await journal.append(batch.index - 1, batch);

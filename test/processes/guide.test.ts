@@ -1,4 +1,4 @@
-// The programs of the guide compile, and do on a cluster what the guide says of them.
+// The guide's programs compile, and they behave on a cluster as the guide describes.
 
 import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * A user's program on a laptop cluster, run by laptop.test.ts: `tsx laptop-program.ts end|hang <ledger>`.
- * `end` maps and ends; `hang` prints a line when everything runs, and waits until it is killed.
+ * A user program on a laptop cluster, run by laptop.test.ts: `tsx laptop-program.ts end|hang <ledger>`. `end`
+ * runs a map and exits. `hang` also submits endless tasks, prints a line, and waits to be killed.
  */
 import { connect } from "skein";
 import { family, gated, work } from "./ledger-tasks.ts";

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { readLedger } from "./ledger.ts";
 import { processesIn, until } from "./process-cluster.ts";
 
-// The program's temporary directory, so that what it leaves there is seen.
+// The program gets its own temporary directory, so that the tests can detect leftover files.
 let dir: string;
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), "skein-laptop-"));
@@ -34,7 +34,7 @@ test("connect() without an address starts a cluster, and ends it: nothing is lef
 test("when a program with a laptop cluster is killed, nothing of the cluster outlives it for long", async () => {
   const { program, lines } = run("hang");
   await until(() => lines.includes("running"));
-  // The cluster, its slots, the command with its children, and the program.
+  // The count includes the cluster, its slots, the command with its children, and the program.
   await until(() => readLedger(join(dir, "ledger")).length === 21 && processesIn(dir).length > 9);
   const count = processesIn(dir).length;
   const killedAt = performance.now();
@@ -55,7 +55,7 @@ function run(mode: "end" | "hang") {
   const program = spawn(
     process.execPath,
     ["--import", "tsx", file, mode, join(dir, "ledger")],
-    // One process: no shell between it and the signal.
+    // No shell is involved, so signals reach the program directly.
     {
       stdio: ["ignore", "pipe", "inherit"],
       env: { ...env, TMPDIR: join(dir, "tmp"), TEST_CLUSTER: dir },

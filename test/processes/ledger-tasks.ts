@@ -1,4 +1,4 @@
-/** What the process tests run: each start of user code is a line in a ledger, each result follows from its input. */
+/** Tasks for the process tests. They record their starts in a ledger file and return predictable results. */
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineCommand, defineTask } from "skein";
@@ -6,7 +6,7 @@ import type { TaskContext } from "skein";
 
 export interface Work {
   readonly n: number;
-  /** How long it takes. */
+  /** How long the task runs. */
   readonly ms: number;
   /** The file that starts and ends are written to. */
   readonly ledger: string;
@@ -16,7 +16,7 @@ export function resultOf({ n, ms }: Pick<Work, "n" | "ms">): string {
   return `${n}:${ms}:${(Math.imul(n, 0x9e3779b1) ^ ms) >>> 0}`;
 }
 
-/** A line is far below PIPE_BUF, so appends of many processes do not mix. */
+/** A line is far smaller than PIPE_BUF, so appends from different processes do not interleave. */
 function note(ledger: string, what: "start" | "end", ctx: TaskContext): void {
   const at = Date.now();
   appendFileSync(ledger, `${what} ${ctx.job}/${ctx.task} ${ctx.attempt} ${ctx.worker} ${at}\n`);
@@ -33,7 +33,7 @@ export const work = defineTask({
 });
 
 export interface Gated {
-  /** The attempt with number a ends when the file `<gate>.<a>` is there. */
+  /** Attempt n ends when the file `<gate>.<n>` exists. */
   readonly gate: string;
   readonly ledger: string;
 }
@@ -48,13 +48,13 @@ export const gated = defineTask({
   },
 });
 
-/** Its result is stored by its hash. */
+/** Returns a result that is too large to be inline. */
 export const large = defineTask({
   name: "large",
   run: async (n: number) => `${n}`.repeat(100_000),
 });
 
-/** Its result is stored by its hash; it ends when the gate is there. */
+/** Waits for the gate file, then returns a result that is too large to be inline. */
 export const gatedLarge = defineTask({
   name: "gated-large",
   run: async ({ gate, ledger }: Gated, ctx) => {
@@ -65,7 +65,7 @@ export const gatedLarge = defineTask({
   },
 });
 
-/** It leaves one output, and ends when the gate is there. */
+/** Waits for the gate file, then writes one output file. */
 export const gatedOutput = defineCommand<Gated>({
   name: "gated-output",
   argv: [
@@ -83,7 +83,7 @@ export const gatedOutput = defineCommand<Gated>({
   ],
 });
 
-/** Ends the worker that runs it. */
+/** Kills the worker that runs it. */
 export const deadly = defineTask({
   name: "deadly",
   run: async (ledger: string, ctx) => {

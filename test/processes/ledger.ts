@@ -1,4 +1,4 @@
-/** What user code wrote of itself: which attempt of which task started and ended where, and when. */
+/** Reads the ledger, in which tasks record where and when each attempt started and ended. */
 import { existsSync, readFileSync } from "node:fs";
 
 export interface Run {
@@ -8,7 +8,7 @@ export interface Run {
   readonly worker: string;
   /** Date.now() in the slot. */
   readonly startedAt: number;
-  /** undefined: it has not ended, or was killed. */
+  /** Undefined if the attempt is still running or was killed. */
   readonly endedAt: number | undefined;
 }
 
@@ -31,7 +31,7 @@ export function readLedger(file: string): Run[] {
   }));
 }
 
-/** Tasks with the number of times that their code was started. */
+/** Counts how many times each task's code started. */
 export function startsByTask(runs: readonly Run[]): Map<string, number> {
   const starts = new Map<string, number>();
   for (const { task } of runs) starts.set(task, (starts.get(task) ?? 0) + 1);

@@ -1,4 +1,4 @@
-/** Clients that submit without a pause, and remember what was acknowledged and what they were told. */
+/** Clients that submit continuously, record the acknowledged jobs, and check the results. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobHandle, Skein } from "skein";
 import { resultOf, work } from "./ledger-tasks.ts";
@@ -7,16 +7,16 @@ import type { ProcessCluster } from "./process-cluster.ts";
 
 export interface LoadOptions {
   readonly ledger: string;
-  /** The longest a task runs. */
+  /** The maximum run time of a task. */
   readonly longMs: number;
 }
 
 export class Load {
   /** Inputs of every acknowledged job, by its id. */
   readonly jobs = new Map<string, readonly Work[]>();
-  /** Tasks whose result came back on the response of their submit; nobody was told their job's id. */
+  /** The number of completed `skein.run` calls. They return no job id, so they are not in `jobs`. */
   runs = 0;
-  /** What a client was told and should not have been. */
+  /** Errors and wrong results that the clients received. */
   readonly failures: string[] = [];
   readonly #ledger: string;
   readonly #stopped = new AbortController();
@@ -36,13 +36,13 @@ export class Load {
     return [...this.jobs.values()].reduce((sum, inputs) => sum + inputs.length, this.runs);
   }
 
-  /** Nothing new is submitted; resolves when every client has what it waits for. */
+  /** Stops submitting. Resolves when every client has its pending results. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     await Promise.all(this.#clients);
   }
 
-  /** Resolves when all that is under way now has come back to its client. */
+  /** Resolves when the work that is now in flight has returned to its clients. */
   async passed(): Promise<void> {
     await Promise.all(this.#turns);
   }
@@ -78,7 +78,7 @@ export class Load {
     await this.#check(await skein.map(work, inputs), inputs);
   }
 
-  /** One task with a key of the user's own; sent a second time it is the same job. */
+  /** Submits one task twice with the same idempotency key, which must return the same job. */
   async #keyed(skein: Skein): Promise<void> {
     const inputs = this.#inputs(1, () => between(0, 20));
     for (const input of inputs) {
@@ -98,13 +98,13 @@ export class Load {
     }
   }
 
-  /** Longer than an outage: it runs through several. */
+  /** Submits a task that is long enough to span several outages. */
   async #long(skein: Skein): Promise<void> {
     const inputs = this.#inputs(1, () => between(this.#longMs / 2, this.#longMs));
     await this.#check(await skein.map(work, inputs), inputs);
   }
 
-  /** An open job (K1) whose inputs come slowly: masters change between its parts. */
+  /** Feeds an open job slowly, so that the leader changes between its parts. */
   async #streamed(skein: Skein): Promise<void> {
     const inputs = this.#inputs(100, () => 0);
     async function* slowly(): AsyncGenerator<Work> {
@@ -129,7 +129,7 @@ export class Load {
   }
 }
 
-/** A whole number of a range, by chance. */
+/** Returns a random integer from `min` to `max`, inclusive. */
 export function between(min: number, max: number): number {
   return min + Math.floor(Math.random() * (max - min + 1));
 }

@@ -9,7 +9,7 @@ const job = (script: string, inputs: readonly unknown[]) => ({
   inputs: [...inputs],
 });
 
-/** What a log says, and what it says is missing. */
+/** Returns a log's text and its notices about missing output. */
 async function read(skein: Skein, id: string, options: { follow?: boolean; tail?: number } = {}) {
   let text = "";
   let missing = "";
@@ -44,7 +44,7 @@ test("a worker that starts again pushes what its predecessor had not pushed", as
   await using skein = await cluster.connect();
   const { id } = await skein.client.submit(job("sleep 1; echo late; sleep 600", [1]));
   await until(async () => (await skein.client.task(id, 0)).state === "running");
-  // Nobody is there to take it.
+  // Without masters, the worker cannot push the output.
   for (const master of cluster.masters) await master.kill();
   await until(() => onDisk(cluster, id).includes("late"));
   await cluster.killWorker("w1");
@@ -101,7 +101,7 @@ test("who follows a job's log by cursor has every line, though a worker is kille
   await hears((said) => said.includes("0.2 20"));
   writeFileSync(gate, "");
   await hears((said) => said.filter((line) => line.endsWith(" end")).length === 2);
-  // Of each attempt all that it counted, and nothing twice.
+  // Each attempt's numbers arrived without gaps or duplicates.
   for (const attempt of ["0.1", "0.2", "1.1", "1.2"]) {
     const said = [...lines.values()].filter((line) => line.startsWith(`${attempt} `));
     const numbers = said.filter((line) => !line.endsWith(" end"));

@@ -21,7 +21,7 @@ test(`a master killed ${kills} times at any moment loses nothing and restarts no
     await sleep(between(50, 1_000));
     await kill();
     if (between(1, 5) === 1 && killedAt.length < kills) {
-      // While it starts: it replays, is elected, hears its workers again.
+      // Kill the master during startup: replay, election or worker registration.
       cluster.beginMaster();
       await sleep(between(50, 600));
       await kill();
@@ -33,7 +33,7 @@ test(`a master killed ${kills} times at any moment loses nothing and restarts no
   expect(load.failures).toEqual([]);
   await using skein = await cluster.connect();
   expect(await wrongOrLost(skein, load)).toEqual([]);
-  // No submit that a client repeated became a second job.
+  // No retried submit created a second job.
   expect((await skein.client.jobs()).total).toBe(load.jobs.size + load.runs);
 
   const runs = readLedger(ledger);

@@ -1,4 +1,4 @@
-/** One master of a cluster of real processes: killed, paused, started again, on the port it had before. */
+/** A real master process that tests can kill, pause, and restart on the same port. */
 import type { ChildProcess } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,9 +9,9 @@ import { endProcess, hasEnded, until } from "./tools.ts";
 export interface MasterOwner {
   readonly dir: string;
   readonly token: string;
-  /** What the processes wrote to stderr. */
+  /** The stderr output of the cluster's processes. */
   readonly stderr: string;
-  /** Adds what all its masters are given: the journal, and what a test adds. */
+  /** Spawns a master with the cluster's shared settings, such as the journal. */
   spawnMaster(master: MasterProcess, args: readonly string[]): ChildProcess;
 }
 
@@ -37,17 +37,17 @@ export class MasterProcess {
     return this.#child !== undefined && !hasEnded(this.#child);
   }
 
-  /** The last one it had; "" before the first start. */
+  /** The master's most recent URL, or "" before its first start. */
   get url(): string {
     return this.#url;
   }
 
-  /** Its folder in the data directory. */
+  /** The master's folder in the data directory. */
   get own(): string {
     return join(this.#owner.dir, "masters", this.id);
   }
 
-  /** Begins to start it; `answers` waits for it. */
+  /** Spawns the process. Use `answers` to wait for it. */
   spawn(): ChildProcess {
     rmSync(join(this.own, "address"), { force: true });
     const port = this.#url === "" ? "0" : new URL(this.#url).port;
@@ -56,7 +56,10 @@ export class MasterProcess {
     return this.#child;
   }
 
-  /** Until it answers, leading or not; throws what it said if it ends before that. */
+  /**
+   * Waits until the master responds, as leader or standby. Throws with the cluster's stderr if it exits
+   * first.
+   */
   async answers(): Promise<void> {
     const address = join(this.own, "address");
     const { child } = this;
@@ -70,19 +73,19 @@ export class MasterProcess {
     await until(async () => (await this.status()) !== undefined);
   }
 
-  /** What it says itself; undefined when it does not answer, or not in time. */
+  /** Returns this master's own status, or undefined if the request fails or times out. */
   async status(): Promise<StatusView | undefined> {
     const client = createClient({ masters: [this.#url], token: this.#owner.token });
     const signal = AbortSignal.timeout(askMs);
     return client.status({ signal, retryMs: 0 }).catch(() => undefined);
   }
 
-  /** SIGKILL, and gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<void> {
     if (this.#child) await endProcess(this.#child, "SIGKILL");
   }
 
-  /** SIGTERM, and gone; resolves with its exit code. */
+  /** Sends SIGTERM and resolves with the exit code. */
   async stop(): Promise<number | null> {
     await endProcess(this.child, "SIGTERM");
     return this.child.exitCode;
@@ -96,7 +99,7 @@ export class MasterProcess {
     this.child.kill("SIGCONT");
   }
 
-  /** Starts it, again if need be, until it answers. */
+  /** Kills the master if it is running, starts it, and waits until it responds. */
   async restart(): Promise<void> {
     await this.kill();
     this.spawn();

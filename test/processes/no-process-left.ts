@@ -1,4 +1,7 @@
-/** Around all tests of processes: whatever they start carries a mark, and nothing that does may outlive them. */
+/**
+ * Global setup that marks the tests' processes with an environment variable, and fails the run if any outlive
+ * it.
+ */
 import { randomUUID } from "node:crypto";
 import { describeProcess, processesIn, until } from "./process-cluster.ts";
 
@@ -10,13 +13,13 @@ export function setup(): void {
 
 export async function teardown(): Promise<void> {
   await until(() => left().length === 0, 10_000).catch(() => {
-    // Vitest prints what a teardown throws, and takes the run for a success all the same.
+    // Vitest prints an error from a teardown, but still treats the run as a success.
     process.exitCode = 1;
     throw new Error(`processes outlived their tests:\n${left().join("\n")}`);
   });
 }
 
-/** Vitest's own workers, and the bundler in them, are about to end. */
+/** Lists the leftover processes. Ignores Vitest's workers and their bundler, which are about to exit. */
 function left(): string[] {
   const own = /vitest|esbuild/;
   return processesIn(mark)

@@ -1,10 +1,13 @@
-/** What the cluster itself says of a job, held against its inputs. */
+/** Checks a job's recorded outcomes against its inputs. */
 import type { Outcome, Skein } from "skein";
 import { resultOf } from "./ledger-tasks.ts";
 import type { Work } from "./ledger-tasks.ts";
 import type { Load } from "./load.ts";
 
-/** Each task of the job has one recorded outcome with the right result (P1, P2); else sentences that say what is wrong. */
+/**
+ * Checks that each task has one recorded outcome with the right result (P1, P2). Returns a sentence per
+ * problem.
+ */
 export async function wrongOutcomes(
   skein: Skein,
   id: string,
@@ -29,12 +32,12 @@ export async function wrongOutcomes(
   return wrong;
 }
 
-/** Jobs that are asked for at the same time: a load leaves thousands. */
+/** The number of jobs to check concurrently. A load creates thousands. */
 const atOnce = 8;
 
 type Wrong = (skein: Skein, id: string, inputs: readonly Work[]) => Promise<string[]>;
 
-/** As `wrongOutcomes`, of many jobs. */
+/** Like `wrongOutcomes`, but for many jobs. */
 export async function wrongInAny(
   skein: Skein,
   jobs: ReadonlyMap<string, readonly Work[]>,
@@ -49,7 +52,7 @@ export async function wrongInAny(
   return wrong;
 }
 
-/** Of all that was submitted while no worker died: then no attempt was lost either (P3). */
+/** Like `wrongInAny`, but also reports lost attempts (P3). Use it only if no worker died. */
 export function wrongOrLost(skein: Skein, { jobs }: Load): Promise<string[]> {
   return wrongInAny(skein, jobs, async (_, id, inputs) => {
     const wrong = await wrongOutcomes(skein, id, inputs);

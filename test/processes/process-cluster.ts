@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes: masters and workers of the built CLI, in a directory of their own, on free
- * loopback ports. Ends by pid, and never touches anything that it did not start.
+ * A cluster of real master and worker processes, run from the built CLI in a private directory on free
+ * loopback ports. It kills by pid, and only processes that it started.
  */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -29,19 +29,22 @@ export const cli: string = fileURLToPath(new URL("../../dist/cli/main.js", impor
 
 export interface ProcessClusterOptions {
   readonly workers: number;
-  /** A data directory that is there already; it too goes with the cluster. */
+  /** An existing data directory to use. It is deleted with the cluster. */
   readonly dir?: string;
-  /** m1, m2 …; 1 unless set. */
+  /** The number of masters, which are named m1, m2 and so on. The default is 1. */
   readonly masters?: number;
-  /** Where they keep the journal: a URL. In the cluster's directory, on SQLite, unless set. */
+  /** The journal's URL. The default is SQLite in the cluster's directory. */
   readonly journal?: string;
-  /** What others dial instead of where a master listens: --advertise, and what workers are given. */
+  /** Returns the address to dial instead of a master's own. It is passed to --advertise and to the workers. */
   readonly advertise?: (master: MasterProcess) => string;
-  /** Told of each master and worker that is started, before it can do anything. */
+  /** Called right after each master or worker is spawned. */
   readonly spawned?: (name: string, child: ChildProcess) => void;
-  /** CPUs that each worker offers; 1 unless set. */
+  /** The number of CPUs that each worker offers. The default is 1. */
   readonly cpus?: number;
-  /** The Node that runs the master or worker of this name, at this start; the one that runs the tests unless set. */
+  /**
+   * Picks the Node binary each time the named master or worker starts. The default is the one that runs the
+   * tests.
+   */
   readonly node?: (name: string) => string;
   /** The CLI that the next process starts from. The default is this checkout's. */
   readonly cli?: () => string;
@@ -82,12 +85,12 @@ export class ProcessCluster implements AsyncDisposable {
     }
   }
 
-  /** Of the first master. */
+  /** The URL of the first master. */
   get url(): string {
     return this.masters[0]?.url ?? "";
   }
 
-  /** Where others reach its masters. */
+  /** The addresses at which clients and workers reach the masters. */
   get urls(): readonly string[] {
     const { advertise } = this.#options;
     const known = this.masters.filter(({ url }) => url !== "");
@@ -120,12 +123,12 @@ export class ProcessCluster implements AsyncDisposable {
     return first;
   }
 
-  /** What the processes wrote to stderr: shown when a test fails. */
+  /** The end of the processes' stderr output, to show when a test fails. */
   get stderr(): string {
     return this.#stderr;
   }
 
-  /** Lines of level "error" in the processes' logs, all of them. */
+  /** All log lines that the processes wrote at level "error". */
   get errors(): readonly string[] {
     return this.#errors;
   }
@@ -134,7 +137,7 @@ export class ProcessCluster implements AsyncDisposable {
     return connect({ url: this.urls.join(","), token: this.token });
   }
 
-  /** The first one leads; the others then stand by. */
+  /** Starts the first master as the leader, then the others as standbys. */
   async startMasters(): Promise<void> {
     await this.startMaster();
     const others = this.masters.slice(1);
@@ -142,7 +145,7 @@ export class ProcessCluster implements AsyncDisposable {
     await Promise.all(others.map((master) => master.answers()));
   }
 
-  /** The master that leads: of those that say so, the one of the highest term. Waits until there is one. */
+  /** Waits for a leader. If several masters claim to lead, returns the one with the highest term. */
   async leader(): Promise<MasterProcess> {
     let found: MasterProcess | undefined;
     await until(async () => {
@@ -156,15 +159,15 @@ export class ProcessCluster implements AsyncDisposable {
     return found;
   }
 
-  /** Masters that live and do not lead. */
+  /** Returns the running masters other than the leader. */
   async standbys(): Promise<MasterProcess[]> {
     const leader = await this.leader();
     return this.masters.filter((master) => master !== leader && master.lives);
   }
 
-  // ── of a cluster with one master ─────────────────────────────────────────────────────────
+  // ── clusters with one master ─────────────────────────────────────────────────────────────
 
-  /** Milliseconds from the start of the process until it leads and answers. */
+  /** Starts the master and waits until it leads. Returns the elapsed milliseconds. */
   async startMaster(): Promise<number> {
     const began = performance.now();
     this.beginMaster();
@@ -172,23 +175,23 @@ export class ProcessCluster implements AsyncDisposable {
     return performance.now() - began;
   }
 
-  /** Begins to start the master; `masterReady` waits for it. */
+  /** Spawns the master. Use `masterReady` to wait for it. */
   beginMaster(): ChildProcess {
     return this.#first.spawn();
   }
 
-  /** Until the master leads and answers; throws what it said if it ends before that. */
+  /** Waits until the master leads. Throws with the cluster's stderr if it exits before it listens. */
   async masterReady(): Promise<void> {
     await this.#first.answers();
     await until(async () => (await this.#first.status())?.master.leads === true);
   }
 
-  /** SIGKILL, and gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async killMaster(): Promise<void> {
     await this.#first.kill();
   }
 
-  /** SIGTERM, and gone; resolves with its exit code. */
+  /** Sends SIGTERM and resolves with the exit code. */
   stopMaster(): Promise<number | null> {
     return this.#first.stop();
   }
@@ -214,7 +217,7 @@ export class ProcessCluster implements AsyncDisposable {
     await endProcess(this.worker(id), "SIGKILL");
   }
 
-  /** Masters and workers, with one blow. */
+  /** Kills all masters and workers at once. */
   async killAll(): Promise<void> {
     const workers = [...this.#workers.values()].map((one) => endProcess(one, "SIGKILL"));
     await Promise.all([...this.masters.map((master) => master.kill()), ...workers]);
@@ -230,7 +233,7 @@ export class ProcessCluster implements AsyncDisposable {
     });
   }
 
-  /** A process of the CLI with this cluster's token. */
+  /** Spawns the CLI with this cluster's token. */
   spawn(args: readonly string[], given?: string): ChildProcess {
     const name = args[args.indexOf("--id") + 1];
     const node = given ?? this.#options.node?.(name ?? "") ?? process.execPath;

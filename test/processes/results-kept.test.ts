@@ -1,4 +1,4 @@
-/** A leader dies between the upload of a result and the record of the outcome that names it, and its payloads with it. */
+/** A leader dies and loses its payloads after a result is uploaded, but before the outcome is recorded. */
 import { DatabaseSync } from "@photostructure/sqlite";
 import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -60,8 +60,8 @@ function at(cluster: ProcessCluster): { readonly ledger: string; readonly gate: 
 }
 
 /**
- * Opens the gate while nobody may write to the journal: the payload is stored, its outcome is not. Then the master is
- * killed, and its payloads are gone.
+ * Opens the gate while the journal is locked, so that the payload is stored but the outcome is not. Then
+ * kills the master and deletes its payloads.
  */
 async function loseAfterUpload(cluster: ProcessCluster): Promise<void> {
   const { ledger, gate } = at(cluster);
@@ -73,7 +73,7 @@ async function loseAfterUpload(cluster: ProcessCluster): Promise<void> {
     journal.exec("BEGIN IMMEDIATE");
     writeFileSync(gate, "");
     await until(() => storedIn(payloads).some((name) => !before.has(name)));
-    // What is not recorded goes to the spool: so the upload was answered, and the report made.
+    // Unrecorded reports are spooled, so a spool file shows that the upload succeeded and the report exists.
     await until(() => existsSync(join(cluster.dir, "workers", "w1", "spool.skein")));
     await cluster.killMaster();
     rmSync(payloads, { recursive: true });

@@ -30,7 +30,7 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   const { journal, snapshot } = await skein.client.status();
   expect(snapshot?.index).toBeGreaterThan(0);
   expect(journal.trimmed).toBeGreaterThan(0);
-  // More than the state keeps: the first ones are in the archive only.
+  // The state does not keep this many jobs, so the oldest are only in the archive.
   expect(jobs.size).toBeGreaterThan(1_000);
   const [first = ""] = jobs.keys();
   await until(async () => (await skein.client.job(first)).retired);
@@ -94,7 +94,7 @@ test("a journal that has lost its end gets it back from the master's history: al
   await loseJournalsEnd(cluster);
   await cluster.startMaster();
   expect(cluster.stderr).toContain("the journal had lost batches that this master has");
-  // The job that nobody had begun was acknowledged as well.
+  // The job that had not started was also acknowledged, so it must run.
   cluster.startWorker("w2");
   await skein.job(id).wait();
   await readAll(skein, jobs);
@@ -113,7 +113,7 @@ test("where the history is gone too, new jobs have their own results, and who as
   await cluster.startMaster();
   expect(cluster.stderr).toContain("continuing from the last batch that both have");
   const fresh: Jobs = new Map();
-  // As many as before: they get the numbers that the lost ones had.
+  // The new jobs reuse the numbers of the lost ones.
   await runJobs(cluster, skein, fresh, 50);
   await readAll(skein, fresh);
   const answers = [...lost.keys()].map((id) => skein.client.job(id));
@@ -143,7 +143,7 @@ test("a master whose archive is gone says what it lacks, and works on", async ()
   expect(await wrongInAny(skein, fresh)).toEqual([]);
 });
 
-/** Small jobs, several at once; each is in `jobs` as soon as it is acknowledged. */
+/** Runs small jobs concurrently, and adds each to `jobs` as soon as it is acknowledged. */
 async function runJobs(
   cluster: ProcessCluster,
   skein: Skein,
@@ -175,7 +175,7 @@ async function readAll(skein: Skein, jobs: Jobs): Promise<void> {
   expect((await skein.client.jobs()).total).toBe(jobs.size);
 }
 
-/** A history is written soon after the journal: then it has all that was acknowledged. */
+/** Waits until the history, which lags slightly behind the journal, has every acknowledged batch. */
 async function untilInHistory(cluster: ProcessCluster, skein: Skein): Promise<void> {
   const folder = join(cluster.dir, "masters", "m1", "history");
   await until(async () => {
@@ -184,7 +184,7 @@ async function untilInHistory(cluster: ProcessCluster, skein: Skein): Promise<vo
   });
 }
 
-/** What was written last is in the write-ahead log, until it is copied into the file. */
+/** Kills the master and deletes the write-ahead log, which holds the newest batches until a checkpoint. */
 async function loseJournalsEnd(cluster: ProcessCluster): Promise<void> {
   await cluster.killMaster();
   rmSync(join(cluster.dir, "journal.db-wal"));
@@ -194,14 +194,14 @@ function codeOf(settled: PromiseSettledResult<unknown>): string {
   return settled.status === "fulfilled" ? "known" : (settled.reason as SkeinError).code;
 }
 
-/** What the last master that started said of where its state came from. */
+/** Returns the snapshot and journal index that the master logged at its latest start. */
 function grounded({ stderr }: ProcessCluster): string {
   const lines = stderr.split("\n").filter((line) => line.includes("at the head of the journal"));
   const { index, snapshot } = JSON.parse(lines.at(-1) ?? "{}") as Record<string, number>;
   return `snapshot ${snapshot} to ${index}`;
 }
 
-/** Newest first. */
+/** Lists the snapshot files, newest first. */
 async function snapshotFiles({ dir }: ProcessCluster): Promise<string[]> {
   const folder = join(dir, "masters", "m1", "snapshots");
   const names = (await readdir(folder)).filter((name) => name.endsWith(".skein"));

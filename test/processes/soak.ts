@@ -1,6 +1,6 @@
 /**
- * `npm run soak -- [--minutes 10]`: a cluster under load whose processes are killed and paused at random, and
- * what it costs to run that long: memory, handles, bytes on disk. Ends with the checks of the tests beside it.
+ * `npm run soak -- [--minutes 10]` runs a cluster under load, and kills and pauses its processes at random.
+ * It reports memory, handles and disk use over time, and checks all outcomes at the end.
  */
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -46,7 +46,7 @@ async function soak(minutes: number): Promise<string[]> {
     counts.set(name, (counts.get(name) ?? 0) + 1);
     await faults[name]?.(cluster, workers[between(0, workers.length - 1)] ?? "");
     await cluster.workersActive(workers.length);
-    // A task that loses three workers is poison (W9): none of these shall lose more than one.
+    // A task that loses three workers fails as poison (W9). Wait, so that no task loses more than one.
     await load.passed();
     if (performance.now() - looked < 60_000) continue;
     looked = performance.now();
@@ -71,7 +71,7 @@ async function wrongs(cluster: ProcessCluster, load: Load, ledger: string): Prom
   return wrong;
 }
 
-/** The master's memory and handles, and what the cluster has on disk. */
+/** Describes the master's memory, handles and disk use. */
 function costs({ master, dir }: ProcessCluster): string {
   const rss = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${master.pid}/status`, "utf8"))?.[1];
   const handles = readdirSync(`/proc/${master.pid}/fd`).length;

@@ -1,4 +1,4 @@
-// What `skein run` does with its stdin, as shells and programs give it.
+// Tests how `skein run` handles stdin from shells and other programs.
 
 import { execFile, spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
@@ -25,7 +25,7 @@ afterAll(async () => {
 
 const env = () => ({ ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });
 
-/** A script in which `skein` is this version's. */
+/** Runs a bash script in which `skein` is this checkout's CLI. */
 async function shell(script: string) {
   const text = `skein() { "${process.execPath}" "${main}" "$@"; }\n${script}`;
   const { stdout, stderr } = await promisify(execFile)("bash", ["-c", text], {

@@ -1,4 +1,7 @@
-/** A leader that is stopped while it holds the lock of the journal's file: its commit cannot end, and nobody else's begin. */
+/**
+ * A leader is paused while it holds the journal's file lock. Its commit cannot finish, and no other commit
+ * can start.
+ */
 import { DatabaseSync } from "@photostructure/sqlite";
 import type { DatabaseSyncInstance } from "@photostructure/sqlite";
 import type { ChildProcess } from "node:child_process";
@@ -20,7 +23,7 @@ interface Line {
   readonly from: string;
 }
 
-/** Within its lease nobody stands yet. */
+/** This pause is shorter than the lease, so it causes no election. */
 const briefMs = 500;
 
 test("a leader stopped inside a commit is killed by who stands, in much less than another lease; stopped for a moment it leads on", async () => {
@@ -67,7 +70,7 @@ test("a leader stopped inside a commit is killed by who stands, in much less tha
   expect(runs.length).toBe(load.tasks);
 });
 
-/** All masters stand by, so that the lock can be nobody's but the leader's. */
+/** Returns the leader once all other masters are standbys, so that only the leader can hold the lock. */
 async function settled(cluster: ProcessCluster): Promise<MasterProcess> {
   await until(async () => {
     const status = await (await cluster.leader()).status();
@@ -86,7 +89,7 @@ async function stopInCommit(leader: MasterProcess, probe: DatabaseSyncInstance):
   }
 }
 
-/** A thread that waits for the disk stops when that has answered. */
+/** Whether all threads have stopped. A thread that is blocked on disk I/O stops only when the I/O completes. */
 function everyThreadStands(pid: number): boolean {
   const threads = readdirSync(`/proc/${pid}/task`);
   return threads.every((thread) =>

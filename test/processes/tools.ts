@@ -1,4 +1,4 @@
-/** Processes as the tests look at them: waiting, ending, finding what is left (Linux). */
+/** Helpers that wait for, kill and find processes on Linux. */
 import type { ChildProcess } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,11 +18,11 @@ export function tryKill(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It ended by itself meanwhile.
+    // The process has already exited.
   }
 }
 
-/** Waits for a condition, with a bound that only a broken system reaches. */
+/** Waits for a condition, with a timeout that only a broken system reaches. */
 export async function until(
   holds: () => boolean | Promise<boolean>,
   boundMs = 60_000,
@@ -39,7 +39,7 @@ export function processesIn(dir: string): number[] {
   return pids().filter((pid) => pid !== process.pid && mentions(pid, dir));
 }
 
-/** A process with its children and theirs. */
+/** Returns the pid and the pids of all its descendants. */
 export function descendantsOf(pid: number): number[] {
   const children = new Map<number, number[]>();
   for (const one of pids()) {
@@ -51,7 +51,7 @@ export function descendantsOf(pid: number): number[] {
   return all;
 }
 
-/** False for one that has ended and only waits to be read by its parent. */
+/** Whether the process is running. A zombie does not count. */
 export function isAlive(pid: number): boolean {
   const [, state = "Z"] = /\) (\w)/.exec(read(`/proc/${pid}/stat`)) ?? [];
   return state !== "Z";
@@ -73,6 +73,6 @@ function read(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
-    return ""; // ended meanwhile
+    return ""; // The process has exited.
   }
 }

@@ -1,4 +1,4 @@
-/** Tasks whose own code traces, as a user's would: with a copy of the API in their bundle. */
+/** Tasks that use tracing as user code would, with a copy of the OpenTelemetry API in their bundle. */
 import { trace } from "@opentelemetry/api";
 import { defineCommand, defineTask } from "skein";
 

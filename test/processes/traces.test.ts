@@ -14,7 +14,7 @@ test("a traced submit is one trace: submit, queued, attempt, and what the task's
     env: () => ({ OTEL_EXPORTER_OTLP_ENDPOINT: collector.url, TRACEPARENT: "" }),
   });
   onTestFailed(() => console.log(cluster.stderr, collector.spans));
-  // This process is a client that was started in a trace, as by a CI system.
+  // Act as a client that was started inside a trace, for example by a CI system.
   process.env["TRACEPARENT"] = traceparent;
   await using skein = await cluster.connect();
 

@@ -65,7 +65,7 @@ test("workers killed again and again under load: every task has one right outcom
     await cluster.killWorker(id);
     cluster.startWorker(id);
     await cluster.workersActive(2);
-    // A task that loses three workers is poison (W9): none of these shall lose more than one.
+    // A task that loses three workers fails as poison. Wait, so that no task loses more than one.
     await load.passed();
   }
   await load.stop();
@@ -73,7 +73,7 @@ test("workers killed again and again under load: every task has one right outcom
   await using skein = await cluster.connect();
   expect(await wrongInAny(skein, load.jobs)).toEqual([]);
   const runs = readLedger(ledger);
-  // An attempt starts at most once, whatever happens; a task may start more often (P2).
+  // A task may start several times, but an attempt starts at most once.
   const attempts = new Set(runs.map(({ task, attempt }) => `${task} ${attempt}`));
   expect(attempts.size).toBe(runs.length);
   expect(new Set(runs.map(({ task }) => task)).size).toBe(load.tasks);
@@ -119,7 +119,7 @@ test("a late success of a lost worker is the outcome, and the attempt that took 
     const { items } = await skein.client.workers();
     return items.every(({ assigned, connected }) => assigned === 0 && connected);
   });
-  // What comes later changes nothing.
+  // A later success does not change the outcome.
   writeFileSync(`${gate}.2`, "");
   await skein
     .map(
@@ -138,7 +138,7 @@ test("a fenced task takes the success of its latest attempt only (K5)", async ()
   await until(() => readLedger(ledger).some(({ attempt, endedAt }) => attempt === 1 && endedAt));
   cluster.worker("w1").kill("SIGCONT");
   await cluster.workersActive(2);
-  // Its late report came before its registration was answered, and was not taken.
+  // The leader received the late report before it answered the registration, and rejected it.
   expect((await task.job.view()).state).toBe("running");
   writeFileSync(`${gate}.2`, "");
   expect(await task.result()).toBe("attempt 2");
@@ -159,7 +159,7 @@ test("a task that kills three workers is poison, and kills no fourth (W9)", asyn
   expect(items.filter(({ state }) => state === "active").length).toBe(1);
 });
 
-/** A task whose first worker, w1, was paused until it was lost, and that runs on w2 as well. */
+/** Starts a task on w1, then pauses w1 until it is lost and the task also runs on w2. */
 async function startTwice(
   cluster: ProcessCluster,
   skein: Skein,

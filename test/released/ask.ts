@@ -1,4 +1,4 @@
-/** What a cluster says of all that it keeps, as documents that versions of Skein can be compared by. */
+/** Reads a cluster's stored data through the API, in a form that can be compared across versions. */
 import { hash } from "node:crypto";
 
 export interface Place {
@@ -8,13 +8,13 @@ export interface Place {
 
 type Items = { readonly items: readonly Readonly<Record<string, unknown>>[] };
 
-/** Answers by their question. What changes by itself, and sentences, which may be put better, are left out. */
+/** Returns the responses, keyed by request. Omits values that change over time and texts that may be reworded. */
 export async function askAll(place: Place): Promise<Record<string, unknown>> {
   const answers: Record<string, unknown> = {};
   const ask = async <T>(path: string): Promise<T> =>
     JSON.parse(await (await get(place, path)).text(), shortened) as T;
   const jobs = (await ask<Items>("/v1/jobs?limit=1000")).items;
-  // One that runs changes when its worker stays away.
+  // A running job changes when its worker does not return.
   const quiet = jobs.filter(({ state }) => state !== "running");
   answers["jobs"] = quiet;
   for (const { id, state } of quiet) {
@@ -45,13 +45,13 @@ export async function askAll(place: Place): Promise<Record<string, unknown>> {
   return answers;
 }
 
-/** Long texts by their hash, so that a file of answers can be read. */
+/** Replaces a long string with its start and hash, to keep the file of responses readable. */
 function shortened(_: string, value: unknown): unknown {
   if (typeof value !== "string" || value.length < 300) return value;
   return `${value.slice(0, 20)}… sha256 ${hash("sha256", value)}`;
 }
 
-/** What was there before a master started on the data. */
+/** Events below this journal index existed before a master was started on the saved data. */
 const eventsUpTo = 39;
 
 async function get({ url, token }: Place, path: string): Promise<Response> {

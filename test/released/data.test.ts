@@ -6,9 +6,9 @@ import { expect, test } from "vitest";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll } from "./ask.ts";
 
-/** The data directory of a cluster that the first version left in the middle of its work, and what it said of it. */
+/** Holds a data directory that the first version left with unfinished work, and that version's API responses. */
 const first = join(import.meta.dirname, "0.1.0");
-/** In it: the numbers 1 to 50 to be squared, in a queue that is paused. */
+/** The id of a saved job that squares the numbers 1 to 50 in a paused queue. */
 const paused = "b1349661b1dc4ef5";
 
 test("a data directory of the first version opens whole, and its cluster goes on working", async () => {
@@ -17,7 +17,7 @@ test("a data directory of the first version opens whole, and its cluster goes on
   const before = JSON.parse(readFileSync(join(first, "answers.json"), "utf8")) as object;
   await using cluster = await ProcessCluster.start({ workers: 0, cpus: 4, dir });
   const now = await askAll(cluster);
-  // There may be more fields today, and none less.
+  // Fields may be added, but not removed.
   for (const [question, answer] of Object.entries(before)) {
     expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
   }

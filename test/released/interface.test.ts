@@ -25,7 +25,7 @@ test("every command, flag, exit code, route and field of the first version is th
   const routes = routeLines(openApi("0.1.0"));
   const now = new Set([...commandLines(program), ...codes, ...errors, ...routes.offers]);
   expect(linesOf("offers.txt").filter((line) => !now.has(line))).toEqual([]);
-  // A request that was whole then is whole now.
+  // No existing route has a new required parameter or field.
   const then = new Set(linesOf("asks.txt"));
   const known = linesOf("offers.txt").filter((line) => /^[A-Z]+ \S+$/.test(line));
   const isNewRoute = (line: string) => !known.some((route) => line.startsWith(`${route} `));

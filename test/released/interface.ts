@@ -1,16 +1,19 @@
-/** All that people and programs may lean on, a line each, so that versions can be compared. */
+/** Describes the CLI and the HTTP API with one fact per line, so that versions can be compared. */
 import type { Command } from "commander";
 
 type Json = Readonly<Record<string, unknown>>;
 
 export interface Interface {
-  /** What is there. A later version has each of these lines too. */
+  /** The available routes and fields. Later versions must keep every line. */
   readonly offers: readonly string[];
-  /** What a request must hold. A later version asks for nothing more. */
+  /** The required parameters and fields. Later versions must not add any to existing routes. */
   readonly asks: readonly string[];
 }
 
-/** `skein job list --filter <x>`: commands with their arguments and flags. */
+/**
+ * Lists a command and its subcommands with their arguments and flags, such as `skein job list --filter
+ * VALUE`.
+ */
 export function commandLines(command: Command, path = command.name()): string[] {
   const { registeredArguments, options, commands } = command;
   const words = registeredArguments.map((one) => `${path} argument ${one.name()}`);
@@ -27,7 +30,7 @@ export function commandLines(command: Command, path = command.name()): string[] 
   return [path, ...words, ...flags, ...below];
 }
 
-/** Routes with what they take, down to each field, and what they answer. */
+/** Lists the routes with every field of their requests and responses. */
 export function routeLines(openapi: Json): Interface {
   const offers: string[] = [];
   const asks: string[] = [];
@@ -80,7 +83,7 @@ function fields(schema: Schema | undefined, place: string, isInput: boolean): st
   if (!schema) return [];
   const { type, properties = {}, additionalProperties, items, anyOf = [], oneOf = [] } = schema;
   const lines = type === undefined ? [] : [`${place} is ${type}`];
-  // What may be sent is still taken. What is answered may be more than before.
+  // Only request values are listed, because they must stay valid. Responses may gain new values.
   const values = schema.enum ?? (schema.const === undefined ? [] : [schema.const]);
   if (isInput) lines.push(...values.map((value) => `${place} may be ${JSON.stringify(value)}`));
   if (isInput && schema.default !== undefined) {

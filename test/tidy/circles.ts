@@ -1,14 +1,16 @@
-// No circle of imports. Type imports count: files that need each other's words can only be read together.
+// Forbids import cycles. Type imports count, because files that use each other's types can only be read
+// together.
 
 import { importsOf, resolveFrom } from "./imports.ts";
 import { isCode, type Finding, type Rule, type Source } from "./source.ts";
 
-/** Each file with those that it imports, and on which line. */
+/** Maps each file to the files that it imports, with the line of each import. */
 type Imports = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
-/** What may be known by its type to the parts that it makes. */
+/** Files whose types may be imported by the parts that they create. */
 const wholes = new Set([
-  // The simulated world: its parts find each other in it, and an interface of it would name them all again.
+  // The simulator's parts find each other through the world. A separate interface would only list them all
+  // again.
   "test/simulator/world.ts",
 ]);
 
@@ -42,11 +44,11 @@ function importedBy(source: Source): ReadonlyMap<string, number> {
   return found;
 }
 
-/** The shortest way from a file back to it, without the return; empty when there is none. */
+/** Returns the shortest cycle through `start`, with `start` listed once, or an empty array. */
 function circleThrough(start: string, imports: Graph): readonly string[] {
   const seen = new Set<string>();
   const ways = [{ at: start, way: [start] }];
-  // It grows as it is gone through: the shorter ways first.
+  // This is a breadth-first search: `ways` grows during the loop.
   for (const { at, way } of ways) {
     for (const next of imports.get(at)?.keys() ?? []) {
       if (next === start) return way;

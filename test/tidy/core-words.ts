@@ -1,12 +1,12 @@
-// The core's law: `apply` is a pure, synchronous fold. The compiler bans most of the platform
-// (lib es2023, no types); this rule bans what the language itself still offers.
+// Keeps the core a pure, synchronous fold. The compiler settings (lib es2023, no types) exclude most of the
+// platform. This rule bans the impure features of the language itself.
 
 import { isTest, type Finding, type Rule, type Source } from "./source.ts";
 import type { Token } from "./tokens.ts";
 
-const fromBatch = "take the time from the batch (T1); whoever leads stamped it.";
-const noChance = "derive it by a hash of job, task and attempt (T3).";
-const noWaiting = "return an effect; the master performs it after the batch is durable (L1).";
+const fromBatch = "take the time from the batch; whoever leads stamped it.";
+const noChance = "derive it by a hash of job, task and attempt.";
+const noWaiting = "return an effect; the master performs it after the batch is durable.";
 const noLocale = "compare code units (byText in core), not letters of a language.";
 const noIdentity = "key by number or id in a Map; nothing may hang on when memory is collected.";
 
@@ -31,7 +31,7 @@ const banned: ReadonlyMap<string, string> = new Map([
   ["eval", "write it out."],
 ]);
 
-/** Exact on every engine; sqrt, sin, exp, pow, log … may differ in the last bit. */
+/** These functions are exact on every engine. Others, such as sqrt, sin and pow, may differ in the last bit. */
 const exactMath = new Set(["abs", "ceil", "clz32", "floor", "imul", "max", "min", "sign", "trunc"]);
 
 export const checkCoreWords: Rule = (sources) =>
@@ -69,7 +69,7 @@ function mathBreach(name: string): Breach {
   return { what: `“Math.${name}” in core.`, remedy };
 }
 
-/** `{ async: true }`, `x.async`: a name that happens to be the word. */
+/** Whether the word is only a property name, as in `{ async: true }` or `x.async`. */
 function isPlainKey(code: readonly Token[], at: number): boolean {
   const before = code[at - 1]?.text ?? "";
   if (before === ".") return !/locale/i.test(code[at]?.text ?? "");

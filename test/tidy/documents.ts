@@ -1,4 +1,4 @@
-// Documents that stay true: one title, links that lead somewhere, commands and paths that exist.
+// Checks that each document has one title, and that its links, commands and paths exist.
 
 import { manifestOf } from "./modules.ts";
 import { lineAt, textAt, type Finding, type Rule, type Source } from "./source.ts";
@@ -7,7 +7,7 @@ import { posix } from "node:path";
 const documentsOf = (sources: readonly Source[]): readonly Source[] =>
   sources.filter(({ path }) => path.endsWith(".md"));
 
-/** The text with code blocks blanked, line by line, so that line numbers stay. */
+/** Replaces code blocks with spaces, which preserves offsets and line numbers. */
 export function proseOf(text: string): string {
   return text.replaceAll(/^( *)(```|~~~)[^]*?^\1\2 *$/gm, (block) =>
     block.replaceAll(/[^\n]/g, " "),
@@ -53,7 +53,7 @@ function deadLink(
   return anchors.includes(anchor) ? undefined : `${path} has no heading “${anchor}”.`;
 }
 
-/** As GitHub makes them: lower case, no signs, hyphens for spaces. */
+/** Builds a heading's anchor as GitHub does: lowercase, no punctuation, and hyphens for spaces. */
 function anchorOf(match: RegExpMatchArray): string {
   return (match[1] ?? "")
     .toLowerCase()
@@ -72,7 +72,7 @@ function pathsAndFolders(sources: readonly Source[]): ReadonlySet<string> {
 
 const quotedPath = /`((?:src|test|bench|examples|docs|scripts|\.ci)\/[\w./-]*)`/g;
 
-/** A path in backticks is a promise that the file is there. */
+/** A path in backticks must exist. */
 export const checkQuotedPaths: Rule = (sources) => {
   const known = pathsAndFolders(sources);
   return documentsOf(sources).flatMap(({ path, text }) =>
@@ -86,7 +86,7 @@ export const checkQuotedPaths: Rule = (sources) => {
   );
 };
 
-/** npm's own verbs need no script. */
+/** Built-in npm commands need no script. */
 const npmVerbs = new Set(["ci", "install", "i"]);
 
 export const checkCommands: Rule = (sources) => {
@@ -106,7 +106,7 @@ export const checkCommands: Rule = (sources) => {
     );
 };
 
-/** Whether the place is inside backticks or in a code block; prose may say “npm works”. */
+/** Whether the offset is inside backticks or a code block. Prose such as “npm works” is not a command. */
 function isQuoted(text: string, offset: number): boolean {
   const start = text.lastIndexOf("\n", offset - 1) + 1;
   const ticks = text.slice(start, offset).split("`").length - 1;

@@ -1,7 +1,7 @@
-// Finds the functions of a file, with their first and last line, without parsing it.
+// Finds a file's functions and their line ranges without parsing it.
 //
-// A function is what follows a closing parenthesis: `) {`, `) => {`, or either after a return type.
-// What also looks like that (if, for, while, switch, catch, with) is known by the word before `(`.
+// A function is recognized by `) {` or `) => {`, with an optional return type. Statements that look the same
+// (if, for, while, switch, catch, with) are excluded by the keyword before `(`.
 
 import type { Token } from "./tokens.ts";
 
@@ -29,7 +29,7 @@ export function functionsOf(code: readonly Token[]): readonly FunctionSpan[] {
 
 const notFunctions = new Set(["if", "for", "while", "switch", "catch", "with"]);
 
-/** From each opening bracket to its closing one, and back. */
+/** Maps the index of each bracket to the index of its partner. */
 function pairsOf(code: readonly Token[]): ReadonlyMap<number, number> {
   const pairs = new Map<number, number>();
   const open: number[] = [];
@@ -62,7 +62,7 @@ function braceAfterArrow(code: readonly Token[], arrow: number): number | undefi
   return code[arrow + 1]?.text === "{" ? arrow + 1 : undefined;
 }
 
-/** Walks over a return type. Gives up at the first token that no type may hold. */
+/** Skips a return type to find the body. Gives up at the first token that cannot be part of a type. */
 function bodyAfterType(
   code: readonly Token[],
   pairs: ReadonlyMap<number, number>,
@@ -81,7 +81,7 @@ function bodyAfterType(
 }
 
 const notInTypes = new Set(") ] } ; = const let return if for while case break default".split(" "));
-/** After one of these a type is still to come, so that a brace opens an object type. */
+/** A type follows each of these tokens, so a brace after one opens an object type. */
 const goesOn = new Set("| & < , => ? : is asserts extends keyof typeof readonly infer".split(" "));
 
 function nameBefore(code: readonly Token[], start: number, token: Token): string {

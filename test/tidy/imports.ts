@@ -1,4 +1,4 @@
-// What a file imports, exports from and refers to, read from its tokens.
+// Reads a file's imports, re-exports and file references from its tokens.
 
 import { posix } from "node:path";
 
@@ -10,7 +10,7 @@ export interface Import {
   readonly line: number;
   /** `import type` or `export type`, or every name in the braces is marked as a type. */
   readonly typeOnly: boolean;
-  /** The names in braces, as the other file calls them. */
+  /** The names in braces, before any renaming with `as`. */
   readonly names: readonly string[];
 }
 
@@ -88,7 +88,7 @@ function namesIn(clause: readonly Token[]): readonly Named[] {
   return names;
 }
 
-/** The path in the repository that a relative specifier means. */
+/** Resolves a relative specifier to a path in the repository. */
 export function resolveFrom(path: string, specifier: string): string {
   return posix.join(posix.dirname(path), specifier);
 }

@@ -1,12 +1,12 @@
-// Who may import whom (ARCHITECTURE.md, "Code map"). Type imports count: a type is a dependency too.
+// Enforces the layers in ARCHITECTURE.md. Type imports count, because a type is also a dependency.
 
 import { importsOf, resolveFrom, type Import } from "./imports.ts";
 import { isTest, layerOf, type Finding, type Rule, type Source } from "./source.ts";
 
 interface Layer {
-  /** Layers besides its own. */
+  /** The other layers that this layer may import. */
   readonly layers: readonly string[];
-  /** Packages, or "any" where package.json alone decides. */
+  /** The packages that it may import. "any" allows every package in package.json. */
   readonly packages: readonly string[] | "any";
   /** Whether it may import Node's own modules. */
   readonly node: boolean;
@@ -36,9 +36,9 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
 };
 
-/** What everyone who builds on the wire may rest on: these import nothing but each other. */
+/** The basic modules of `protocol`. They import only each other. */
 const words = ["ids", "model", "limits"];
-/** Pure code of `protocol` that the core may use besides the words. */
+/** The pure modules of `protocol` that the core may import. */
 const coreMayUse = [...words, "outcome-block", "lines", "varint"];
 
 export const checkLayers: Rule = (sources) =>
@@ -47,7 +47,7 @@ export const checkLayers: Rule = (sources) =>
     return source.path.startsWith("dashboard/src/") ? pageFindings(source) : [];
   });
 
-/** The dashboard is a user of the API: the client, and the words it shows. */
+/** The dashboard is an API client, so it may import only the layers `client` and `protocol`. */
 function pageFindings(source: Source): readonly Finding[] {
   return importsOf(source).flatMap(({ specifier, line }) => {
     const other = layerOf(resolveFrom(source.path, specifier));

@@ -1,4 +1,4 @@
-// Short enough to read: files fit in one sitting, functions on one screen, names tell what is inside.
+// Checks the length of files and functions, and the form of file names.
 
 import { functionsOf } from "./functions.ts";
 import { isCode, isTest, type Finding, type Rule, type Source } from "./source.ts";

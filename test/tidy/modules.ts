@@ -1,4 +1,4 @@
-// How modules hang together: named exports, declared packages, nothing that nobody imports.
+// Checks that exports are named, packages are declared, and every file is used.
 
 import { importsOf, referencesOf } from "./imports.ts";
 import { isCode, servesTests, textAt, type Finding, type Rule, type Source } from "./source.ts";
@@ -28,7 +28,7 @@ export function manifestOf(sources: readonly Source[], path = "package.json"): M
   return JSON.parse(textAt(sources, path)) as Manifest;
 }
 
-/** What someone starts by hand; everything else is reached from there. */
+/** Returns the entry points in package.json: executables, exports, and files that scripts run. */
 function entryPoints(sources: readonly Source[]): readonly string[] {
   const { bin = {}, exports = {}, scripts = {} } = manifestOf(sources);
   const targets = Object.values(exports).map((one) =>
@@ -41,14 +41,14 @@ function entryPoints(sources: readonly Source[]): readonly string[] {
   return [...published, ...started];
 }
 
-/** Programs that are started by hand, as their first lines say; and what is loaded by other means. */
+/** Programs that are started by hand, and files that are loaded without an import. */
 const byHand = [
   /^examples\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,
   /\.config\.ts$/,
-  // The page names it.
+  // The dashboard's HTML page loads this file.
   /^dashboard\/src\/main\.tsx$/,
   /\.d\.ts$/,
   // The bundler substitutes this file for the package root.
@@ -75,7 +75,10 @@ export const checkDeadFiles: Rule = (sources) => {
   });
 };
 
-/** Fixtures say what they are by name. Conformance suites and references are for whoever writes an engine. */
+/**
+ * Whether only tests may use the file. Conformance suites and reference implementations qualify: they serve
+ * engine authors.
+ */
 function mayServeTestsOnly(path: string): boolean {
   return (
     servesTests(path) || /\/(conformance[\w-]*|memory-archive|memory-timeline)\.ts$/.test(path)
@@ -100,7 +103,7 @@ function reachable(code: readonly Source[], starts: readonly Source[]): Readonly
 
 export const checkPackages: Rule = (sources) => {
   const { dependencies = {}, devDependencies = {} } = manifestOf(sources);
-  // It is built, not installed: its packages are its own.
+  // The dashboard ships as a bundle, so it declares its own packages.
   const page = manifestOf(sources, "dashboard/package.json").devDependencies ?? {};
   return sources
     .filter(({ path }) => isCode(path) && !path.startsWith("bench/peers/"))

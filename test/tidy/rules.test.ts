@@ -1,4 +1,4 @@
-// A checker that cannot fail checks nothing: every rule is shown a wrong file, and a right one beside it.
+// Tests the tidy rules themselves. Each rule must reject a bad file and accept a good one.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,10 +32,10 @@ const manifest = {
   devDependencies: { vitest: "4" },
 };
 
-/** The page is built, not installed: its packages are its own, and nobody else's. */
+/** The dashboard's manifest. Only the dashboard may import these packages. */
 const page = { devDependencies: { react: "19" } };
 
-/** Runs a rule over files given as path → text, and gives “path:line what” of each finding. */
+/** Runs a rule on file texts keyed by path, and returns each finding as “path:line what”. */
 function found(rule: Rule, files: Readonly<Record<string, string>>): readonly string[] {
   const all = {
     "package.json": JSON.stringify(manifest),

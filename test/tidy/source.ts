@@ -1,4 +1,4 @@
-// The files of the repository as the rules see them: read once, scanned when first asked.
+// Loads the repository's files for the rules. Each file is read once and tokenized on first use.
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,15 +6,15 @@ import { join } from "node:path";
 import { tokensOf, type Token } from "./tokens.ts";
 
 export interface Source {
-  /** From the root of the repository, with forward slashes. */
+  /** The path from the repository root, with forward slashes. */
   readonly path: string;
   readonly text: string;
-  /** Without comments. */
+  /** All tokens except comments. */
   readonly code: readonly Token[];
   readonly comments: readonly Token[];
 }
 
-/** One breach: where, what, and what to do about it. */
+/** One violation of a rule, with its location and its fix. */
 export interface Finding {
   readonly path: string;
   readonly line: number;
@@ -34,7 +34,7 @@ export function isTest(path: string): boolean {
   return path.endsWith(".test.ts");
 }
 
-/** What stands in the tree only to serve tests. */
+/** Whether the file exists only for testing. */
 export function servesTests(path: string): boolean {
   return isTest(path) || path.startsWith("test/") || path.endsWith(".fixture.ts");
 }
@@ -69,7 +69,7 @@ const textFile = /(\.(tsx?|mjs|json|md|txt|yml|yaml|html|css|sh)|\/run|\.npmrc|\
 
 const picture = /\.(png|svg)$/;
 
-/** Every text file below `root` that belongs to the repository, and pictures, without their bytes. */
+/** Reads the repository's text files under `root`. Images are included with empty text. */
 export function readRepository(root: string): readonly Source[] {
   const sources: Source[] = [];
   const walk = (folder: string): void => {
@@ -94,7 +94,7 @@ export function textAt(sources: readonly Source[], path: string): string {
   return found.text;
 }
 
-/** The line, counted from 1, on which the character at `offset` stands. */
+/** Returns the 1-based line number of the character at `offset`. */
 export function lineAt(text: string, offset: number): number {
   return text.slice(0, offset).split("\n").length;
 }

@@ -1,14 +1,14 @@
-// A light scanner of TypeScript. It knows comments, strings, templates and regular expressions well
-// enough that the rules beside it never mistake the word in a sentence for the word in the code.
-// It does not parse: TypeScript 7 has no compiler API, and no rule here needs more than tokens.
+// A small TypeScript tokenizer. It recognizes comments, strings, templates and regular expressions, so that
+// rules do not mistake their contents for code. It does not parse: TypeScript 7 has no compiler API, and the
+// rules need only tokens.
 
 export type TokenKind = "word" | "string" | "template" | "number" | "regex" | "sign" | "comment";
 
 export interface Token {
   readonly kind: TokenKind;
-  /** As written; of a string or template, what stands between the quotes. */
+  /** The source text, without the quotes of a string or template. */
   readonly text: string;
-  /** Counted from 1. */
+  /** The 1-based line number. */
   readonly line: number;
 }
 
@@ -86,7 +86,7 @@ class Scanner {
     this.#emit("string", this.#text.slice(this.#at + 1, end), end + 1 - this.#at);
   }
 
-  /** Reads from a backtick, or from the brace that closes `${…}`, to the next of either kind. */
+  /** Reads from a backtick, or from the brace that closes `${…}`, to the next backtick or `${`. */
   #template(): void {
     let end = this.#at + 1;
     while (end < this.#text.length && this.#text[end] !== "`") {

@@ -1,8 +1,8 @@
-// Words that must not be merged, in code and in documents alike.
+// Finds text that must not be merged: to-do notes, local paths, disabled tests and registry URLs.
 
 import { isTest, lineAt, type Finding, type Rule, type Source } from "./source.ts";
 
-/** The rules' own files and their tests hold the words they look for. */
+/** The rules and their tests are exempt, because they contain the words that they look for. */
 const ofTidy = (path: string): boolean => /^test\/tidy(\/|\.test\.ts$)/.test(path);
 
 const notes = /\b(TODO|FIXME|XXX|HACK)\b/g;
@@ -61,7 +61,7 @@ function skipFindings({ path, code }: Source): readonly Finding[] {
   });
 }
 
-/** A lock that names a registry works only where that registry answers. */
+/** A lockfile that names a registry works only where that registry is reachable. */
 export const checkLock: Rule = (sources) =>
   sources
     .filter(({ path }) => /(^|\/)package-lock\.json$/.test(path))

@@ -1,4 +1,4 @@
-/** Programs that a document shows, as a project of their own: they must compile and run as they stand there. */
+/** Extracts a document's example programs into a temporary project, to compile and run them unchanged. */
 import { execFile } from "node:child_process";
 import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Files of all blocks of TypeScript; each begins with a comment that names it. */
+/** Returns the files in a document's TypeScript blocks. Each file starts with a comment that names it. */
 export function programsIn(document: string): ReadonlyMap<string, string> {
   const blocks = [...document.matchAll(/```ts\n(.*?)```/gs)].map(([, block = ""]) => block);
   const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.ts)\n/m).slice(1));
@@ -17,13 +17,13 @@ export function programsIn(document: string): ReadonlyMap<string, string> {
 
 export interface Project extends AsyncDisposable {
   readonly folder: string;
-  /** What the compiler says; "" when all is well. */
+  /** Returns the compiler's output, which is empty on success. */
   compile(): Promise<string>;
-  /** Runs one file to its end. */
+  /** Runs one file and returns its output. */
   run(file: string, env?: Readonly<Record<string, string>>): Promise<string>;
 }
 
-/** A folder with these files in which the package is installed. */
+/** Creates a temporary project with these files and a link to the Skein package. */
 export async function projectOf(files: ReadonlyMap<string, string>): Promise<Project> {
   const folder = await mkdtemp(join(tmpdir(), "skein-document-"));
   await mkdir(join(folder, "node_modules"));

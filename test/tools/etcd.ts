@@ -1,10 +1,10 @@
-// A real etcd cluster on loopback ports, in a folder of its own, for tests and benchmarks.
+// A real etcd cluster on loopback ports, in a temporary folder, for tests and benchmarks.
 //
-//     await using etcd = await EtcdCluster.start();           // 3 members
-//     await using journal = await openEtcdJournal({ url: etcd.url("/skein") });
-//     etcd.pause(await etcd.leader());                        // …
+//      await using etcd = await EtcdCluster.start();           // 3 members
+//      await using journal = await openEtcdJournal({ url: etcd.url("/skein") });
+//      etcd.pause(await etcd.leader());
 //
-// Members are known by their number, from 0. When it is disposed of, no process and no file is left.
+// Members are numbered from 0. Disposing of the cluster removes all its processes and files.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, existsSync, mkdtempSync, openSync } from "node:fs";
@@ -21,18 +21,21 @@ import { systemClock } from "../../src/lib/clock.ts";
 import { findEtcd, howToGetEtcd } from "./find-etcd.ts";
 
 export interface EtcdClusterOptions {
-  /** 3 unless given. */
+  /** The default is 3. */
   readonly members?: number;
-  /** etcd's --quota-backend-bytes; its default unless given. */
+  /** etcd's --quota-backend-bytes. The default is etcd's own. */
   readonly quotaBytes?: number;
-  /** etcd's --heartbeat-interval and --election-timeout; 50 and 500 unless given, etcd's own are 100 and 1000. */
+  /** etcd's --heartbeat-interval and --election-timeout. The defaults are 50 and 500, half of etcd's own. */
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
-  /** Clients must use TLS: files of the members' certificate, and what clients here need to talk to them. */
+  /**
+   * Requires TLS from clients. Holds the members' certificate files and the options for this class's own
+   * calls.
+   */
   readonly tls?: {
     readonly certFile: string;
     readonly keyFile: string;
-    /** Clients must show a certificate of this authority. */
+    /** Clients must present a certificate signed by this CA. */
     readonly clientCaFile?: string;
     readonly client: SecureContextOptions;
   };
@@ -50,7 +53,10 @@ interface Member {
 const startMs = 30_000;
 const callMs = 2_000;
 const startsMax = 3;
-/** The kernel takes a few milliseconds; elsewhere than on Linux this is all the waiting there is. */
+/**
+ * The longest wait for SIGSTOP, which usually takes a few milliseconds. Outside Linux, `pause` always waits
+ * this long.
+ */
 const stopMs = 1_000;
 
 export class EtcdCluster implements AsyncDisposable {
@@ -71,7 +77,7 @@ export class EtcdCluster implements AsyncDisposable {
         await cluster.#startAll();
         return cluster;
       } catch (error) {
-        // Between looking for a free port and using it somebody else may have taken it.
+        // Another process may have taken a port since it was found to be free.
         const taken = /address already in use/.test(cluster.logs());
         await cluster[Symbol.asyncDispose]();
         if (!taken || tries === startsMax) throw error;
@@ -99,7 +105,7 @@ export class EtcdCluster implements AsyncDisposable {
     return this.#members.length;
   }
 
-  /** Where clients find each member, like "127.0.0.1:2379". */
+  /** Each member's client address, such as "127.0.0.1:2379". */
   get endpoints(): readonly string[] {
     return this.#members.map(({ clientPort }) => `127.0.0.1:${clientPort}`);
   }
@@ -109,29 +115,29 @@ export class EtcdCluster implements AsyncDisposable {
     return this.#members.map((member) => member.process?.pid);
   }
 
-  /** The URL of a journal here; without TLS and user. `prefix` begins with "/". */
+  /** Returns a journal URL without TLS or credentials. `prefix` starts with "/". */
   url(prefix: string): string {
     return `etcd://${this.endpoints.join(",")}${prefix}`;
   }
 
-  /** Where a member keeps its data: to be copied or replaced while it does not run. */
+  /** A member's data directory. Copy or replace it only while the member is down. */
   dataDir(at: number): string {
     return join(this.#folder, this.#member(at).name);
   }
 
-  /** SIGKILL; its data stays. Resolves when it is gone. */
+  /** Sends SIGKILL and waits for the exit. The member's data is kept. */
   async kill(at: number): Promise<void> {
     const member = this.#member(at);
     const { process: child } = member;
     if (!child) return;
-    child.ref(); // Else a program with nothing else to do would end before it is gone.
+    child.ref(); // Keep the event loop alive until the child exits.
     const exited = gone(child);
     child.kill("SIGKILL");
     await exited;
     member.process = undefined;
   }
 
-  /** SIGSTOP: it holds its connections and answers nothing. Returns when all its threads have stopped. */
+  /** Sends SIGSTOP and blocks until all threads have stopped. The member's connections stay open. */
   pause(at: number): void {
     const { process: child } = this.#member(at);
     if (!child?.kill("SIGSTOP")) return;
@@ -145,7 +151,7 @@ export class EtcdCluster implements AsyncDisposable {
     this.#member(at).process?.kill("SIGCONT");
   }
 
-  /** Kills it if it runs, and starts it on its data. Resolves when it knows a leader. */
+  /** Kills the member if it is running, and starts it with its existing data. Resolves when it knows a leader. */
   async restart(at: number): Promise<void> {
     await this.kill(at);
     this.#spawn(this.#member(at));
@@ -155,7 +161,7 @@ export class EtcdCluster implements AsyncDisposable {
     );
   }
 
-  /** The number of the member that leads, as soon as one does that answers. */
+  /** Waits for a leader that responds, and returns its number. */
   async leader(): Promise<number> {
     let found = -1;
     await this.#until(async () => {
@@ -168,7 +174,7 @@ export class EtcdCluster implements AsyncDisposable {
     return found;
   }
 
-  /** Makes a member lead that is up to date. Resolves when it does. */
+  /** Transfers leadership to a member, which must be up to date. Resolves when it leads. */
   async moveLeader(to: number): Promise<void> {
     const { memberId } = (await this.status(to)).header;
     await this.#until(async () => {
@@ -184,7 +190,7 @@ export class EtcdCluster implements AsyncDisposable {
     return statusAnswer(await this.call(at, methods.status, Buffer.alloc(0)));
   }
 
-  /** Any gRPC call to one member. */
+  /** Makes a gRPC call to one member. */
   async call(at: number, method: string, message: Uint8Array, token?: string): Promise<Buffer> {
     const scheme = this.#options.tls ? "https" : "http";
     const endpoint = `${scheme}://${this.endpoints[at] ?? ""}`;
@@ -286,7 +292,7 @@ function hasStopped(pid: number | undefined): boolean {
       /\) [Tt] /.test(readFileSync(join(tasks, task, "stat"), "utf8")),
     );
   } catch {
-    return false; // A thread ended between the two: look again.
+    return false; // A thread exited after it was listed. The caller retries.
   }
 }
 
@@ -295,10 +301,10 @@ function gone(child: ChildProcess): Promise<void> {
   return new Promise((resolve) => child.once("exit", () => resolve()));
 }
 
-/** Held all at once, so that no two are the same. */
+/** Finds free ports. It binds them all at once, so that they are distinct. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(Array.from({ length: count }, listen));
-  // `listen` resolves with servers on a port, whose address is an AddressInfo.
+  // A TCP server's address is an AddressInfo.
   const ports = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   return ports;

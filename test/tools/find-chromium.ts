@@ -1,19 +1,19 @@
-// Where the Chromium for tests comes from: PATH, else with CI=true Debian's package `chromium`. It is installed, not
-// unpacked beside the tests as etcd is: it needs some fifty libraries of the same release.
+// Finds Chromium on PATH or, with CI=true, installs Debian's `chromium` package. Unlike etcd, it cannot just
+// be unpacked, because it needs about fifty libraries from the same release.
 
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/** To be printed by whoever skips: what to do to have these tests run. */
+/** The hint to print when tests are skipped because Chromium is missing. */
 export const howToGetChromium = "put `chromium` on PATH; on Debian: apt-get install chromium";
 
 const names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const isCi = process.env["CI"] === "true";
 
 /**
- * The path of a Chromium, or undefined. With CI=true a missing one is an error: a run that leaves these tests out
- * must not look like one that passed them.
+ * Returns Chromium's path, or undefined. With CI=true it throws instead, so that skipped tests cannot look
+ * like a pass.
  */
 export function findChromium(): string | undefined {
   const found = onPath() ?? (isCi && installed() ? onPath() : undefined);

@@ -1,11 +1,11 @@
-// The etcd for tests: the one that SKEIN_TEST_ETCD names, to try another version; else see find-tool.ts.
+// Finds etcd with find-tool.ts. To test another version, set SKEIN_TEST_ETCD to its path.
 
 import { existsSync } from "node:fs";
 import { findTool, howToGet } from "./find-tool.ts";
 
 const etcd = { name: "etcd", debian: "etcd-server" };
 
-/** To be printed by whoever skips: what to do to have these tests run. */
+/** The hint to print when tests are skipped because etcd is missing. */
 export const howToGetEtcd = howToGet(etcd);
 
 export function findEtcd(): string | undefined {

@@ -1,5 +1,5 @@
-// Other versions of Node, to test what users have: as the binaries that the npm registry has. They are kept in the
-// cache folder of this repository, and nothing is installed outside it.
+// Downloads other versions of Node from the npm registry. They are installed only in this repository's cache
+// folder.
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -12,8 +12,8 @@ export const nodeMajors: readonly number[] = [20, 24, 26];
 const cache = fileURLToPath(new URL("../../.cache/node", import.meta.url));
 
 /**
- * The path of a Node of a major version: the one that runs this if it is of that version, else the newest that there
- * was when it was fetched. Throws, and says what npm said, when there is none for this machine.
+ * Returns a Node binary of the given major version. That is the running one if it matches, and otherwise the
+ * newest release at the time of the download. Throws with npm's error if none is available for this machine.
  */
 export function findNode(major: number): string {
   if (process.versions.node.startsWith(`${major}.`)) return process.execPath;

@@ -1,8 +1,7 @@
-// Where a program that tests need comes from: PATH, else the cache folder of this repository, else a package of
-// Debian, unpacked there. No service is installed and nothing outside the cache is touched (but for the package
-// lists, if root has none).
+// Finds a program on PATH or in this repository's cache folder, or unpacks a Debian package into the cache.
+// No service is installed. Outside the cache, only apt's package lists may be updated, and only as root.
 //
-// Several test files may look at once: each unpacks into a folder of its own, and the last rename wins.
+// Test files may do this concurrently. Each unpacks into its own folder, and the last rename wins.
 
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, mkdirSync, mkdtempSync, readdirSync } from "node:fs";
@@ -11,20 +10,20 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export interface Tool {
-  /** The program, which says its version when asked with --version. */
+  /** The program's name. The program must support --version. */
   readonly name: string;
-  /** The package of Debian that has it in /usr/bin. */
+  /** The Debian package that provides the program in /usr/bin. */
   readonly debian: string;
 }
 
-/** To be printed by whoever skips: what to do to have these tests run. */
+/** Returns the hint to print when tests are skipped because the program is missing. */
 export function howToGet({ name, debian }: Tool): string {
   return `put \`${name}\` on PATH, or on Debian let the tests fetch the package ${debian} with apt-get download`;
 }
 
 /**
- * The path of a program that runs, or undefined. With CI=true a missing one is an error: a run that
- * leaves these tests out must not look like one that passed them.
+ * Returns a working program's path, or undefined. With CI=true it throws instead, so that skipped tests
+ * cannot look like a pass.
  */
 export function findTool(tool: Tool): string | undefined {
   const folder = fileURLToPath(new URL(`../../.cache/${tool.name}`, import.meta.url));

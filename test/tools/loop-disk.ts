@@ -1,6 +1,6 @@
 /**
- * A disk of its own for a data directory: ext4 in a file, which can lose its power. Then only what was fsynced is
- * certain to be there, as on a real disk. Only root may mount one: `mayPlugIn` says whether that works here.
+ * An ext4 disk on a loop device that can simulate a power failure. As on a real disk, only fsynced data is
+ * certain to survive. Mounting requires root, so check `mayPlugIn` first.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -8,12 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../processes/tools.ts";
 
-/** EXT4_IOC_SHUTDOWN with NOLOGFLUSH: nothing is written any more, not even the file system's own log. */
+/** EXT4_IOC_SHUTDOWN with NOLOGFLUSH stops all writes, including those to the file system's own log. */
 const shutDown =
   'open(F, "+<", $ARGV[0]) or die; my $how = pack("L", 2); ioctl(F, 0x8004587d, $how) or die $!';
 
 export class LoopDisk implements AsyncDisposable {
-  /** Where it is mounted. */
+  /** The mount point. */
   readonly path: string;
   readonly #image: string;
 
@@ -36,8 +36,8 @@ export class LoopDisk implements AsyncDisposable {
   }
 
   /**
-   * Whatever was not fsynced may be lost. Its processes must have ended: Linux now and then tells one that lives on that
-   * an fsync worked which the cut had overtaken.
+   * Cuts the power, which may lose any data that was not fsynced. Kill the disk's users first, because Linux
+   * sometimes reports success for an fsync that the cut interrupted.
    */
   async losePower(): Promise<void> {
     const file = join(this.path, ".power");
@@ -54,11 +54,12 @@ export class LoopDisk implements AsyncDisposable {
   /** Unmounts the disk, and waits until the kernel has forgotten its file system. */
   async unplug(): Promise<void> {
     await this.unmount();
-    // The mounts of a machine that was switched off go a moment later. Until then a new mount gets the dead file system again.
+    // A powered-off machine releases its mounts a moment later. Until then, a new mount would reuse the dead
+    // file system.
     await until(() => execFileSync("losetup", ["-j", this.#image]).length === 0, 180_000);
   }
 
-  /** Waits for whoever still lets go of it. */
+  /** Unmounts the disk, and retries while it is busy. */
   async unmount(): Promise<void> {
     await until(() => {
       try {
@@ -77,7 +78,7 @@ export class LoopDisk implements AsyncDisposable {
   }
 }
 
-/** With CI=true it must work: a run without these tests would look like one that passed them. */
+/** Whether loop disks work here. With CI=true they must, so that skipped tests cannot look like a pass. */
 export const mayPlugIn: boolean = await (async () => {
   try {
     await using disk = LoopDisk.make(16);

@@ -1,8 +1,8 @@
 /**
- * A machine that can lose its power: processes with process ids, a boot id, a host name and a loopback of their own,
- * as after each boot of a real one. Files are shared with this machine, so a data directory outlives it.
+ * A simulated machine that can lose power. Each boot has its own process ids, boot id, host name and loopback
+ * interface. Files are shared with the host, so a data directory outlives the machine.
  *
- * It is made of Linux namespaces, which only root may make. `mayBoot` says whether that works here.
+ * It uses Linux namespaces, which require root, so check `mayBoot` first.
  */
 import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -16,19 +16,19 @@ import { Said } from "../faults/tools.ts";
 import { descendantsOf, hasEnded, until } from "../processes/tools.ts";
 
 export interface MachineOptions {
-  /** Its host name; "box" unless set. */
+  /** The host name. The default is "box". */
   readonly host?: string;
-  /** "none": the system does not tell one, as macOS. A new one unless set. */
+  /** The default is a random id. With "none", the system has no boot id, like macOS. */
   readonly bootId?: string;
 }
 
-/** By its path: on the machine programs start in its root folder. */
+/** An absolute path, because programs on the machine start in the root directory. */
 const tsx = createRequire(import.meta.url).resolve("tsx");
 const bootIdFile = "/proc/sys/kernel/random/boot_id";
 const namespaces = ["--mount", "--pid", "--net", "--uts"];
 
 export class Machine implements AsyncDisposable {
-  /** Process 1 of the machine, as this machine sees it. Its end is the end of all the others. */
+  /** The host's pid for the machine's process 1. When that process exits, all the others are killed. */
   readonly #first: number;
   readonly #launcher: ChildProcess;
   readonly #folder: string;
@@ -50,7 +50,7 @@ export class Machine implements AsyncDisposable {
       bootId === "none"
         ? "mount -t tmpfs none /proc/sys/kernel/random"
         : `mount --bind "$1" ${bootIdFile}`;
-    // The shell stays as process 1: it waits for whatever the others leave behind, as an init does.
+    // The shell remains process 1 and reaps orphans, like init.
     const script = `hostname "$2" && ip link set lo up && ${identity} && echo up && { sleep infinity & wait; }`;
     const launcher = spawn(
       "unshare",
@@ -79,12 +79,12 @@ export class Machine implements AsyncDisposable {
     return new Machine(launcher, first, folder);
   }
 
-  /** Starts the CLI on this machine. Its home directory ends with the machine. */
+  /** Starts the CLI on this machine, with a home directory that is deleted with the machine. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Said {
     return new Said(args, { HOME: this.#folder, ...env }, "ignore", this.#enter);
   }
 
-  /** Starts a program in TypeScript on this machine. */
+  /** Starts a TypeScript program on this machine. */
   startProgram(file: string, ...args: readonly string[]): Said {
     return new Said(args, { HOME: this.#folder }, "ignore", this.#enter, ["--import", tsx, file]);
   }
@@ -93,14 +93,14 @@ export class Machine implements AsyncDisposable {
     return ["nsenter", "--target", String(this.#first), ...namespaces];
   }
 
-  /** Runs the CLI to its end. */
+  /** Runs the CLI and waits for it to exit. */
   async skein(...args: readonly string[]): Promise<Said> {
     const said = this.start(args);
     await said.ended();
     return said;
   }
 
-  /** All processes end at once, without a word. Files keep what was written. */
+  /** Kills all processes at once. Data that they have written is kept. */
   async powerOff(): Promise<void> {
     if (hasEnded(this.#launcher)) return;
     const exited = once(this.#launcher, "exit");
@@ -114,7 +114,7 @@ export class Machine implements AsyncDisposable {
   }
 }
 
-/** Whether tests may boot machines here. With CI=true they must: a run without them would look like one that passed. */
+/** Whether machines can boot here. With CI=true they must, so that skipped tests cannot look like a pass. */
 export const mayBoot: boolean = (() => {
   const args = [...namespaces, "--fork", "--mount-proc", "ip", "link", "set", "lo", "up"];
   const works = process.platform === "linux" && spawnSync("unshare", args).status === 0;

@@ -1,7 +1,7 @@
 /**
- * npm run versions [-- STEP …]: Skein on the versions of Node that people have. On each of them the simulator must come to
- * the same digests. `npm test` runs the rest on the version that it is started with; the other ones get here the tests of
- * what touches Node itself, and a small film on a cluster. In one more cluster the versions are mixed.
+ * `npm run versions [-- STEP …]` tests Skein on each supported version of Node. The simulator must produce
+ * the same digests on all of them. `npm test` covers the current version, so only the others run the
+ * Node-dependent unit tests and the film example here. The last step runs a cluster with mixed versions.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { findNode, nodeMajors } from "../tools/find-node.ts";
 
 const stepMs = 15 * 60_000;
-/** What stands between Skein and Node. */
+/** The layers that depend most directly on Node. */
 const layers = [
   "lib",
   "journal",
@@ -25,11 +25,14 @@ const layers = [
 interface Step {
   readonly name: string;
   readonly args: readonly string[];
-  /** "others": all but the version that runs this. "once": on that one only, for it starts the others by itself. */
+  /**
+   * "others" skips the current version. "once" uses only the current version, for a step that starts the
+   * others itself.
+   */
   readonly on: "all" | "others" | "once";
-  /** What this step says must be the same for all versions. */
+  /** Extracts the output that must be identical on all versions. */
   readonly same?: (output: string) => string;
-  /** Warnings of Node itself are failures where only our own code runs. */
+  /** Treats Node's warnings as failures. Set it for steps that run only Skein's own code. */
   readonly quiet?: boolean;
 }
 
@@ -59,10 +62,10 @@ const steps: readonly Step[] = [
   { name: "mixed", args: [...vitest, "--project", "long-versions"], on: "once" },
 ];
 
-/** What steps said that must be the same everywhere, by their names. */
+/** The first result of `same` for each step, by step name. */
 const said = new Map<string, string>();
 
-/** Runs a step on a Node, and tells how it went; returns whether it went well. */
+/** Runs a step with one Node binary, prints the result, and returns whether it passed. */
 function runStep({ name, args, same, quiet = false }: Step, node: string): boolean {
   const version = spawnSync(node, ["--version"], { encoding: "utf8" }).stdout.trim();
   const began = performance.now();
@@ -80,7 +83,7 @@ function runStep({ name, args, same, quiet = false }: Step, node: string): boole
   return wrong === undefined;
 }
 
-/** The other versions that can be had here, by their major versions. */
+/** Returns the available Node binaries by major version. */
 function findNodes(): Map<number, string> {
   const nodes = new Map<number, string>();
   for (const major of nodeMajors) {
@@ -105,7 +108,7 @@ function main(): number {
   let failed = missing.length > 0 && process.env["CI"] === "true" ? 1 : 0;
   for (const step of steps.filter(({ name }) => chosen.length === 0 || chosen.includes(name))) {
     if (step.on === "once") {
-      // It wants all of them.
+      // This step needs every version.
       if (missing.length === 0 && !runStep(step, process.execPath)) failed++;
       continue;
     }

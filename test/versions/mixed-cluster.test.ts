@@ -1,4 +1,4 @@
-// A cluster in the middle of an upgrade of Node, as people have it: each process may run on another version.
+// Tests a cluster in the middle of a Node upgrade, when its processes run on different versions.
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -26,7 +26,7 @@ test("masters and workers on different versions of Node are one cluster, lead af
   await using skein = await cluster.connect();
   const ledger = join(cluster.dir, "ledger");
 
-  /** Each worker gets its share, whichever is the fastest. */
+  /** Pins one job to each worker, so that the fastest worker cannot take all the tasks. */
   const submit = async (ms: number) => {
     const inputs = Array.from({ length: 8 }, (_, n) => ({ n, ms, ledger }));
     const jobs = await Promise.all(
@@ -43,12 +43,12 @@ test("masters and workers on different versions of Node are one cluster, lead af
     await submit(0)
   )();
   const [first, second] = cluster.masters;
-  // On 24; then 26 leads with the same journal.
+  // The master on Node 26 takes over the journal from the one on Node 24.
   const through = await submit(200);
   await first?.kill();
   expect(await cluster.leader()).toBe(second);
   await through();
-  // Back on 20, it leads with what the other two have written.
+  // The first master returns on Node 20, and leads with data that the newer versions wrote.
   now["m1"] = findNode(20);
   await first?.restart();
   const last = await submit(200);
@@ -56,6 +56,6 @@ test("masters and workers on different versions of Node are one cluster, lead af
   expect(await cluster.leader()).toBe(first);
   await last();
   expect(cluster.errors).toEqual([]);
-  // What Node itself warns of, as "(node:123) [DEP0123] DeprecationWarning: …".
+  // Node's warnings look like "(node:123) [DEP0123] DeprecationWarning: …".
   expect(cluster.stderr).not.toMatch(/\(node:\d+\)/);
 });
