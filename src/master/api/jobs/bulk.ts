@@ -8,7 +8,7 @@ import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { listJobs } from "./list.ts";
+import { listJobs, liveStates } from "./list.ts";
 import { retry } from "./retry.ts";
 import type { KeyOf } from "./retry.ts";
 
@@ -22,7 +22,7 @@ export async function handleCancelJobs(
   { body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  const fitting = await fittingJobs(context, body, ["open", "waiting", "running"]);
+  const fitting = await fittingJobs(context, body, liveStates);
   if (body.dryRun) return planned(fitting);
   return changeAll(fitting, atOnce, async ({ number }) => {
     await ask(master, { kind: "cancelJob", job: number, reason: "cancelled", said: body.reason });

@@ -15,7 +15,7 @@ import type { ListPage, ListQuery } from "../http/list-query.ts";
 import { viewOfRow } from "./job-rows.ts";
 import { jobStateOf, jobView } from "./view.ts";
 
-const liveStates = jobStates.filter((state) => !isEndState(state));
+export const liveStates = jobStates.filter((state) => !isEndState(state));
 
 export async function handleJobs(
   context: ApiContext,
