@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Skein } from "skein";
+import type { StatusView } from "skein/client";
 import { expect } from "vitest";
 import { until } from "../processes/tools.ts";
 import { gatedSquare } from "./load-tasks.ts";
@@ -14,7 +15,7 @@ export interface Load {
   /** The process id of a slot that is running one of the tasks. */
   readonly slot: number;
   /** Lets the tasks end. Each must have one outcome with its own result, and the cluster must be healthy. */
-  finish(skein: Skein): Promise<void>;
+  finish(skein: Skein, status?: () => Promise<StatusView | undefined>): Promise<void>;
 }
 
 /** Resolves when some tasks have ended, some are running, and the rest wait. */
@@ -28,14 +29,14 @@ export async function startLoad(submitter: Skein): Promise<Load> {
   await until(() => readFileSync(gate, "utf8").includes("\n"));
   return {
     slot: Number.parseInt(readFileSync(gate, "utf8"), 10),
-    async finish(skein) {
+    async finish(skein, status = () => skein.client.status()) {
       rmSync(folder, { recursive: true });
       const outcomes = [];
       for await (const outcome of skein.job(id).outcomes()) outcomes.push(outcome);
       expect(outcomes.toSorted((a, b) => a.task - b.task)).toMatchObject(
         numbers.map((n) => ({ task: n, state: "succeeded", value: n * n })),
       );
-      await expect.poll(async () => (await skein.client.status()).verdict).toMatch(/^Healthy/);
+      await expect.poll(async () => (await status())?.verdict).toMatch(/^Healthy/);
     },
   };
 }

@@ -29,7 +29,8 @@ test.for([
       await cluster.killWorker(name);
       cluster.startWorker(name);
     }
-    await load.finish(skein);
+    // The client may be connected to a standby, and only the leader judges the cluster's health.
+    await load.finish(skein, async () => (await cluster.leader()).status());
   }
   expect(cluster.errors).toEqual([]);
 });

@@ -54,8 +54,11 @@ function passagesOf(source: Source): readonly { readonly text: string; readonly 
   if (source.path.endsWith(".md")) return [{ text: source.text, line: 1 }];
   if (!isCode(source.path)) return [];
   const code = isTest(source.path) ? source.code : [];
+  // A title follows `test(`, or `)(` as in `test.skipIf(…)(`.
   const titles = code.filter(
-    ({ kind }, at) => kind === "string" && /^(it|test|describe)$/.test(code[at - 2]?.text ?? ""),
+    ({ kind }, at) =>
+      (kind === "string" || kind === "template") &&
+      /^(it|test|describe|\))\($/.test(`${code[at - 2]?.text}${code[at - 1]?.text}`),
   );
   return [...source.comments, ...titles];
 }

@@ -309,13 +309,14 @@ describe("citations", () => {
     const files = {
       "docs/rules.md": "- **K7** Slices.\n- **L1** Append first.\n- **K7** Again.",
       "src/a.ts": '/** V8 keeps K7\n and (PS2). */ const path = "M1 2";',
-      "src/a.test.ts": 'it("holds R1 and L1", () => {});',
+      "src/a.test.ts": 'it("holds R1 and L1", f); it.skipIf(x)(`R2`, f);',
       "docs/b.md": "See K77.",
     };
     expect(found(checkRuleNumbers, files)).toEqual([
       "docs/rules.md:3 K7 is defined twice.",
       "src/a.ts:2 docs/rules.md does not define PS2.",
       "src/a.test.ts:1 docs/rules.md does not define R1.",
+      "src/a.test.ts:1 docs/rules.md does not define R2.",
       "docs/b.md:1 docs/rules.md does not define K77.",
     ]);
   });
