@@ -57,7 +57,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     {
       name: "task",
       summary: "list, get, cancel tasks of a job",
-      load: async () => (await import("./commands/task.ts")).defineTask,
+      load: async () => (await import("./commands/task.ts")).defineTaskCommand,
     },
     {
       name: "logs",
@@ -151,7 +151,7 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
       return exitCodes.ok;
     }
     await program.parseAsync(argv, { from: "user" }).catch((error: unknown) => {
-      throw error instanceof CommanderError ? ofCommander(error, calledOf(program, argv)) : error;
+      throw error instanceof CommanderError ? fromCommander(error, calledOf(program, argv)) : error;
     });
     // A failed write to a file is reported on the next turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
@@ -164,7 +164,7 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
     cli.raw(describeError(said, cli.err, cli.flags.debug));
     return exitCodeOf(said);
   } finally {
-    await cli.close();
+    cli.progress("");
   }
 }
 
@@ -265,7 +265,7 @@ function calledOf(program: Command, argv: readonly string[]): string {
 }
 
 /** Suggestions for commands that users know from other tools, or that are subcommands here. */
-const elsewhere: Readonly<Record<string, string>> = {
+const suggestions: Readonly<Record<string, string>> = {
   cancel: "job cancel",
   down: "Ctrl-C, where `skein up` runs",
   drain: "worker drain",
@@ -291,7 +291,7 @@ const invalid =
   /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;
 
 /** Converts a Commander error into a clean exit (for --help) or a usage error with a hint. */
-function ofCommander({ code, message }: CommanderError, called: string): Error {
+function fromCommander({ code, message }: CommanderError, called: string): Error {
   if (code === "commander.helpDisplayed" || code === "commander.version") {
     return new Quit(exitCodes.ok);
   }
@@ -304,7 +304,8 @@ function ofCommander({ code, message }: CommanderError, called: string): Error {
   const [what = "", ...more] = text.split("\n");
   const suggestion = more.map((line) => line.replace(/^\((.*)\)$/, "$1")).join(" ");
   const [, word = ""] = /^unknown command '(.*)'/.exec(text) ?? [];
-  const known = called === "skein" && Object.hasOwn(elsewhere, word) ? elsewhere[word] : undefined;
+  const known =
+    called === "skein" && Object.hasOwn(suggestions, word) ? suggestions[word] : undefined;
   if (known !== undefined)
     return usageError(`Unknown command '${word}'.`, `Did you mean ${known}?`);
   const hint = suggestion === "" ? `\`${called} --help\` shows how it is used.` : suggestion;

@@ -6,7 +6,7 @@ import { createClient } from "../../client/index.ts";
 import type { Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { candidatesFor } from "../completion/candidates.ts";
-import type { Candidate, Kind, Place } from "../completion/candidates.ts";
+import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
 import { filesMark, scripts, shells } from "../completion/scripts.ts";
 import type { Shell } from "../completion/scripts.ts";
 import { findCluster } from "../connection/connection.ts";
@@ -60,7 +60,12 @@ function bare(text: string): string {
   return text.replaceAll(/\p{Cc}/gu, " ");
 }
 
-async function namesOf(kind: Kind, typed: string, place: Place, cli: Cli): Promise<Candidate[]> {
+async function namesOf(
+  kind: Kind,
+  typed: string,
+  place: ClusterFlags,
+  cli: Cli,
+): Promise<Candidate[]> {
   try {
     const { env, signal: end } = cli.io;
     const { masters, token } = await findCluster(place, env);

@@ -10,7 +10,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { described, jsonOption, showOptions } from "../invocation/options.ts";
 import type { WordParser } from "../invocation/options.ts";
-import { fields } from "../text/render.ts";
+import { fieldList } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 
 const reasons: readonly EndReason[] = Object.values(endReasons);
@@ -47,13 +47,13 @@ export function defineExplain(explain: Command, cli: Cli): void {
 function listAll(json: boolean, cli: Cli): void {
   const titles = Object.entries(errorKinds).map(([code, { title }]) => [code, title] as const);
   if (json) return cli.json({ items: titles.map(([code, title]) => ({ code, title })) });
-  cli.print(fields(titles, cli.out));
+  cli.print(fieldList(titles, cli.out));
 }
 
 function errorPage(code: ErrorCode, style: Style): string {
   const { title, status, exit, retryable, hint } = errorKinds[code];
   const again = retryable ? "the same request may succeed later" : "not as it is";
-  const page = fields(
+  const page = fieldList(
     [
       ["why", errorCauses[code]],
       ["fix", hint],
@@ -69,7 +69,7 @@ function reasonPage({ name, text, state, retry, charged }: EndReason, style: Sty
   const again = charged
     ? "if the job allows more attempts (--attempts)"
     : "always: it costs the task none of its attempts";
-  const page = fields(
+  const page = fieldList(
     [
       ["state", state],
       ["again", retry ? again : "never: another attempt would end the same way"],

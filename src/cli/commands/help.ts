@@ -5,7 +5,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodeTexts } from "../process/exit-codes.ts";
 import { described, showOptions } from "../invocation/options.ts";
-import { fields } from "../text/render.ts";
+import { fieldList } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 
 const topics: Readonly<Record<string, (style: Style) => string>> = {
@@ -40,7 +40,7 @@ export function defineHelp(help: Command, cli: Cli): void {
 
 function exitCodePage(style: Style): string {
   const pairs = exitCodeTexts.map(([code, text]) => [String(code), text] as const);
-  return `${style.bold("Exit codes")}\n${fields(pairs, style)}`;
+  return `${style.bold("Exit codes")}\n${fieldList(pairs, style)}`;
 }
 
 function environmentPage(style: Style): string {
@@ -52,5 +52,5 @@ function environmentPage(style: Style): string {
     ["NO_COLOR", "no colours; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "colours even into a file or pipe"],
   ] as const;
-  return `${style.bold("Environment")}\n${fields(pairs, style)}\nFlags win over the environment.\n`;
+  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags win over the environment.\n`;
 }

@@ -1,5 +1,7 @@
 // skein job list|get|cancel|retry|report
 
+import { writeFile } from "node:fs/promises";
+import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
@@ -9,7 +11,17 @@ import { forEach, idsFrom } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { ago, between, count, duration, labelText, plural, shortId } from "../text/format.ts";
+import {
+  ago,
+  between,
+  bytes,
+  count,
+  duration,
+  homePath,
+  labelText,
+  plural,
+  shortId,
+} from "../text/format.ts";
 import {
   filterOption,
   filterQuery,
@@ -28,8 +40,7 @@ import {
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
-import { fields, state, table } from "../text/render.ts";
-import { defineReport } from "./report.ts";
+import { fieldList, state, table } from "../text/render.ts";
 import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
 import { stepsText } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
@@ -161,7 +172,7 @@ function jobPage(job: JobView, cli: Cli): string {
   const now = cli.io.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
   const after = job.after.map(({ job: id, mode }) => `${shortId(id)} (${mode})`).join(", ");
-  const page = fields(
+  const page = fieldList(
     [
       ["job", job.id],
       ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
@@ -219,16 +230,16 @@ function defineCancel(cancel: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: CancelOptions) => {
-    const { changeFitting, checkWhich } = await import("../invocation/bulk-jobs.ts");
-    checkWhich(words, options);
+    const { changeMatching, checkSelection } = await import("../invocation/bulk-jobs.ts");
+    checkSelection(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;
     if (options.filter !== undefined) {
       const { reason } = options;
-      const ask: Parameters<typeof changeFitting>[2]["ask"] = (asked) =>
+      const ask: Parameters<typeof changeMatching>[2]["ask"] = (asked) =>
         client.cancelJobs({ ...asked, ...(reason !== undefined && { reason }) }, { signal });
       const change = { verb: "cancel", done: "cancelled", ask };
-      return changeFitting(options.filter, options, change, cli);
+      return changeMatching(options.filter, options, change, cli);
     }
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const body = options.reason === undefined ? {} : { reason: options.reason };
@@ -283,15 +294,15 @@ function defineRetry(retry: Command, cli: Cli): void {
       ),
     ),
   ).action(async (words: readonly string[], options: RetryOptions) => {
-    const { changeFitting, checkWhich } = await import("../invocation/bulk-jobs.ts");
-    checkWhich(words, options);
+    const { changeMatching, checkSelection } = await import("../invocation/bulk-jobs.ts");
+    checkSelection(words, options);
     const client = await cli.client(options);
     const { signal } = cli.io;
     if (options.filter !== undefined) {
-      const ask: Parameters<typeof changeFitting>[2]["ask"] = (asked) =>
+      const ask: Parameters<typeof changeMatching>[2]["ask"] = (asked) =>
         client.retryJobs(asked, { signal });
       const change = { verb: "retry", done: "retried", ask };
-      return changeFitting(options.filter, options, change, cli);
+      return changeMatching(options.filter, options, change, cli);
     }
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const jobs = await forEach(ids, cli, async (id) => {
@@ -316,4 +327,33 @@ function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
   const watch: Step = ["watch", `skein watch ${shortId(id)}`];
   const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];
   return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
+}
+
+function defineReport(report: Command, cli: Cli): void {
+  described(report, "A job as one HTML file: opens anywhere, needs nothing else.", [
+    "skein job report 4f2a night.html",
+    "skein job report 4f2a - | ssh host 'cat > night.html'",
+  ]);
+  clusterOptions(
+    jsonOption(report)
+      .argument("<job>", "id, or the first digits of one", jobArgument)
+      .argument("<file>", 'where to; "-" for stdout'),
+  ).action(async (id: string, path: string, options: ClusterOptions) => {
+    const client = await cli.client(options);
+    const { gather } = await import("../report/facts.ts");
+    const { reportPage } = await import("../report/page.ts");
+    const facts = await gather(client, id, () => cli.io.now(), cli.io.signal);
+    const page = reportPage(facts);
+    if (path === "-") {
+      if (!cli.print(page)) await cli.io.stdout.drained();
+      return;
+    }
+    const file = resolve(path);
+    await writeFile(path, page);
+    const size = Buffer.byteLength(page);
+    if (options.json) return cli.json({ file, bytes: size, job: facts.job.id });
+    const place = homePath(file, cli.io.env["HOME"]);
+    const what = `${plural(facts.job.tasks, "task")}, ${bytes(size)}`;
+    cli.say(`${cli.err.symbols.ok} ${place}: ${what}. Open it in a browser.`);
+  });
 }

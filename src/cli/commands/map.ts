@@ -12,8 +12,8 @@ import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
 import { plural } from "../text/format.ts";
-import { allOf, readInputs, readRows } from "../inputs/inputs.ts";
-import type { Inputs } from "../inputs/inputs.ts";
+import { allOf, readInputs, readRowFiles } from "../inputs/inputs.ts";
+import type { MapInputs } from "../inputs/inputs.ts";
 import { jobOptions } from "../submit/job-options.ts";
 import { MapRun } from "../submit/map-run.ts";
 import type { MapRunOptions } from "../submit/map-run.ts";
@@ -32,7 +32,7 @@ interface MapOptions extends ClusterOptions, MapRunOptions, CommandFlags {
 
 interface Mapped {
   readonly task: Task<unknown, unknown>;
-  readonly inputs: Inputs;
+  readonly inputs: MapInputs;
   readonly shows: "results" | "output";
 }
 
@@ -76,8 +76,7 @@ export function defineMap(map: Command, cli: Cli): void {
   all.action(async (first: string | undefined, more: readonly string[], options: MapOptions) => {
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
-    const connection = await cli.connect(options);
-    const skein = new Skein(connection.client, async () => {});
+    const skein = new Skein(await cli.client(options), async () => {});
     await new MapRun(cli, skein, options, shows).run(task, inputs).catch(olderMaster);
   });
 }
@@ -128,7 +127,7 @@ function tooMany(input: string | undefined, file = "", words: readonly string[] 
   );
 }
 
-async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Promise<Inputs> {
+async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Promise<MapInputs> {
   const { input = [], rows = [], encoding, separator, header } = options;
   if (input.length + rows.length === 0) {
     throw usageError(
@@ -142,7 +141,9 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
   const lines = { text, textOnStdin: isCommand, null: options.null, encoding, onPlainFile };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, { stdin, cwd, ...lines })] : []),
-    ...(rows.length > 0 ? [await readRows(rows, { stdin, cwd, encoding, separator, header })] : []),
+    ...(rows.length > 0
+      ? [await readRowFiles(rows, { stdin, cwd, encoding, separator, header })]
+      : []),
   ];
   return allOf(parts);
 

@@ -5,8 +5,14 @@ import { startExport } from "../../lib/tracing.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon/daemon.ts";
-import type { LogOptions } from "../daemon/daemon.ts";
+import {
+  logsAsText,
+  logOptions,
+  makeLog,
+  ownedOption,
+  listenForShutdown,
+} from "../daemon/daemon.ts";
+import type { LogFlags } from "../daemon/daemon.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/format.ts";
 import {
@@ -19,7 +25,7 @@ import {
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 
-interface MasterOptions extends LogOptions {
+interface MasterOptions extends LogFlags {
   readonly data?: string;
   readonly host: string;
   readonly port: number;
@@ -76,20 +82,20 @@ async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
   process.umask(0o077);
   const dataDir = options.data ?? defaultDataDir(cli.io.env);
   const log = makeLog(options, cli);
-  const people = isForPeople(options, cli);
+  const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.
   const { startMaster } = await import("../../master/master.ts");
   const settings = { ...settingsOf(options), ...testSettings(cli.io.env) };
   await using _tracing = startExport("skein-master", log);
   // Listen for signals before reporting "ready", because one may follow immediately.
-  using told = untilToldToEnd(cli, options.exitWithStdin ?? false);
+  using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   // A second signal exits without cleanup. The journal is safe at any moment.
-  void told.insisted.then(() => process.exit(exitCodes.interrupted));
+  void shutdown.insisted.then(() => process.exit(exitCodes.interrupted));
   const token = cli.io.env["SKEIN_TOKEN"] || undefined;
   // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
   const patience = new AbortController();
   let isStarting = true;
-  void told.asked.then(() => {
+  void shutdown.asked.then(() => {
     if (isStarting) patience.abort();
   });
   const { signal } = patience;
@@ -103,14 +109,14 @@ async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
   const { url } = master;
   const id = idOf(options);
   if (options.json) cli.jsonLine({ ready: true, id, url, pid: process.pid });
-  else if (people) {
+  else if (isText) {
     const { symbols } = cli.err;
     const place = homePath(dataDir, cli.io.env["HOME"]);
     cli.say(`${symbols.ok} master ready  ${url}   (data: ${place})`);
   }
-  const reason = await Promise.race([master.closed, told.asked.then(() => undefined)]);
+  const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
   if (reason !== undefined) {
-    if (people) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
+    if (isText) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
     cli.exitCode = exitCodes.internal;
     return;
   }

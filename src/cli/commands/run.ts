@@ -20,7 +20,7 @@ import { jobOptions, toSubmitOptions } from "../submit/job-options.ts";
 import type { JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
-import { errorText, isOwnExit } from "../text/task-error.ts";
+import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "../submit/warn-stuck.ts";
 import { stepsText } from "../text/wrap.ts";
@@ -56,9 +56,7 @@ export function defineRun(run: Command, cli: Cli): void {
   clusterOptions(
     jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
   ).action(async (argv: readonly string[], options: RunOptions) => {
-    const connection = await cli.connect(options);
-    // The connection is closed with the CLI.
-    const skein = new Skein(connection.client, async () => {});
+    const skein = new Skein(await cli.client(options), async () => {});
     await runCommand(skein, argv, options, cli);
   });
 }
@@ -151,7 +149,7 @@ async function conclude(
 }
 
 function whyText({ reason, error }: Pick<Lost, "reason" | "error">): string {
-  return reason === "cancelled" ? "" : `: ${errorText(error, reason)}`;
+  return reason === "cancelled" ? "" : `: ${describeTaskError(error, reason)}`;
 }
 
 /** Follows the shell convention for signals: 128 plus the signal number. */

@@ -7,7 +7,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { ago, bytes, count, plural } from "../text/format.ts";
 import { fromLeader } from "../invocation/from-leader.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
-import { fields } from "../text/render.ts";
+import { fieldList } from "../text/render.ts";
 import { countsText } from "../text/job-text.ts";
 import { stepsText, wrapped } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
@@ -33,7 +33,7 @@ function statusPage(view: StatusView, cli: Cli): string {
   const snapshot =
     view.snapshot === null ? "no snapshot yet" : `snapshot at ${count(view.snapshot.index)}`;
   const batches = plural(journal.index, "batch", "batches");
-  const page = fields(
+  const page = fieldList(
     [
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
       ["cpu", `${slots.used} of ${slots.cpu} in use`],

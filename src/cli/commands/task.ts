@@ -18,15 +18,15 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { oneTask } from "../invocation/pick-task.ts";
-import { cut, fields, state, table } from "../text/render.ts";
-import { errorText, taskError } from "../text/task-error.ts";
-import { taskEnded } from "../text/job-text.ts";
+import { truncate, fieldList, state, table } from "../text/render.ts";
+import { describeTaskError, taskError } from "../text/task-error.ts";
+import { hasEnded } from "../text/job-text.ts";
 import { stepsText } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
 
 const valueCharsMax = 2_000;
 
-export function defineTask(task: Command, cli: Cli): void {
+export function defineTaskCommand(task: Command, cli: Cli): void {
   described(task, "Tasks: one for each input of a job.", [
     "skein task list 4f2a --state failed",
     "skein task get 4f2a/17",
@@ -127,12 +127,12 @@ function defineCancel(cancel: Command, cli: Cli): void {
     const { dryRun = false, reason } = options;
     const { job, task } = await oneTask(client, text, { signal });
     const before = await client.task(job, task, { signal });
-    const idle = dryRun || taskEnded(before);
+    const idle = dryRun || hasEnded(before);
     const body = reason === undefined ? {} : { reason };
     const view = idle ? before : await client.cancelTask(job, task, body, { signal });
     if (options.json) return cli.json({ dryRun, ...view });
     const name = `${shortId(before.job)}/${task}`;
-    if (taskEnded(before)) cli.say(`Task ${name} has ended already: ${before.state}.`);
+    if (hasEnded(before)) cli.say(`Task ${name} has ended already: ${before.state}.`);
     else if (dryRun) cli.say(`Would cancel task ${name}, which is ${before.state}.`);
     else cli.say(`${cli.err.symbols.ok} Task ${name} cancelled.`);
   });
@@ -143,7 +143,7 @@ function taskPage(task: TaskDetailView, cli: Cli): string {
   const name = `${shortId(task.job)}/${task.task}`;
   const error = taskError(task.error);
   const at = task.progress;
-  const head = fields(
+  const head = fieldList(
     [
       ["task", name],
       ["state", state(task.state, style) + (task.reason === null ? "" : ` (${task.reason})`)],
@@ -152,14 +152,14 @@ function taskPage(task: TaskDetailView, cli: Cli): string {
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],
-      ["error", error && style.red(errorText(error, task.reason))],
+      ["error", error && style.red(describeTaskError(error, task.reason))],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
       ["output", error?.tail?.trimEnd(), "verbatim"],
     ],
     style,
   );
   const attempts = task.attempts.length === 0 ? "" : `\n${attemptTable(task, cli)}`;
-  const follow = taskEnded(task) ? "" : " -f";
+  const follow = hasEnded(task) ? "" : " -f";
   const steps: readonly Step[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
@@ -190,5 +190,5 @@ function attemptTable({ attempts }: TaskDetailView, cli: Cli): string {
 }
 
 function value(json: unknown, cli: Cli): string | undefined {
-  return json === undefined ? undefined : cut(JSON.stringify(json), valueCharsMax, cli.out);
+  return json === undefined ? undefined : truncate(JSON.stringify(json), valueCharsMax, cli.out);
 }

@@ -8,15 +8,15 @@ import { defaultDataDir } from "../../sdk/locate.ts";
 import { ChildFailed } from "../daemon/children.ts";
 import type { Child, Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { levelOption, ownedOption, untilToldToEnd } from "../daemon/daemon.ts";
-import type { Told } from "../daemon/daemon.ts";
+import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts";
+import type { ShutdownRequests } from "../daemon/daemon.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, homePath, plural } from "../text/format.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
-import { failuresMax, Revival } from "../daemon/supervisor.ts";
-import type { Post } from "../daemon/supervisor.ts";
+import { failuresMax, Supervisor } from "../daemon/supervisor.ts";
+import type { Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
 interface UpOptions {
@@ -61,7 +61,7 @@ class Up {
   readonly #dataDir: string;
   readonly #cluster: LaptopCluster;
   readonly #ending = new AbortController();
-  readonly #revival: Revival;
+  readonly #supervisor: Supervisor;
 
   constructor(cli: Cli, options: UpOptions) {
     this.#cli = cli;
@@ -84,19 +84,19 @@ class Up {
         cli.say(`${cli.err.dim(`${child} |`)} ${line}`);
       },
     });
-    this.#revival = this.#createRevival();
+    this.#supervisor = this.#createSupervisor();
   }
 
   async run(): Promise<void> {
-    using told = untilToldToEnd(this.#cli, this.#options.exitWithStdin ?? false);
+    using shutdown = listenForShutdown(this.#cli, this.#options.exitWithStdin ?? false);
     const cluster = this.#cluster;
     try {
       const started = this.#start();
-      const first = await Promise.race([started.then(() => "ready" as const), told.asked]);
+      const first = await Promise.race([started.then(() => "ready" as const), shutdown.asked]);
       // Children that are still starting are stopped with the rest.
       if (first !== "ready") started.catch(() => {});
-      const lost = first === "ready" ? await this.#untilOver(told) : undefined;
-      await this.#end(told);
+      const lost = first === "ready" ? await this.#untilOver(shutdown) : undefined;
+      await this.#end(shutdown);
       if (lost) throw new Quit(lost.code || exitCodes.failed);
     } catch (error) {
       this.#ending.abort();
@@ -117,10 +117,10 @@ class Up {
     const { symbols } = this.#cli.err;
     cluster.startWorkers();
     const ready = await cluster.workersReady();
-    for (const [i, post] of cluster.workers.entries()) {
-      const { id } = post;
+    for (const [i, service] of cluster.workers.entries()) {
+      const { id } = service;
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {})}`);
-      this.#watch(post, [
+      this.#watch(service, [
         "Its tasks start elsewhere. Start it again:",
         `skein worker --data ${this.#dataDir} --id ${id}`,
       ]);
@@ -133,15 +133,15 @@ class Up {
     const { symbols } = this.#cli.err;
     const place = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
     const room = Math.max(...masters.map(({ url }) => url.length));
-    for (const [i, post] of masters.entries()) {
-      const { id, url } = post;
+    for (const [i, service] of masters.entries()) {
+      const { id, url } = service;
       const several = masters.length > 1;
       const name = several ? `master ${id} ready  ${url.padEnd(room)}` : `master ready  ${url}`;
       const role = several ? `   ${id === leader ? "leads" : "stands by"}` : "";
       const where = i === 0 ? `   ${place}` : "";
       this.#note(`${symbols.ok} ${name}${role}${where}`);
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;
-      this.#watch(post, [
+      this.#watch(service, [
         several
           ? "Another one leads, or will at once. Start it again:"
           : "Workers go on with what they have. Start it again:",
@@ -167,9 +167,9 @@ class Up {
   }
 
   /** Reports every exit of the process. With --no-restart, also prints how to restart it manually. */
-  #watch(post: Post, advice: readonly string[]): void {
-    if (this.#options.restart) return this.#revival.watch(post);
-    const { child } = post;
+  #watch(service: Service, advice: readonly string[]): void {
+    if (this.#options.restart) return this.#supervisor.watch(service);
+    const { child } = service;
     void child.exited.then((exit) => {
       if (this.#ending.signal.aborted) return;
       this.#sayEnd(child, exit);
@@ -177,10 +177,10 @@ class Up {
     });
   }
 
-  #createRevival(): Revival {
+  #createSupervisor(): Supervisor {
     const { symbols } = this.#cli.err;
-    return new Revival({
-      posts: () => this.#cluster.posts,
+    return new Supervisor({
+      services: () => this.#cluster.services,
       signal: this.#ending.signal,
       onEnd: (child, exit, waitMs) => {
         this.#sayEnd(child, exit);
@@ -197,13 +197,13 @@ class Up {
   }
 
   /** Resolves to undefined when asked to stop, or to the last exit when restarts have been given up. */
-  #untilOver(told: Told): Promise<Exit | undefined> {
+  #untilOver(shutdown: ShutdownRequests): Promise<Exit | undefined> {
     const over = this.#options.restart ? this.#lost() : this.#allDead();
-    return Promise.race([told.asked.then(() => undefined), over]);
+    return Promise.race([shutdown.asked.then(() => undefined), over]);
   }
 
   async #lost(): Promise<Exit> {
-    const { kind, exit } = await this.#revival.lost;
+    const { kind, exit } = await this.#supervisor.lost;
     const often = `${failuresMax} times in a row`;
     this.#cli.say(`No ${kind} can be kept running: it ended ${often}. This cluster ends.`);
     return exit;
@@ -216,13 +216,13 @@ class Up {
     throw new Quit(exitCodes.failed);
   }
 
-  async #end(told: Told): Promise<void> {
+  async #end(shutdown: ShutdownRequests): Promise<void> {
     this.#ending.abort();
     const cluster = this.#cluster;
     cluster.announceEnd();
     if (this.#options.exitWithStdin) return cluster.endNow();
     let forced = false;
-    const force = told.insisted.then(async () => {
+    const force = shutdown.insisted.then(async () => {
       forced = true;
       this.#cli.say("Forced: tasks that ran start anew when the cluster is up again.");
       await cluster.force();

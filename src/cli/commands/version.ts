@@ -7,7 +7,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
-import { fields } from "../text/render.ts";
+import { fieldList } from "../text/render.ts";
 
 export function defineVersion(version: Command, cli: Cli): void {
   described(version, "Versions of this CLI and of the cluster.", ["skein version --json"]);
@@ -25,7 +25,7 @@ export async function showVersion(cli: Cli, options: ClusterOptions): Promise<vo
       ["skein", `${client.version} (node ${client.node}, protocol ${client.protocol})`],
       ["cluster", `not reached: ${asked.why}`],
     ] as const;
-    return void cli.print(fields(texts, cli.out));
+    return void cli.print(fieldList(texts, cli.out));
   }
   const { server } = asked;
   const same = server.version === client.version;
@@ -35,7 +35,7 @@ export async function showVersion(cli: Cli, options: ClusterOptions): Promise<vo
     ["cluster", `${server.version} (node ${server.node}, protocol ${server.protocol})`],
     ["", same ? undefined : cli.out.yellow("They differ: upgrade the older one.")],
   ] as const;
-  cli.print(fields(texts, cli.out));
+  cli.print(fieldList(texts, cli.out));
 }
 
 async function askServer(cli: Cli, options: ClusterOptions) {

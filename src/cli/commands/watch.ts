@@ -14,7 +14,7 @@ import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
 import { Screen, sizeOf } from "../watch/screen.ts";
-import type { Size } from "../watch/screen.ts";
+import type { ScreenSize } from "../watch/screen.ts";
 import { httpTransport } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
@@ -59,7 +59,7 @@ interface Seen {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
-  readonly frame: (size: Size) => string[];
+  readonly frame: (size: ScreenSize) => string[];
   /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
 }

@@ -6,8 +6,8 @@ import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { count, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
-import { tellingTask } from "../invocation/pick-task.ts";
-import { cut, state, table } from "../text/render.ts";
+import { mostRelevantTask } from "../invocation/pick-task.ts";
+import { truncate, state, table } from "../text/render.ts";
 import { widthOf } from "../text/style.ts";
 import type { Style } from "../text/style.ts";
 import { countsText } from "../text/job-text.ts";
@@ -28,7 +28,7 @@ export function defineWhy(why: Command, cli: Cli): void {
     let head = "";
     if (number === undefined) {
       const job = await client.job(name.job, { signal });
-      const telling = await tellingTask(client, job, { signal });
+      const telling = await mostRelevantTask(client, job, { signal });
       if (!telling) {
         if (options.json) return cli.json({ job: job.id, state: job.state, reasons: [] });
         const more = job.state === "open" ? "its client still sends inputs" : "it was given none";
@@ -58,7 +58,7 @@ export function whyPage(why: WhyView, cli: Cli): string {
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
   const verdict = linesOf(`task ${name}, ${state(why.state, style)}: ${why.verdict}`, style);
-  const command = why.command === undefined ? "" : `${cut(why.command, style.width, style)}\n`;
+  const command = why.command === undefined ? "" : `${truncate(why.command, style.width, style)}\n`;
   // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Step[] = [

@@ -6,7 +6,7 @@ import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
-import { fields, state, table } from "../text/render.ts";
+import { fieldList, state, table } from "../text/render.ts";
 import { stepsText } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
 
@@ -38,7 +38,7 @@ function workerPage(worker: WorkerDetailView, cli: Cli): string {
     ([name, all]) => `${name} ${amount(name, used[name] ?? 0)}/${amount(name, all)}`,
   );
   const failed = `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
-  return fields(
+  return fieldList(
     [
       ["worker", worker.id],
       ["state", `${state(worker.state, style)}${since}${reason === null ? "" : `: ${reason}`}`],

@@ -14,8 +14,14 @@ import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster } from "../connection/connection.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { isForPeople, logOptions, makeLog, ownedOption, untilToldToEnd } from "../daemon/daemon.ts";
-import type { LogOptions } from "../daemon/daemon.ts";
+import {
+  logsAsText,
+  logOptions,
+  makeLog,
+  ownedOption,
+  listenForShutdown,
+} from "../daemon/daemon.ts";
+import type { LogFlags } from "../daemon/daemon.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { amount, count, duration, labelText, plural } from "../text/format.ts";
@@ -50,7 +56,7 @@ import { idOfHost, offer } from "../daemon/worker-offer.ts";
 const drainMs = 10_000;
 const lookMs = 500;
 
-interface WorkerOptions extends ClusterOptions, LogOptions {
+interface WorkerOptions extends ClusterOptions, LogFlags {
   readonly master?: readonly string[];
   readonly id?: string;
   readonly cpus?: string;
@@ -97,7 +103,7 @@ export function defineWorker(worker: Command, cli: Cli): void {
 
 async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   const id = options.id ?? idOfHost();
-  const people = isForPeople(options, cli);
+  const isText = logsAsText(options, cli);
   const url = options.master?.join(",") ?? options.url;
   const { masters, token } = await findCluster({ ...options, url }, cli.io.env);
   const root = options.data ?? defaultDataDir(cli.io.env);
@@ -125,18 +131,18 @@ async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
   });
   const { amounts } = worker.info;
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts });
-  else if (!people) log.info("worker ready", { id, amounts });
+  else if (!isText) log.info("worker ready", { id, amounts });
   else cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts)}`);
-  using told = untilToldToEnd(cli, options.exitWithStdin ?? false);
-  void told.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
-  void told.insisted.then(() => worker.stop());
+  using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
+  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
+  void shutdown.insisted.then(() => worker.stop());
   let wasTold = false;
-  void told.asked.then(() => (wasTold = true));
+  void shutdown.asked.then(() => (wasTold = true));
   const { code, reason } = await worker.closed;
   cli.exitCode = code;
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
-  if (code !== 0 && people) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
+  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
 }
 
 function amountsOf(options: WorkerOptions): Readonly<Record<string, number>> {

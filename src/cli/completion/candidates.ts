@@ -17,10 +17,10 @@ export interface Candidates {
   /** Whether the shell should complete file names. */
   readonly files?: boolean;
   /** The cluster options typed so far. */
-  readonly place: Place;
+  readonly place: ClusterFlags;
 }
 
-export interface Place {
+export interface ClusterFlags {
   readonly url?: string;
   readonly tokenFile?: string;
   readonly data?: string;
@@ -33,7 +33,7 @@ interface Spot {
   /** The option whose value is being completed. */
   readonly option: Option | undefined;
   readonly used: ReadonlySet<Option>;
-  readonly place: Place;
+  readonly place: ClusterFlags;
 }
 
 /** `words` are the arguments after the program name. The last one is the partial word at the cursor. */

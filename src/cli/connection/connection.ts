@@ -20,12 +20,6 @@ export interface ClusterOptions {
   readonly json?: boolean | undefined;
 }
 
-export interface Connection {
-  readonly client: Client;
-  readonly masters: readonly string[];
-  close(): Promise<void>;
-}
-
 export interface Cluster {
   readonly masters: readonly string[];
   readonly token: string;
@@ -42,19 +36,18 @@ const portDefault = 7420;
 const startOne = "Start one with `skein up`, or name another with --url or SKEIN_URL.";
 
 /** `say` receives messages about persistent connection failures. */
-export async function openConnection(
+export async function connectClient(
   options: ClusterOptions,
   env: Io["env"],
   say: (text: string) => void,
-): Promise<Connection> {
+): Promise<Client> {
   const cluster = await findCluster(options, env);
-  const client = createClient({
+  return createClient({
     masters: cluster.masters,
     token: cluster.token,
     retryMs,
-    transport: watched(httpTransport, cluster, say),
+    transport: reportingFailures(httpTransport, cluster, say),
   });
-  return { client, masters: cluster.masters, close: async () => {} };
 }
 
 export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
@@ -112,7 +105,11 @@ async function readOwn(data: string): Promise<string | undefined> {
 }
 
 /** Wraps a transport to report failures during retries, and to give up early if no master ever responded. */
-function watched(transport: Transport, cluster: Cluster, say: (text: string) => void): Transport {
+function reportingFailures(
+  transport: Transport,
+  cluster: Cluster,
+  say: (text: string) => void,
+): Transport {
   let answered = false;
   let troubleSince: number | undefined;
   let told = false;

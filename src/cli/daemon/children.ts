@@ -44,7 +44,7 @@ export interface Exit {
   readonly how: string;
 }
 
-export interface ChildOptions {
+export interface DaemonChildOptions {
   readonly name: string;
   readonly args: readonly string[];
   readonly env: Io["env"];
@@ -63,7 +63,7 @@ export class ChildFailed extends Error {
   }
 }
 
-export function startChild({ name, args, env, onLine }: ChildOptions): Child {
+export function startChild({ name, args, env, onLine }: DaemonChildOptions): Child {
   // The child's command line selects the cluster, so the environment must not.
   const { SKEIN_URL: _url, SKEIN_TOKEN: _token, SKEIN_DATA: _data, ...rest } = env;
   const child = spawn(

@@ -9,7 +9,7 @@ import { defer } from "../../sdk/deferred.ts";
 import { watchNpx } from "./npx-parent.ts";
 import { oneOf } from "../invocation/options.ts";
 
-export interface LogOptions {
+export interface LogFlags {
   readonly logFormat?: string;
   readonly logLevel: string;
 }
@@ -41,12 +41,12 @@ export function ownedOption(command: Command): Command {
 }
 
 /** Whether stderr carries readable text. Otherwise every line is JSON. */
-export function isForPeople({ logFormat }: LogOptions, cli: Cli): boolean {
+export function logsAsText({ logFormat }: LogFlags, cli: Cli): boolean {
   return logFormat === "text" || (logFormat === undefined && cli.io.stderr.isTTY);
 }
 
-export function makeLog(options: LogOptions, cli: Cli): Log {
-  const text = isForPeople(options, cli);
+export function makeLog(options: LogFlags, cli: Cli): Log {
+  const text = logsAsText(options, cli);
   return createLog({
     // The option's parser has validated the level.
     level: options.logLevel as LogLevel,
@@ -55,7 +55,7 @@ export function makeLog(options: LogOptions, cli: Cli): Log {
   });
 }
 
-export interface Told extends Disposable {
+export interface ShutdownRequests extends Disposable {
   /** Resolves on the first signal, or when the owner closes stdin. */
   readonly asked: Promise<"signal" | "owner">;
   /** Resolves on the second signal. */
@@ -63,7 +63,7 @@ export interface Told extends Disposable {
 }
 
 /** Listens for shutdown requests. An owned process ignores Ctrl-C, which its owner handles. */
-export function untilToldToEnd(cli: Cli, owned: boolean): Told {
+export function listenForShutdown(cli: Cli, owned: boolean): ShutdownRequests {
   const asked = defer<"signal" | "owner">();
   const insisted = defer<void>();
   let count = 0;

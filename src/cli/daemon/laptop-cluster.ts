@@ -10,9 +10,9 @@ import { startChild } from "./children.ts";
 import type { Child, Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
-import type { Post } from "./supervisor.ts";
+import type { Service } from "./supervisor.ts";
 
-export interface LaptopOptions {
+export interface LaptopClusterOptions {
   readonly dataDir: string;
   /** The number of masters. m1 listens on `port` and the others on free ports. All share one journal. */
   readonly masters: number;
@@ -25,7 +25,7 @@ export interface LaptopOptions {
   readonly onLine: (child: string, line: string) => void;
 }
 
-export interface MasterPost extends Post {
+export interface MasterService extends Service {
   /** Empty until the master is ready. It stays the same across restarts. */
   readonly url: string;
 }
@@ -48,11 +48,11 @@ const memoryShare = 0.8;
 export class LaptopCluster {
   readonly masters: Master[] = [];
   readonly workers: Worker[] = [];
-  readonly #options: LaptopOptions;
+  readonly #options: LaptopClusterOptions;
   #token = "";
   #client: Client | undefined;
 
-  constructor(options: LaptopOptions) {
+  constructor(options: LaptopClusterOptions) {
     this.#options = options;
     // The first master starts alone, so that it creates the journal and becomes the leader.
     this.#startMaster("m1", options.port);
@@ -67,12 +67,12 @@ export class LaptopCluster {
     return this.#token;
   }
 
-  get posts(): readonly Post[] {
+  get services(): readonly Service[] {
     return [...this.masters, ...this.workers];
   }
 
   get children(): readonly Child[] {
-    return this.posts.map(({ child }) => child);
+    return this.services.map(({ child }) => child);
   }
 
   /** Waits until all masters are ready. @throws ChildFailed */
@@ -168,7 +168,7 @@ export class LaptopCluster {
   }
 
   /** Returns the master that reports itself as the leader. */
-  async leader(): Promise<MasterPost | undefined> {
+  async leader(): Promise<MasterService | undefined> {
     const living = this.masters.filter(({ child, url }) => child.lives && url !== "");
     const leads = await Promise.all(
       living.map(async ({ url }) => {
@@ -194,7 +194,7 @@ export class LaptopCluster {
   }
 }
 
-class Master implements MasterPost {
+class Master implements MasterService {
   readonly kind = "master";
   readonly id: string;
   url = "";
@@ -219,7 +219,7 @@ class Master implements MasterPost {
   }
 }
 
-class Worker implements Post {
+class Worker implements Service {
   readonly kind = "worker";
   readonly id: string;
   child: Child;

@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
 import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit, Ready } from "./children.ts";
-import { failuresMax, Revival } from "./supervisor.ts";
-import type { Post } from "./supervisor.ts";
+import { failuresMax, Supervisor } from "./supervisor.ts";
+import type { Service } from "./supervisor.ts";
 
 const killed: Exit = { code: 1, how: "killed by SIGKILL" };
 const refused: Exit = { code: 5, how: "exit code 5" };
 
 /** A master or worker whose process exits when the test says so. */
-class FakePost implements Post {
-  readonly kind: Post["kind"];
+class FakeService implements Service {
+  readonly kind: Service["kind"];
   readonly id: string;
   starts = 0;
   child!: Child;
   end: (exit: Exit, more?: { readonly hasLeft: boolean }) => void = () => {};
 
-  constructor(kind: Post["kind"], id: string) {
+  constructor(kind: Service["kind"], id: string) {
     this.kind = kind;
     this.id = id;
     this.startAgain();
@@ -43,31 +43,31 @@ class FakePost implements Post {
   }
 }
 
-function revive(posts: readonly FakePost[], soundMs = 60_000) {
+function revive(services: readonly FakeService[], healthyMs = 60_000) {
   const waits: (number | undefined)[] = [];
   const left: string[] = [];
   const back: string[] = [];
   const ending = new AbortController();
-  const revival = new Revival({
-    posts: () => posts,
+  const supervisor = new Supervisor({
+    services: () => services,
     signal: ending.signal,
     onEnd: (_child, _exit, waitMs) => waits.push(waitMs),
     onLeave: ({ name }) => left.push(name),
     onBack: ({ id }) => back.push(id),
-    timing: { firstMs: 1, maxMs: 4, soundMs },
+    timing: { firstMs: 1, maxMs: 4, healthyMs },
   });
-  for (const post of posts) revival.watch(post);
+  for (const service of services) supervisor.watch(service);
   /** Ends the current process and waits for the restart. */
-  const again = async (post: FakePost, exit = killed) => {
-    const { starts } = post;
-    post.end(exit);
-    await expect.poll(() => post.starts, { interval: 1 }).toBe(starts + 1);
+  const again = async (service: FakeService, exit = killed) => {
+    const { starts } = service;
+    service.end(exit);
+    await expect.poll(() => service.starts, { interval: 1 }).toBe(starts + 1);
   };
-  return { revival, ending, waits, left, back, again };
+  return { supervisor, ending, waits, left, back, again };
 }
 
 test("who dies is started again, each time after a longer wait", async () => {
-  const master = new FakePost("master", "m1");
+  const master = new FakeService("master", "m1");
   const { waits, back, again } = revive([master]);
   for (let n = 1; n < failuresMax; n++) await again(master);
   expect(waits).toEqual([1, 2, 4, 4]);
@@ -75,26 +75,26 @@ test("who dies is started again, each time after a longer wait", async () => {
 });
 
 test("who had worked for a while is started again at once", async () => {
-  const master = new FakePost("master", "m1");
+  const master = new FakeService("master", "m1");
   const { waits, again } = revive([master], 0);
   for (let n = 0; n < 2 * failuresMax; n++) await again(master);
   expect(new Set(waits)).toEqual(new Set([1]));
 });
 
 test("it is over when none of a kind can be brought back, with the last one's exit code", async () => {
-  const posts = ["w1", "w2"].map((id) => new FakePost("worker", id));
-  const [first, second] = posts as [FakePost, FakePost];
-  const { revival, again, waits } = revive([...posts, new FakePost("master", "m1")]);
+  const services = ["w1", "w2"].map((id) => new FakeService("worker", id));
+  const [first, second] = services as [FakeService, FakeService];
+  const { supervisor, again, waits } = revive([...services, new FakeService("master", "m1")]);
   // One worker keeps being restarted as long as the other is running.
   for (let n = 0; n < 2 * failuresMax; n++) await again(first);
   for (let n = 1; n < failuresMax; n++) await again(second);
   second.end(refused);
-  expect(await revival.lost).toEqual({ kind: "worker", exit: refused });
+  expect(await supervisor.lost).toEqual({ kind: "worker", exit: refused });
   expect(waits.at(-1)).toBeUndefined();
 });
 
 test("a worker that was drained stays away, and is no failure", async () => {
-  const worker = new FakePost("worker", "w1");
+  const worker = new FakeService("worker", "w1");
   const { left } = revive([worker]);
   worker.end({ code: 0, how: "exit code 0" }, { hasLeft: true });
   await expect.poll(() => left).toEqual(["worker w1"]);
@@ -102,7 +102,7 @@ test("a worker that was drained stays away, and is no failure", async () => {
 });
 
 test("nothing is started any more once the cluster ends", async () => {
-  const master = new FakePost("master", "m1");
+  const master = new FakeService("master", "m1");
   const { ending, waits } = revive([master]);
   master.end(killed);
   await expect.poll(() => waits).toHaveLength(1);

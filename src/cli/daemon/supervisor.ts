@@ -10,7 +10,7 @@ import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit } from "./children.ts";
 
 /** A master or worker, across restarts of its process. */
-export interface Post {
+export interface Service {
   readonly kind: "master" | "worker";
   readonly id: string;
   readonly child: Child;
@@ -18,28 +18,28 @@ export interface Post {
   startAgain(): Child;
 }
 
-export interface RevivalOptions {
+export interface SupervisorOptions {
   /** Returns all masters and workers. */
-  readonly posts: () => readonly Post[];
+  readonly services: () => readonly Service[];
   /** `waitMs` is the delay before the restart, or undefined if there will be none. */
   readonly onEnd: (child: Child, exit: Exit, waitMs: number | undefined) => void;
   readonly onLeave: (child: Child) => void;
-  readonly onBack: (post: Post) => void;
+  readonly onBack: (service: Service) => void;
   /** Aborted when the cluster shuts down. */
   readonly signal: AbortSignal;
-  readonly timing?: RevivalTiming;
+  readonly timing?: RestartTiming;
 }
 
-export interface RevivalTiming {
+export interface RestartTiming {
   readonly firstMs: number;
   readonly maxMs: number;
   /** A process that has run this long counts as healthy. */
-  readonly soundMs: number;
+  readonly healthyMs: number;
 }
 
 /** After this many consecutive failures, a process counts as unrecoverable. */
 export const failuresMax = 5;
-const usual: RevivalTiming = { firstMs: 500, maxMs: 60_000, soundMs: 60_000 };
+const usual: RestartTiming = { firstMs: 500, maxMs: 60_000, healthyMs: 60_000 };
 
 interface Health {
   failures: number;
@@ -47,75 +47,78 @@ interface Health {
   readyAt: number | undefined;
 }
 
-export class Revival {
+export class Supervisor {
   /** Resolves when all masters or all workers are unrecoverable. */
-  readonly lost: Promise<{ readonly kind: Post["kind"]; readonly exit: Exit }>;
-  readonly #lost = defer<{ readonly kind: Post["kind"]; readonly exit: Exit }>();
-  readonly #o: RevivalOptions;
-  readonly #timing: RevivalTiming;
-  readonly #health = new Map<Post, Health>();
+  readonly lost: Promise<{ readonly kind: Service["kind"]; readonly exit: Exit }>;
+  readonly #lost = defer<{ readonly kind: Service["kind"]; readonly exit: Exit }>();
+  readonly #o: SupervisorOptions;
+  readonly #timing: RestartTiming;
+  readonly #health = new Map<Service, Health>();
 
-  constructor(options: RevivalOptions) {
+  constructor(options: SupervisorOptions) {
     this.#o = options;
     this.#timing = options.timing ?? usual;
     this.lost = this.#lost.promise;
   }
 
   /** Starts supervising a process that is ready. */
-  watch(post: Post): void {
-    this.#health.set(post, { failures: 0, readyAt: performance.now() });
-    void this.#keep(post).catch(() => {}); // aborted by shutdown
+  watch(service: Service): void {
+    this.#health.set(service, { failures: 0, readyAt: performance.now() });
+    void this.#keep(service).catch(() => {}); // aborted by shutdown
   }
 
-  async #keep(post: Post): Promise<void> {
+  async #keep(service: Service): Promise<void> {
     const { signal, onEnd, onLeave } = this.#o;
     const { firstMs, maxMs } = this.#timing;
     for (;;) {
-      const { child } = post;
+      const { child } = service;
       const exit = await child.exited;
       if (signal.aborted) return;
       if (child.hasLeft) {
-        this.#health.delete(post);
+        this.#health.delete(service);
         return onLeave(child);
       }
-      const failures = this.#noteFailure(post);
+      const failures = this.#noteFailure(service);
       const waitMs = Math.min(maxMs, firstMs * 2 ** (failures - 1));
-      const isLost = this.#isLost(post.kind);
+      const isLost = this.#isLost(service.kind);
       onEnd(child, exit, isLost ? undefined : waitMs);
-      if (isLost) return this.#lost.resolve({ kind: post.kind, exit });
+      if (isLost) return this.#lost.resolve({ kind: service.kind, exit });
       await delay(waitMs, signal);
-      this.#start(post);
+      this.#start(service);
     }
   }
 
-  #start(post: Post): void {
-    const child = post.startAgain();
+  #start(service: Service): void {
+    const child = service.startAgain();
     child.ready.then(
       () => {
-        const health = this.#health.get(post);
+        const health = this.#health.get(service);
         if (this.#o.signal.aborted || !health) return;
         health.readyAt = performance.now();
-        this.#o.onBack(post);
+        this.#o.onBack(service);
       },
       () => {}, // the child exited, which `#keep` handles
     );
   }
 
-  #noteFailure(post: Post): number {
-    const failures = this.#isSound(post) ? 1 : (this.#health.get(post)?.failures ?? 0) + 1;
-    this.#health.set(post, { failures, readyAt: undefined });
+  #noteFailure(service: Service): number {
+    const failures = this.#isHealthy(service) ? 1 : (this.#health.get(service)?.failures ?? 0) + 1;
+    this.#health.set(service, { failures, readyAt: undefined });
     return failures;
   }
 
-  #isSound(post: Post): boolean {
-    const readyAt = this.#health.get(post)?.readyAt;
-    return readyAt !== undefined && performance.now() - readyAt >= this.#timing.soundMs;
+  #isHealthy(service: Service): boolean {
+    const readyAt = this.#health.get(service)?.readyAt;
+    return readyAt !== undefined && performance.now() - readyAt >= this.#timing.healthyMs;
   }
 
-  #isLost(kind: Post["kind"]): boolean {
-    const all = this.#o.posts().filter((post) => post.kind === kind && this.#health.has(post));
+  #isLost(kind: Service["kind"]): boolean {
+    const all = this.#o
+      .services()
+      .filter((service) => service.kind === kind && this.#health.has(service));
     return all.every(
-      (post) => !this.#isSound(post) && (this.#health.get(post)?.failures ?? 0) >= failuresMax,
+      (service) =>
+        !this.#isHealthy(service) && (this.#health.get(service)?.failures ?? 0) >= failuresMax,
     );
   }
 }

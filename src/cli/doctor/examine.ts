@@ -17,7 +17,7 @@ import { bad } from "./finding.ts";
 import type { Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
-import type { Machine } from "./machine.ts";
+import type { MachineProbe } from "./machine.ts";
 import { httpTransport } from "../connection/http-transport.ts";
 
 export interface Examined {
@@ -30,12 +30,17 @@ export interface DoctorOptions extends ClusterOptions {
   readonly backup?: string | undefined;
 }
 
+export interface DoctorIo extends Io {
+  /** Replaces the real measurements in tests. */
+  readonly machine?: MachineProbe;
+}
+
 const askMs = 3_000;
 const portDefault = 7420;
 const workersMax = 1_000;
 const dialledMax = 64;
 
-export async function examine(options: DoctorOptions, io: Io): Promise<Examined> {
+export async function examine(options: DoctorOptions, io: DoctorIo): Promise<Examined> {
   const found = await findCluster(options, io.env).catch((error: unknown) => {
     if (error instanceof SkeinError) return error;
     throw error;
@@ -59,7 +64,7 @@ export async function examine(options: DoctorOptions, io: Io): Promise<Examined>
 async function examineHere(
   options: DoctorOptions,
   masters: readonly string[],
-  { env, machine = ownMachine }: Io,
+  { env, machine = ownMachine }: DoctorIo,
 ): Promise<Finding[]> {
   const dir = options.data ?? defaultDataDir(env);
   const [place, token, files, names, loopback, owner] = await Promise.all([
@@ -90,8 +95,8 @@ async function examineHere(
 }
 
 /** Recognizes a master by the error code it returns for a request without a token. */
-async function portOwner(machine: Machine): Promise<"nobody" | "skein" | "another"> {
-  if ((await machine.dial("127.0.0.1", portDefault)) !== undefined) return "nobody";
+async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "another"> {
+  if ((await machine.probePort("127.0.0.1", portDefault)) !== undefined) return "nobody";
   try {
     const response = await askVersion(`http://127.0.0.1:${portDefault}`, {}, undefined);
     const { code } = JSON.parse(await response.text()) as { readonly code?: unknown };
@@ -117,7 +122,7 @@ function askVersion(
 async function examineCluster(
   { masters, token }: Cluster,
   { backup }: DoctorOptions,
-  io: Io,
+  io: DoctorIo,
 ): Promise<Examined> {
   const { machine = ownMachine } = io;
   const first = await Promise.all(masters.map((address) => reach(address, token, io)));
@@ -188,12 +193,12 @@ async function reach(address: string, token: string, io: Io): Promise<Reached> {
 }
 
 /** Returns the active workers whose port cannot be reached from here. */
-async function refusedBy(workers: readonly WorkerView[], machine: Machine) {
+async function refusedBy(workers: readonly WorkerView[], machine: MachineProbe) {
   const some = workers.filter(({ state }) => state === "active").slice(0, dialledMax);
   const all = await Promise.all(
     some.map(async ({ id, address }) => {
       const at = address.lastIndexOf(":");
-      const why = await machine.dial(
+      const why = await machine.probePort(
         address.slice(0, at).replace(/^\[|\]$/g, ""),
         Number(address.slice(at + 1)),
       );

@@ -16,7 +16,7 @@ export function checkNode(version: string): Finding {
   return bad("node", `${version} is too old`, why, "Install a newer Node: https://nodejs.org");
 }
 
-export interface Place {
+export interface DataDirFacts {
   readonly dir: string;
   readonly exists: boolean;
   readonly writable: boolean;
@@ -25,7 +25,7 @@ export interface Place {
   readonly totalBytes: number;
 }
 
-export function checkDataDir({ dir, exists, writable, fileSystem }: Place): Finding {
+export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts): Finding {
   if (fileSystem.kind === "shared") {
     return bad(
       "data directory",
@@ -54,7 +54,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: Place): Find
 const freeBad = 64 * 2 ** 20;
 const freeWarn = 2 * 2 ** 30;
 
-export function checkDiskFree({ dir, freeBytes, totalBytes }: Place): Finding {
+export function checkDiskFree({ dir, freeBytes, totalBytes }: DataDirFacts): Finding {
   const what = `${bytes(freeBytes)} of ${bytes(totalBytes)} free at ${dir}`;
   const todo = "Make room there, or move the data directory.";
   if (freeBytes < freeBad) {

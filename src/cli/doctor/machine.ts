@@ -11,12 +11,12 @@ import { capacity } from "../../lib/capacity.ts";
 import { fileSystemOf } from "../../lib/files/file-systems.ts";
 import { firstProgram } from "../../lib/proc.ts";
 import { networkReason } from "../connection/network-reason.ts";
-import type { Lookup, Place, TokenFile } from "./local-checks.ts";
+import type { Lookup, DataDirFacts, TokenFile } from "./local-checks.ts";
 
 export { capacity, firstProgram };
 
 /** The measurements as an interface, so that tests can supply a fake machine. */
-export interface Machine {
+export interface MachineProbe {
   readonly placeOf: typeof placeOf;
   readonly syncTime: typeof syncTime;
   readonly tokenFile: typeof tokenFile;
@@ -24,7 +24,7 @@ export interface Machine {
   readonly capacity: typeof capacity;
   readonly firstProgram: typeof firstProgram;
   readonly lookups: typeof lookups;
-  readonly dial: typeof dial;
+  readonly probePort: typeof probePort;
   readonly loopbackTrouble: typeof loopbackTrouble;
 }
 
@@ -34,7 +34,7 @@ const lookupMs = 2_000;
 const dialMs = 1_000;
 
 /** Inspects the directory or, if it does not exist, its nearest existing parent. */
-export async function placeOf(dir: string): Promise<Place & { readonly there: string }> {
+export async function placeOf(dir: string): Promise<DataDirFacts & { readonly there: string }> {
   const exists = await isThere(dir);
   let there = dir;
   while (!(await isThere(there)) && dirname(there) !== there) there = dirname(there);
@@ -116,7 +116,7 @@ export async function lookups(hosts: readonly string[]): Promise<Lookup[]> {
 }
 
 /** Returns why a TCP connection failed, or undefined if it succeeded. */
-export function dial(host: string, port: number): Promise<string | undefined> {
+export function probePort(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = createConnection({ host, port });
     const end = (why?: string) => {
@@ -137,7 +137,7 @@ export async function loopbackTrouble(): Promise<string | undefined> {
       server.once("error", reject);
       server.listen(0, "127.0.0.1", resolve);
     });
-    return await dial("127.0.0.1", (server.address() as AddressInfo).port);
+    return await probePort("127.0.0.1", (server.address() as AddressInfo).port);
   } catch (error) {
     return networkReason(error);
   } finally {

@@ -11,6 +11,7 @@ import { Closer } from "../../lib/closer.ts";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
 import { Cli } from "../invocation/cli.ts";
+import type { DoctorIo } from "../doctor/examine.ts";
 import { fakeCluster, fakeIo } from "../fakes.fixture.ts";
 import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
@@ -80,7 +81,8 @@ function runOf({ real = false }: Case): Run {
     process.chdir(cwd);
     try {
       const place = { SKEIN_URL: url, SKEIN_TOKEN: token, SKEIN_DATA: "state" };
-      return await runCli(argv, { ...io, env: { ...place, HOME: cwd, ...io.env }, machine });
+      const withMachine: DoctorIo = { ...io, env: { ...place, HOME: cwd, ...io.env }, machine };
+      return await runCli(argv, withMachine);
     } finally {
       process.chdir(back);
     }

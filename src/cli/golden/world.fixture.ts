@@ -25,7 +25,7 @@ import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeMaster, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
 import type { FakeRoutes } from "../fakes.fixture.ts";
-import type { Machine } from "../doctor/machine.ts";
+import type { MachineProbe } from "../doctor/machine.ts";
 import { smallFacts } from "../report/facts.fixture.ts";
 
 const text = (value: string) => new TextEncoder().encode(value);
@@ -437,7 +437,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
 }
 
 /** A machine with exactly one problem. */
-export const machine: Machine = {
+export const machine: MachineProbe = {
   placeOf: async (dir) => {
     const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };
     const fileSystem = { kind: "disk" } as const;
@@ -452,6 +452,6 @@ export const machine: Machine = {
   },
   firstProgram: () => "systemd",
   lookups: async () => [{ name: "localhost", addresses: ["127.0.0.1"] }],
-  dial: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
+  probePort: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
   loopbackTrouble: async () => undefined,
 };

@@ -1,4 +1,7 @@
 // Shell-style path patterns: * ? [abc] {a,b} and **. Node 20 has no built-in glob.
+//
+// tinyglobby selects different files. It follows symbolic links either everywhere, including under **, or nowhere,
+// and it treats parentheses and a leading "!" as syntax, so "* (1).jpg" misses "photo (1).jpg".
 
 import { lstat, readdir, stat } from "node:fs/promises";
 import { join, resolve, sep } from "node:path";

@@ -11,7 +11,7 @@ import type { Io } from "../process/io.ts";
 import { jsonLines } from "./json-lines.ts";
 import { rowsOf } from "./rows.ts";
 
-export interface Inputs {
+export interface MapInputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
   /** The number of items, if known in advance. */
   readonly size: number | undefined;
@@ -42,16 +42,22 @@ export interface RowOptions {
 const rangeMax = 10_000_000;
 
 /** Concatenates the inputs of all --input values, in order. */
-export async function readInputs(words: readonly string[], options: InputOptions): Promise<Inputs> {
-  const parts: Inputs[] = [];
+export async function readInputs(
+  words: readonly string[],
+  options: InputOptions,
+): Promise<MapInputs> {
+  const parts: MapInputs[] = [];
   for (const word of words) parts.push(await readOne(word, options));
   return allOf(parts);
 }
 
 /** The rows of all files that --rows names. */
-export async function readRows(files: readonly string[], options: RowOptions): Promise<Inputs> {
+export async function readRowFiles(
+  files: readonly string[],
+  options: RowOptions,
+): Promise<MapInputs> {
   const { stdin, cwd, encoding, separator, header } = options;
-  const parts: Inputs[] = [];
+  const parts: MapInputs[] = [];
   for (const name of files) {
     const file = name === "-" ? undefined : resolve(cwd, name);
     if (file === undefined) checkPiped(stdin, "--rows");
@@ -65,7 +71,7 @@ export async function readRows(files: readonly string[], options: RowOptions): P
   return allOf(parts);
 }
 
-export function allOf(parts: readonly Inputs[]): Inputs {
+export function allOf(parts: readonly MapInputs[]): MapInputs {
   const [only] = parts;
   if (only && parts.length === 1) return only;
   const sizes = parts.map(({ size }) => size);
@@ -76,7 +82,7 @@ export function allOf(parts: readonly Inputs[]): Inputs {
   };
 }
 
-async function readOne(word: string, options: InputOptions): Promise<Inputs> {
+async function readOne(word: string, options: InputOptions): Promise<MapInputs> {
   const range = parseRange(word);
   if (range) return range;
   if (word === "-") {
@@ -105,7 +111,7 @@ async function readOne(word: string, options: InputOptions): Promise<Inputs> {
   return { items: [file], size: 1 };
 }
 
-function linesOf(source: TextSource, { text, null: zero, encoding }: InputOptions): Inputs {
+function linesOf(source: TextSource, { text, null: zero, encoding }: InputOptions): MapInputs {
   const lines = decoded({ ...source, encoding });
   const end = zero ? "\0" : "\n";
   return { items: jsonLines(lines, source.name, { text, end }), size: undefined };
@@ -116,7 +122,7 @@ function checkPiped(stdin: Io["stdin"], flag: string): void {
   throw usageError(`${flag} - reads stdin, and stdin is a terminal.`, "Pipe something into it.");
 }
 
-function parseRange(word: string): Inputs | undefined {
+function parseRange(word: string): MapInputs | undefined {
   const match = /^(-?\d+)\.\.(-?\d+)(?:\.\.(\d+))?$/.exec(word);
   if (!match) return undefined;
   const [first, last, step] = [Number(match[1]), Number(match[2]), Number(match[3] ?? 1)];
@@ -135,6 +141,6 @@ function* numbers(first: number, step: number, size: number): Generator<number> 
   for (let i = 0; i < size; i++) yield first + i * step;
 }
 
-async function* joined(parts: readonly Inputs[]): AsyncGenerator<unknown> {
+async function* joined(parts: readonly MapInputs[]): AsyncGenerator<unknown> {
   for (const { items } of parts) yield* items;
 }

@@ -7,7 +7,7 @@
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 
-import type { Inputs } from "./inputs.ts";
+import type { MapInputs } from "./inputs.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface FilledCommand {
@@ -34,7 +34,7 @@ const parts: readonly (readonly [end: string, of: (path: string) => string])[] =
 /** Prepares the command and its inputs. The first input determines which columns exist. */
 export async function fillCommand(
   argv: readonly [string, ...string[]],
-  inputs: Inputs["items"],
+  inputs: MapInputs["items"],
 ): Promise<FilledCommand> {
   const items = iterate(inputs);
   const first = await items.next();
@@ -120,7 +120,7 @@ function withoutExtension(path: string): string {
 
 // ── items ────────────────────────────────────────────────────────────────────────────────
 
-async function* iterate(items: Inputs["items"]): AsyncGenerator<unknown, undefined> {
+async function* iterate(items: MapInputs["items"]): AsyncGenerator<unknown, undefined> {
   yield* items;
   return undefined;
 }

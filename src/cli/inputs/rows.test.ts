@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
-import { readRows } from "./inputs.ts";
+import { readRowFiles } from "./inputs.ts";
 import type { RowOptions } from "./inputs.ts";
 
 let cwd = "";
@@ -14,7 +14,7 @@ afterAll(() => rm(cwd, { recursive: true, force: true }));
 
 async function rows(file: string, more: Partial<RowOptions> & { piped?: string } = {}) {
   const { stdin } = fakeIo({ stdin: more.piped ?? "" });
-  const { items } = await readRows([file], { stdin, cwd, header: true, ...more });
+  const { items } = await readRowFiles([file], { stdin, cwd, header: true, ...more });
   const list: unknown[] = [];
   for await (const item of items) list.push(item);
   return list;

@@ -6,7 +6,7 @@ import { decoded } from "./decoded.ts";
 import type { TextSource } from "./decoded.ts";
 import { usageError } from "../text/errors.ts";
 import { jsonLines, jsonProblem, parses } from "./json-lines.ts";
-import { tableRows } from "./table-text.ts";
+import { joined, tableRows } from "./table-text.ts";
 import type { TableOptions } from "./table-text.ts";
 
 /** How much text is read to detect the format. */
@@ -69,11 +69,6 @@ async function* jsonObjects(
 
 function firstLine(text: string): string {
   return text.trimStart().split(/[\r\n]/, 1)[0] ?? "";
-}
-
-async function* joined(head: string, rest: AsyncIterable<string>): AsyncGenerator<string> {
-  yield head;
-  yield* rest;
 }
 
 async function whole(head: string, rest: AsyncIterable<string>): Promise<string> {

@@ -26,7 +26,7 @@ interface Change {
 }
 
 /** Checks that the user gave either ids or a filter, but not both. */
-export function checkWhich(words: readonly string[], { filter, expect }: BulkOptions): void {
+export function checkSelection(words: readonly string[], { filter, expect }: BulkOptions): void {
   const example = "Give ids, or --filter 'state:failed label.team=x'.";
   if (words.length === 0 && filter === undefined) throw usageError("Which jobs?", example);
   if (words.length > 0 && filter !== undefined) {
@@ -37,7 +37,7 @@ export function checkWhich(words: readonly string[], { filter, expect }: BulkOpt
   }
 }
 
-export async function changeFitting(
+export async function changeMatching(
   filter: string,
   options: BulkOptions,
   { verb, done, ask }: Change,

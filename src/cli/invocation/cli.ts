@@ -4,7 +4,7 @@
 // - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
 
 import type { Client } from "../../client/index.ts";
-import type { ClusterOptions, Connection } from "../connection/connection.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Io, Sink } from "../process/io.ts";
 import { plainText, styleFor, widthOf } from "../text/style.ts";
@@ -32,7 +32,6 @@ export class Cli {
   exitCode: number = exitCodes.ok;
   #line = "";
   readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
-  readonly #connections: Connection[] = [];
 
   constructor(io: Io, flags: CliFlags) {
     this.io = io;
@@ -98,20 +97,9 @@ export class Cli {
   }
 
   /** Connects to the cluster selected by the options, the environment or the data directory. */
-  async connect(options: ClusterOptions): Promise<Connection> {
-    const { openConnection } = await import("../connection/connection.ts");
-    const connection = await openConnection(options, this.io.env, (text) => this.say(text));
-    this.#connections.push(connection);
-    return connection;
-  }
-
   async client(options: ClusterOptions): Promise<Client> {
-    return (await this.connect(options)).client;
-  }
-
-  async close(): Promise<void> {
-    this.progress("");
-    await Promise.all(this.#connections.splice(0).map((connection) => connection.close()));
+    const { connectClient } = await import("../connection/connection.ts");
+    return connectClient(options, this.io.env, (text) => this.say(text));
   }
 
   #above(write: () => boolean): boolean {

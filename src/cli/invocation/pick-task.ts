@@ -30,7 +30,7 @@ export async function oneTask(
  * Picks the most informative task: a failed one, then a waiting one, then any. `like` counts the tasks in its
  * state.
  */
-export async function tellingTask(
+export async function mostRelevantTask(
   client: Client,
   job: JobView,
   options: CallOptions,

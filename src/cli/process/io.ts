@@ -4,7 +4,6 @@
 import { once } from "node:events";
 import { exitCodes } from "./exit-codes.ts";
 import { hangUpEndsDaemon, isUnderNohup } from "./hang-up.ts";
-import type { Machine } from "../doctor/machine.ts";
 import type { StdinSource } from "./stdin-source.ts";
 
 export interface Sink {
@@ -29,8 +28,6 @@ export interface Io {
   readonly stderr: Sink;
   /** Milliseconds since 1970. */
   now(): number;
-  /** Replaces the real measurements of `skein doctor` in tests. */
-  readonly machine?: Machine;
   /** Aborted when writing to stdout fails. If the reason is PipeClosed, the CLI exits silently. */
   readonly signal: AbortSignal;
   /** Calls `listener` on Ctrl-C instead of exiting. Returns a function that removes the listener. */
@@ -48,7 +45,6 @@ export class PipeClosed extends Error {
 
 /** How long a command may keep running after stdout has failed. */
 const pipeGraceMs = 3_000;
-export const pipeExit = 141;
 
 export function processIo(): Io {
   const pipe = new AbortController();
@@ -60,7 +56,7 @@ export function processIo(): Io {
     if (isClosed) left.abort();
     // Any other error comes from a file that cannot be written.
     pipe.abort(isClosed ? new PipeClosed("nobody reads stdout") : named(error, "stdout"));
-    const code = isClosed ? pipeExit : exitCodes.limit;
+    const code = isClosed ? exitCodes.pipe : exitCodes.limit;
     setTimeout(() => process.exit(code), pipeGraceMs).unref();
   };
   // An empty listener keeps SIGHUP from ending the process.

@@ -37,7 +37,7 @@ export function stateName(number: number): PictureState {
   return pictureStates[number] ?? "waiting";
 }
 
-export interface Attempt {
+export interface ReportAttempt {
   readonly task: number;
   readonly attempt: number;
   readonly worker: string;
@@ -48,7 +48,7 @@ export interface Attempt {
 }
 
 /** Returns undefined if the master aggregated the attempts. */
-export function attemptsOf({ bars, lanes }: StreamView): readonly Attempt[] | undefined {
+export function attemptsOf({ bars, lanes }: StreamView): readonly ReportAttempt[] | undefined {
   return bars?.task.map((task, i) => {
     const start = bars.start[i] ?? 0;
     return {
@@ -63,7 +63,10 @@ export function attemptsOf({ bars, lanes }: StreamView): readonly Attempt[] | un
 }
 
 /** Returns the longest attempts, excluding those that were given back and never ran. */
-export function slowest(attempts: readonly Attempt[], most: number): readonly Attempt[] {
+export function slowest(
+  attempts: readonly ReportAttempt[],
+  most: number,
+): readonly ReportAttempt[] {
   return attempts
     .filter(({ state }) => state !== "given_back")
     .toSorted((a, b) => b.ms - a.ms || a.task - b.task)
@@ -85,8 +88,8 @@ export function workerShares(stream: StreamView): readonly WorkerShare[] {
   return shares.toSorted((a, b) => b.busyMs - a.busyMs || (a.worker < b.worker ? -1 : 1));
 }
 
-function sharesOfBars(attempts: readonly Attempt[]): readonly WorkerShare[] {
-  const byWorker = new Map<string, Attempt[]>();
+function sharesOfBars(attempts: readonly ReportAttempt[]): readonly WorkerShare[] {
+  const byWorker = new Map<string, ReportAttempt[]>();
   for (const one of attempts) {
     const own = byWorker.get(one.worker);
     if (own) own.push(one);
@@ -125,7 +128,7 @@ export function percentile(sorted: readonly number[], p: number): number {
 }
 
 /** Summarizes the job's outcome or progress, and its most common error. */
-export function verdictOf(
+export function jobVerdict(
   { state, tasks, counts, attemptsLost }: JobView,
   { groups }: ErrorGroupsView,
 ): string {

@@ -5,14 +5,14 @@ import { pictureStates } from "../../protocol/picture-states.ts";
 import { stateName } from "./facts.ts";
 import { markup } from "./html.ts";
 import { tenth } from "./stream-picture.ts";
-import type { Picture } from "./stream-picture.ts";
+import type { SvgPicture } from "./stream-picture.ts";
 
 const width = 1_120;
 const areaMax = width * 200;
 const sideMax = 20;
 const sideMin = 6;
 
-export function gridPicture(grid: GridView): Picture {
+export function drawGrid(grid: GridView): SvgPicture {
   const cells = Buffer.from(grid.states, "base64");
   const side = Math.floor(
     Math.min(sideMax, Math.max(sideMin, Math.sqrt(areaMax / Math.max(1, cells.length)))),

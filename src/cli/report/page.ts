@@ -6,14 +6,14 @@ import { version } from "../../lib/version.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
-import { attemptsOf, percentile, slowest, verdictOf, workerShares } from "./facts.ts";
+import { attemptsOf, percentile, slowest, jobVerdict, workerShares } from "./facts.ts";
 import type { Facts } from "./facts.ts";
-import { gridPicture } from "./grid-picture.ts";
+import { drawGrid } from "./grid-picture.ts";
 import { markup, Html, jsonData, named, visible } from "./html.ts";
-import { look } from "./style-sheet.ts";
+import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
-import { streamPicture, tenth } from "./stream-picture.ts";
-import type { Picture } from "./stream-picture.ts";
+import { drawStream, tenth } from "./stream-picture.ts";
+import type { SvgPicture } from "./stream-picture.ts";
 
 const slowestShown = 10;
 const workersShown = 50;
@@ -31,8 +31,8 @@ export const stateWords = pictureStates.map((state) =>
 
 export function reportPage(facts: Facts): string {
   const { job, stream, grid } = facts;
-  const streamDrawn = streamPicture(stream);
-  const gridDrawn = gridPicture(grid);
+  const streamDrawn = drawStream(stream);
+  const gridDrawn = drawGrid(grid);
   const title = `${visible(job.task)} ${shortId(job.id)}: ${job.state}`;
   const body = markup`${head(facts)} ${figures(facts)}
     <section>
@@ -56,11 +56,11 @@ export function reportPage(facts: Facts): string {
 <html lang="en">
 <head>
 <meta charset="utf-8">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src '${hashOf(look)}'; script-src '${hashOf(script)}'">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src '${hashOf(styleSheet)}'; script-src '${hashOf(script)}'">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="generator" content="skein ${version}">
 <title>${title}</title>
-<style>${new Html(look)}</style>
+<style>${new Html(styleSheet)}</style>
 </head>
 <body>
 <main>
@@ -86,7 +86,7 @@ function head({ job, errors: groups }: Facts): Html {
       <h1>${named(job.task)}</h1>
       <span class="pill t-${job.state}"><i></i>${job.state}</span>
     </div>
-    <p class="verdict">${verdictOf(job, groups)}</p>
+    <p class="verdict">${jobVerdict(job, groups)}</p>
     <p class="soft">
       Job <code>${job.id}</code> in queue ${named(job.queue)}, created ${moment(job.created)}
     </p>
@@ -171,7 +171,7 @@ function share({ counts, tasks }: JobView): Html | undefined {
     <div class="legend">${items}</div>`;
 }
 
-function legend({ states }: Picture): Html | undefined {
+function legend({ states }: SvgPicture): Html | undefined {
   if (states.length === 0) return undefined;
   const items = states.map((state) => {
     const word = stateWords[pictureStates.findIndex((one) => one === state)] ?? state;

@@ -26,7 +26,7 @@ const levels = 4;
 /** The drawing order, which puts problems on top. */
 const onTop = ["given_back", "succeeded", "running", "cancelled", "lost", "failed"];
 
-export interface Picture {
+export interface SvgPicture {
   readonly svg: Html;
   /** The states that occur, in legend order. */
   readonly states: readonly string[];
@@ -49,7 +49,7 @@ interface Row {
   readonly first: boolean;
 }
 
-export function streamPicture(stream: StreamView): Picture {
+export function drawStream(stream: StreamView): SvgPicture {
   return stream.cells ? cellPicture(stream) : barPicture(stream);
 }
 
@@ -70,7 +70,7 @@ interface Placed {
   readonly state: number;
 }
 
-function barPicture(stream: StreamView): Picture {
+function barPicture(stream: StreamView): SvgPicture {
   const { bars, lanes, from, to } = stream;
   const placed: Placed[] = (bars?.lane ?? [])
     .map((lane, i) => {
@@ -165,7 +165,7 @@ interface Cell {
   state: number;
 }
 
-function cellPicture({ cells, lanes, from, to }: StreamView): Picture {
+function cellPicture({ cells, lanes, from, to }: StreamView): SvgPicture {
   const ms = cells?.ms ?? 1;
   const columns = Math.min(columnsMax, Math.max(1, Math.ceil((to - from) / ms)));
   const perRow = Math.ceil(lanes.length / rowsMax);

@@ -22,7 +22,7 @@ const states = [
   "given_back",
 ];
 
-export const look = `
+export const styleSheet = `
 :root { color-scheme: light dark; ${light} }
 @media (prefers-color-scheme: dark) { :root { ${dark} } }
 @media print { :root { color-scheme: light; ${light} --page: #fff; } }

@@ -1,17 +1,18 @@
 // Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
 
 import { delay } from "../../lib/abort.ts";
+import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/define-task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { shownOutput } from "./command-outputs.ts";
+import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
-import type { Inputs } from "../inputs/inputs.ts";
+import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import { toSubmitOptions } from "./job-options.ts";
 import type { JobOptions } from "./job-options.ts";
@@ -42,6 +43,7 @@ export class MapRun {
   readonly #shows: "results" | "output";
   /** The exit codes of failed commands, with undefined for a failure without one. */
   readonly #failures = new Set<number | undefined>();
+  #job: JobHandle<unknown> | undefined;
   #fed = false;
 
   /** `shows` selects what to print: a line of JSON per result, or the commands' output. */
@@ -52,7 +54,7 @@ export class MapRun {
     this.#shows = shows;
   }
 
-  async run(task: Task<unknown, unknown>, inputs: Inputs): Promise<void> {
+  async run(task: Task<unknown, unknown>, inputs: MapInputs): Promise<void> {
     const cli = this.#cli;
     const begin = performance.now();
     using _interrupts = onInterrupts(
@@ -92,7 +94,7 @@ export class MapRun {
 
   async #submit(
     task: Task<unknown, unknown>,
-    inputs: Inputs,
+    inputs: MapInputs,
     onJob: (job: JobHandle<unknown>) => void,
   ): Promise<JobHandle<unknown>> {
     const { stop } = this.#options;
@@ -108,13 +110,26 @@ export class MapRun {
     return job;
   }
 
+  /** Shows a command's output in one piece, like `parallel -k`. */
   #output(outcome: Outcome<unknown>, signal: AbortSignal) {
     if (outcome.state !== "succeeded") this.#failures.add(outcome.error.exitCode);
-    const { client } = this.#skein;
-    return shownOutput(client, this.#job?.id ?? "", outcome, { cli: this.#cli, signal });
+    const { task, attempt, logBytes } = outcome;
+    if (attempt === 0 || logBytes === 0) return "";
+    // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
+    const { stdout } = outcome.state === "succeeded" ? (outcome.value as CommandResult) : {};
+    const isWhole =
+      stdout !== undefined && Buffer.byteLength(stdout) === logBytes && !stdout.includes("\ufffd");
+    if (isWhole)
+      return () => writeRecord({ stream: "stdout", bytes: Buffer.from(stdout) }, this.#cli);
+    return () =>
+      followAttempt(
+        this.#skein.client,
+        { job: this.#job?.id ?? "", task },
+        attempt,
+        this.#cli,
+        signal,
+      );
   }
-
-  #job: JobHandle<unknown> | undefined;
 
   #interrupted(): void {
     if (this.#fed) return this.#watching.abort(new Quit(exitCodes.interrupted));

@@ -6,12 +6,12 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../text/format.ts";
 import { bar } from "../text/render.ts";
-import { errorText } from "../text/task-error.ts";
+import { describeTaskError } from "../text/task-error.ts";
 
 /** Returns the text for an outcome, or a function that writes it when its turn comes. */
 export type Show = (outcome: Outcome<unknown>) => string | (() => Promise<void>);
 
-export interface Tally {
+export interface OutcomeCounts {
   succeeded: number;
   failed: number;
   cancelled: number;
@@ -25,7 +25,7 @@ const barColumns = 20;
 const rateWindowMs = 4_000;
 
 export class MapWatch {
-  readonly tally: Tally = { succeeded: 0, failed: 0, cancelled: 0 };
+  readonly tally: OutcomeCounts = { succeeded: 0, failed: 0, cancelled: 0 };
   readonly #cli: Cli;
   /** The total number of tasks, as far as it is known. */
   #total: number | undefined;
@@ -105,7 +105,9 @@ export class MapWatch {
     const { dim, symbols } = this.#cli.err;
     const place = error.stack?.split("\n").find((line) => /^\s+at /.test(line));
     const tries = attempt > 1 ? ` in attempt ${attempt}` : "";
-    this.#cli.say(`${symbols.fail} task ${name} failed${tries}: ${errorText(error, reason)}`);
+    this.#cli.say(
+      `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
+    );
     if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
   }

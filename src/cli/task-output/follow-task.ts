@@ -4,8 +4,8 @@ import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { cut } from "../text/render.ts";
-import { taskEnded } from "../text/job-text.ts";
+import { truncate } from "../text/render.ts";
+import { hasEnded } from "../text/job-text.ts";
 
 export interface TaskAddress {
   readonly job: string;
@@ -40,7 +40,7 @@ export async function followTask(
       lookMs = lookMsFirst;
       continue;
     }
-    if (taskEnded(view)) return;
+    if (hasEnded(view)) return;
     if (performance.now() >= whyAt) {
       await sayWhy(client, view, cli, signal);
       whyAt = performance.now() + whyEveryMs;
@@ -131,5 +131,5 @@ async function sayWhy(
 ): Promise<void> {
   if (!cli.canShowProgress) return;
   const { verdict } = await client.why(job, task, { signal });
-  cli.progress(cut(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err));
+  cli.progress(truncate(`waiting: ${verdict}`, (cli.io.stderr.columns ?? 80) - 1, cli.err));
 }

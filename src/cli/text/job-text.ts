@@ -6,11 +6,7 @@ import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Step } from "./wrap.ts";
 
-export function hasEnded({ state: word }: Pick<JobView, "state">): boolean {
-  return word === "succeeded" || word === "failed" || word === "cancelled";
-}
-
-export function taskEnded({ state: word }: Pick<TaskView, "state">): boolean {
+export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return word === "succeeded" || word === "failed" || word === "cancelled";
 }
 

@@ -89,12 +89,12 @@ function shrink<Row>(columns: readonly Column<Row>[], widths: number[], width: n
 
 function fit(text: string, width: number, align: "right" | undefined, style: Style): string {
   const missing = width - widthOf(text);
-  if (missing < 0) return cut(text, width, style);
+  if (missing < 0) return truncate(text, width, style);
   return align === "right" ? " ".repeat(missing) + text : text + " ".repeat(missing);
 }
 
 /** Truncates text to `width` columns with an ellipsis, and keeps its color sequences. */
-export function cut(text: string, width: number, style: Style): string {
+export function truncate(text: string, width: number, style: Style): string {
   if (widthOf(text) <= width) return text;
   const { ellipsis } = style.symbols;
   let room = Math.max(0, width - ellipsis.length);
@@ -107,10 +107,10 @@ export function cut(text: string, width: number, style: Style): string {
 }
 
 /** A "verbatim" value is never wrapped, so that it can be copied. */
-export type Field = readonly [name: string, value: string | undefined, as?: "verbatim"];
+export type PageField = readonly [name: string, value: string | undefined, as?: "verbatim"];
 
 /** Renders one name and value per line, omitting empty fields. */
-export function fields(pairs: readonly Field[], style: Style): string {
+export function fieldList(pairs: readonly PageField[], style: Style): string {
   const shown = pairs.filter(([, value]) => value !== undefined && value !== "");
   const width = Math.max(0, ...shown.map(([name]) => name.length));
   const lines = (value = "", as?: "verbatim") => {

@@ -13,7 +13,7 @@ export function taskError(value: unknown): TaskError | undefined {
 const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load_error"]);
 
 /** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
-export function errorText(error: TaskError | undefined, reason: string | null): string {
+export function describeTaskError(error: TaskError | undefined, reason: string | null): string {
   if (error === undefined) return reason ?? "no reason is known";
   const own = reason === null || plainReasons.has(reason);
   const named = error.name !== "Error" && reason !== "load_error";

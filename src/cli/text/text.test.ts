@@ -8,7 +8,7 @@ import { fakeIo } from "../fakes.fixture.ts";
 import { bytes, count, duration, shortId } from "./format.ts";
 import { glob } from "../inputs/glob.ts";
 import { readInputs } from "../inputs/inputs.ts";
-import { bar, cut, table } from "./render.ts";
+import { bar, truncate, table } from "./render.ts";
 import { styleFor } from "./style.ts";
 import { stepLines, wrapped } from "./wrap.ts";
 
@@ -77,7 +77,9 @@ test("a table leaves out what it has no room for, and says so", () => {
 
 test("what is cut keeps its colours closed", () => {
   const style = { ...plain, width: 80 };
-  expect(cut("\u001b[33mpaused: why\u001b[39m", 8, style)).toBe("\u001b[33mpaused:…\u001b[39m");
+  expect(truncate("\u001b[33mpaused: why\u001b[39m", 8, style)).toBe(
+    "\u001b[33mpaused:…\u001b[39m",
+  );
 });
 
 test("a table cuts what may be cut, and only as much as it must", () => {

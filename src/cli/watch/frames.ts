@@ -9,12 +9,12 @@ import type {
 } from "../../client/index.ts";
 import { jobTitle } from "../../protocol/command-line.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
-import { bar, cut, state } from "../text/render.ts";
+import { bar, truncate, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
 import { widthOf } from "../text/style.ts";
 import type { Style } from "../text/style.ts";
 import { countsText, doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
-import type { Size } from "./screen.ts";
+import type { ScreenSize } from "./screen.ts";
 
 const labelColumns = 9;
 const sparkMax = 60;
@@ -61,7 +61,7 @@ export interface ClusterMore {
 export function clusterFrame(
   view: OverviewView,
   { series, waiting = [] }: ClusterMore,
-  { columns, rows }: Size,
+  { columns, rows }: ScreenSize,
   style: Style,
 ): string[] {
   const sparkRoom = Math.min(sparkMax, columns - labelColumns - 32);
@@ -126,7 +126,7 @@ function jobsLines(
     const failed = lostTasks(job);
     const parts = [
       shortId(job.id),
-      cut(visible(jobTitle(job)), 16, style).padEnd(16),
+      truncate(visible(jobTitle(job)), 16, style).padEnd(16),
       bar(done / Math.max(1, job.tasks), barWidth, style),
       `${count(done)}/${count(job.tasks)}`,
       failed > 0 ? style.red(`failed ${count(failed)}`) : "",
@@ -139,7 +139,7 @@ function jobsLines(
   const still = waiting.filter((job) => job.state === "waiting" && !seen.has(job.id));
   const others = still.slice(0, room - rows.length);
   for (const { id, task, state: word } of others) {
-    const name = cut(visible(task), 16, style).padEnd(16);
+    const name = truncate(visible(task), 16, style).padEnd(16);
     rows.push(
       [shortId(id), name, state(word, style), style.dim(`skein why ${shortId(id)}`)].join("  "),
     );
@@ -167,7 +167,7 @@ function workerLines(
   const wide = Math.min(24, Math.max(...shown.map(({ id }) => widthOf(visible(id)))));
   const barWidth = columns >= 100 ? 24 : 12;
   const rows = shown.map(({ id, state: word, used, total, running }) => {
-    const name = cut(visible(id), wide, style).padEnd(wide);
+    const name = truncate(visible(id), wide, style).padEnd(wide);
     const load = bar(total === 0 ? 0 : used / total, barWidth, style);
     const said = state(word, style) + " ".repeat(Math.max(0, 8 - word.length));
     return `${name}  ${said}  ${load}  ${used} of ${total} cpu  ${running} running`;
@@ -221,7 +221,7 @@ const groupsMax = 3;
 
 export function jobFrame(
   { job, grid, errors, ended }: JobSeen,
-  { columns, rows }: Size,
+  { columns, rows }: ScreenSize,
   now: number,
   style: Style,
 ): string[] {

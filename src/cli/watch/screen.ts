@@ -4,7 +4,7 @@
 // - Each frame replaces the previous one in a single write, and never exceeds the terminal's size.
 
 import type { Sink } from "../process/io.ts";
-import { cut } from "../text/render.ts";
+import { truncate } from "../text/render.ts";
 import { terminalText } from "../text/terminal-text.ts";
 import { plainText, widthOf } from "../text/style.ts";
 import type { Style } from "../text/style.ts";
@@ -15,12 +15,12 @@ const home = "\u001b[H";
 const lineEnd = "\u001b[K";
 const below = "\u001b[J";
 
-export interface Size {
+export interface ScreenSize {
   readonly columns: number;
   readonly rows: number;
 }
 
-export function sizeOf({ columns, rows }: Sink): Size {
+export function sizeOf({ columns, rows }: Sink): ScreenSize {
   return { columns: Math.max(20, columns ?? 80), rows: Math.max(6, rows ?? 24) };
 }
 
@@ -51,9 +51,13 @@ export class Screen implements Disposable {
   }
 }
 
-export function fitted(lines: readonly string[], { columns, rows }: Size, style: Style): string[] {
+export function fitted(
+  lines: readonly string[],
+  { columns, rows }: ScreenSize,
+  style: Style,
+): string[] {
   const shown = lines.slice(0, rows - 1).map(terminalText);
   return shown.map((line) =>
-    widthOf(line) <= columns ? line : cut(plainText(line), columns, style),
+    widthOf(line) <= columns ? line : truncate(plainText(line), columns, style),
   );
 }
