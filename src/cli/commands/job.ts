@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
+import { jobStates } from "../../protocol/model.ts";
 import { parseDuration } from "../../sdk/units.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { forEach, idsFrom } from "../invocation/bulk.ts";
@@ -45,7 +46,6 @@ import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../text
 import { stepsText } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
 
-const states = ["open", "waiting", "running", "succeeded", "failed", "cancelled"];
 const waitMsMax = 25_000;
 
 export function defineJob(job: Command, cli: Cli): void {
@@ -74,7 +74,7 @@ function defineList(list: Command, cli: Cli): void {
   ]);
   const narrowed = labelOption(
     jsonOption(list)
-      .option("--state <state>", states.join(", "), someOf(...states))
+      .option("--state <state>", jobStates.join(", "), someOf(...jobStates))
       .option("--queue <name>", "jobs of one queue"),
     "jobs with this label",
   );

@@ -4,6 +4,8 @@ import { createHash } from "node:crypto";
 import type { ErrorGroupsView, JobView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
 import { commandLine } from "../../protocol/command-line.ts";
+import { endStates } from "../../protocol/model.ts";
+import type { TaskState } from "../../protocol/model.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { attemptsOf, percentile, slowest, jobVerdict, workerShares } from "./facts.ts";
@@ -130,15 +132,8 @@ function lostText({ attemptsLost }: JobView): string {
   return attemptsLost === 0 ? "" : `, ${count(attemptsLost)} lost`;
 }
 
-const order = [
-  "succeeded",
-  "failed",
-  "cancelled",
-  "assigned",
-  "ready",
-  "backoff",
-  "waiting",
-] as const;
+/** The order in the bar, from most to least advanced. */
+const order: readonly TaskState[] = [...endStates, "assigned", "ready", "backoff", "waiting"];
 
 /** Draws the task counts as one stacked bar. */
 function share({ counts, tasks }: JobView): Html | undefined {

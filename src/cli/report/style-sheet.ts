@@ -1,5 +1,7 @@
 // The report's style sheet, with light, dark and print variants.
 
+import { pictureStates } from "../../protocol/picture-states.ts";
+
 const light = `
   --page: #f6f7f9; --card: #ffffff; --ink: #1b2330; --soft: #5c6779; --line: #e3e7ed; --plot: #f3f5f8;
   --succeeded: #2f9e77; --failed: #d2422f; --running: #2f7de1; --lost: #d99a00; --given_back: #a9b3c1;
@@ -8,19 +10,6 @@ const dark = `
   --page: #10141b; --card: #181e28; --ink: #e6ebf2; --soft: #94a1b5; --line: #2a3342; --plot: #131923;
   --succeeded: #3db48a; --failed: #f0654f; --running: #5aa0f5; --lost: #e8b23a; --given_back: #5d697a;
   --cancelled: #a985e6; --waiting: #2c3544; --ready: #45536a; --backoff: #a8873f; --assigned: #3f6ea5;`;
-
-const states = [
-  "waiting",
-  "ready",
-  "backoff",
-  "assigned",
-  "running",
-  "succeeded",
-  "failed",
-  "cancelled",
-  "lost",
-  "given_back",
-];
 
 export const styleSheet = `
 :root { color-scheme: light dark; ${light} }
@@ -49,7 +38,7 @@ svg { display: block; width: 100%; height: auto; }
 #stream, #grid { margin-top: 14px; cursor: crosshair; touch-action: pan-y; }
 .plot { fill: var(--plot); } .tick { stroke: var(--line); stroke-width: 1; fill: none; } .rule { stroke: var(--line); stroke-width: 1; }
 .label { fill: var(--soft); font-size: 12px; text-anchor: end; } .time { fill: var(--soft); font-size: 12px; text-anchor: middle; font-variant-numeric: tabular-nums; }
-${states.map((state) => `.s-${state} { fill: var(--${state}); background: var(--${state}); }`).join("\n")}
+${pictureStates.map((state) => `.s-${state} { fill: var(--${state}); background: var(--${state}); }`).join("\n")}
 .l1 { fill-opacity: 0.3; } .l2 { fill-opacity: 0.5; } .l3 { fill-opacity: 0.75; }
 .legend { display: flex; flex-wrap: wrap; gap: 4px 18px; margin-top: 12px; font-size: 13px; color: var(--soft); }
 .legend i { display: inline-block; width: 11px; height: 11px; border-radius: 3px; margin-right: 6px; vertical-align: -1px; }

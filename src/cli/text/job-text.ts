@@ -1,13 +1,14 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
 import type { JobView, TaskView } from "../../client/index.ts";
+import { isEndState, taskStates } from "../../protocol/model.ts";
 import { count, shortId } from "./format.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Step } from "./wrap.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
-  return word === "succeeded" || word === "failed" || word === "cancelled";
+  return isEndState(word);
 }
 
 export function doneTasks({ counts }: Pick<JobView, "counts">): number {
@@ -21,10 +22,8 @@ export function lostTasks({ counts }: Pick<JobView, "counts">): number {
 
 /** Formats the nonzero counts: "3 ready, 2 assigned, 995 succeeded". */
 export function countsText(counts: JobView["counts"], style: Style): string {
-  const words = ["waiting", "ready", "backoff", "assigned", "succeeded", "failed", "cancelled"];
-  const all: Readonly<Record<string, number>> = counts;
-  const parts = words.flatMap((word) =>
-    all[word] ? [`${count(all[word])} ${state(word, style)}`] : [],
+  const parts = taskStates.flatMap((word) =>
+    counts[word] ? [`${count(counts[word])} ${state(word, style)}`] : [],
   );
   return parts.join(", ") || "none";
 }
