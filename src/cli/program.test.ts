@@ -221,7 +221,7 @@ describe("job cancel and retry", () => {
     expect(await cluster.run("job cancel -n 4f2a")).toMatchInlineSnapshot(`
       {
         "code": 0,
-        "stderr": "Would cancel 12 tasks of job 4f2a91c0; 2 of them run.
+        "stderr": "Would cancel 12 tasks of job 4f2a91c0 (2 running).
       ",
         "stdout": "",
       }
@@ -260,7 +260,7 @@ describe("tasks", () => {
     expect(await cluster.run("task get 4f2a")).toMatchInlineSnapshot(`
       {
         "code": 2,
-        "stderr": "error: Job 4f2a91c0 has 1,000 tasks: say which one.
+        "stderr": "error: Job 4f2a91c0 has 1,000 tasks: specify one.
         fix  Write 4f2a91c0/NUMBER; \`skein task list 4f2a91c0\` shows them.
       ",
         "stdout": "",
@@ -302,7 +302,7 @@ describe("why", () => {
       capacity  w1,w2    has no gpu
       labels    w3       lacks zone=eu-1
 
-      ATTEMPT  WORKER  WHAT BECAME OF IT
+      ATTEMPT  WORKER  WHAT HAPPENED
             1  w2      Its worker was lost: it fell silent.
 
       Nothing goes before it.
@@ -329,7 +329,7 @@ describe("workers and queues", () => {
       `);
     expect(cluster.requests[0]?.body).toBe('{"weight":500,"runningMax":4}');
     expect((await cluster.run("queue pause film --reason full")).stderr).toMatchInlineSnapshot(`
-      "✔ Queue film: paused.   go on: skein queue resume film
+      "✔ Queue film: paused.   resume: skein queue resume film
       "
     `);
     expect((await cluster.run("queue pause film -n")).stderr).toMatchInlineSnapshot(`
@@ -337,7 +337,7 @@ describe("workers and queues", () => {
       "
     `);
     expect((await cluster.run("worker drain laptop")).stderr).toMatchInlineSnapshot(`
-      "✔ Draining laptop: 2 tasks running, at most 1h. Then it ends.   undo: skein worker drain laptop --undo
+      "✔ Draining laptop: 2 tasks running, at most 1h. Then it exits.   undo: skein worker drain laptop --undo
       "
     `);
     expect((await cluster.run("worker drain laptop -n")).stderr).toMatchInlineSnapshot(`
@@ -430,7 +430,7 @@ describe("where the cluster is", () => {
     expect(performance.now() - begin).toBeLessThan(3_000);
     expect(stderr.replace(/for [\d.]+ s/, "for 1 s").replace(new URL(url).host, "HOST"))
       .toMatchInlineSnapshot(`
-        "error: Nobody answers at HOST: connection refused (tried for 1 s).
+        "error: No master answers at HOST: connection refused (tried for 1 s).
           fix  Start one with \`skein up\`, or name another with --url or SKEIN_URL.
         "
       `);

@@ -22,33 +22,33 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
   "Start a cluster:": [
     {
       name: "up",
-      summary: "a master and workers on this machine, in the foreground",
+      summary: "run a master and workers on this machine, in the foreground",
       load: async () => (await import("./commands/up.ts")).defineUp,
     },
     {
       name: "master",
-      summary: "one master; list them, hand over the lead",
+      summary: "run a master, list masters, or hand over leadership",
       load: async () => (await import("./commands/master.ts")).defineMaster,
     },
     {
       name: "worker",
-      summary: "one worker; list and drain workers",
+      summary: "run a worker, or list and manage workers",
       load: async () => (await import("./commands/worker.ts")).defineWorker,
     },
   ],
-  "Give it work:": [
+  "Submit work:": [
     {
       name: "run",
-      summary: "run a command on the cluster, its output here",
+      summary: "run a command on the cluster and stream its output",
       load: async () => (await import("./commands/run.ts")).defineRun,
     },
     {
       name: "map",
-      summary: "run a TypeScript task once for each input",
+      summary: "run a TypeScript task or a command once for each input",
       load: async () => (await import("./commands/map.ts")).defineMap,
     },
   ],
-  "See and steer it:": [
+  "Inspect and manage:": [
     {
       name: "job",
       summary: "list, get, cancel, retry, report jobs",
@@ -61,17 +61,17 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "logs",
-      summary: "what a task printed",
+      summary: "print a task's output",
       load: async () => (await import("./commands/logs.ts")).defineLogs,
     },
     {
       name: "results",
-      summary: "results of a job, a line of JSON each",
+      summary: "print a job's results as lines of JSON",
       load: async () => (await import("./commands/results.ts")).defineResults,
     },
     {
       name: "why",
-      summary: "why a task waits, runs or failed",
+      summary: "explain why a task is waiting or has failed",
       load: async () => (await import("./commands/why.ts")).defineWhy,
     },
     {
@@ -81,61 +81,61 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "ui",
-      summary: "the dashboard, in a browser",
+      summary: "open the dashboard in a browser",
       load: async () => (await import("./commands/ui.ts")).defineUi,
     },
     {
       name: "status",
-      summary: "the cluster in one screen",
+      summary: "show a summary of the cluster",
       load: async () => (await import("./commands/status.ts")).defineStatus,
     },
     {
       name: "watch",
-      summary: "the cluster or a job, live",
+      summary: "show the cluster or a job live",
       load: async () => (await import("./commands/watch.ts")).defineWatch,
     },
     {
       name: "events",
-      summary: "what happened to the cluster",
+      summary: "show the cluster's events",
       load: async () => (await import("./commands/events.ts")).defineEvents,
     },
     {
       name: "doctor",
-      summary: "what commonly goes wrong, and what to do about it",
+      summary: "check for common problems and suggest fixes",
       load: async () => (await import("./commands/doctor.ts")).defineDoctor,
     },
   ],
-  "Keep it:": [
+  "Back up and restore:": [
     {
       name: "backup",
-      summary: "pack the whole cluster into a file",
+      summary: "back up the whole cluster to a file",
       load: async () => (await import("./commands/backup.ts")).defineBackup,
     },
     {
       name: "restore",
-      summary: "a new data directory from a backup",
+      summary: "create a data directory from a backup",
       load: async () => (await import("./commands/backup.ts")).defineRestore,
     },
   ],
   "About skein:": [
     {
       name: "version",
-      summary: "versions of this CLI and of the cluster",
+      summary: "show the versions of this CLI and the cluster",
       load: async () => (await import("./commands/version.ts")).defineVersion,
     },
     {
       name: "explain",
-      summary: "an error code: why, and what to do",
+      summary: "explain an error code",
       load: async () => (await import("./commands/explain.ts")).defineExplain,
     },
     {
       name: "completion",
-      summary: "completion for bash, zsh or fish",
+      summary: "print a completion script for bash, zsh or fish",
       load: async () => (await import("./commands/completion.ts")).defineCompletion,
     },
     {
       name: "help",
-      summary: "help on a command, or on exit-codes, environment",
+      summary: "show help for a command, exit-codes or environment",
       load: async () => (await import("./commands/help.ts")).defineHelp,
     },
   ],
@@ -190,10 +190,10 @@ export function wholeProgram(cli: Cli): Promise<Command> {
 async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Command> {
   const program = new Command("skein");
   described(program, "A master-worker cluster for TypeScript teams, from a laptop to a fleet.", [
-    "skein up                                    a cluster on this machine",
-    "skein run -- echo hi                        a command, its output here",
-    "skein map ./square.ts --input 1..1000       a function over inputs",
-    "skein why 4f2a                              why does it not run?",
+    "skein up                                    start a local cluster",
+    "skein run -- echo hi                        run a command",
+    "skein map ./square.ts --input 1..1000       run a function on each input",
+    "skein why 4f2a                              find out why a job is waiting",
   ]);
   showOptions(program.option("-V, --version", "same as `skein version`"))
     .enablePositionalOptions()
@@ -214,7 +214,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
       subcommandTerm: (command) =>
         [command.name(), ...command.registeredArguments.map(argumentTerm)].join(" "),
     })
-    .addHelpText("after", "\n`skein help COMMAND` tells more; `skein help exit-codes` too.")
+    .addHelpText("after", "\nFor more, see `skein help COMMAND` and `skein help exit-codes`.")
     .exitOverride();
   for (const [heading, entries] of Object.entries(tree)) {
     for (const { name, summary, load } of entries) {

@@ -45,7 +45,7 @@ test.each([
   [
     "exports two",
     `${task} export const u = defineTask({ name: "u", run: () => 1 });`,
-    "Say which one",
+    "Choose one",
   ],
 ])("map: a module that %s", async (name, text, words) => {
   const file = join(folder, "bad.ts");
@@ -53,7 +53,7 @@ test.each([
   const { child, stdout, stderr } = await run(cluster, "map", file, "--input", "1..2");
   expect(stderr, name).toContain(words);
   expect(stderr).toMatch(/fix {2}\S/);
-  expect(stderr).not.toContain("inside the CLI");
+  expect(stderr).not.toContain("error in the CLI");
   expect([child.exitCode, stdout]).toEqual([2, ""]);
 });
 
@@ -64,7 +64,7 @@ test("map: no such file, no such task, no such input", async () => {
     [`${file}x`, "1..2", "There is no file"],
     [`${file}#other`, "1..2", "It exports t"],
     [file, "a..b", "no range"],
-    [file, join(folder, "none*.png"), "no file fits"],
+    [file, join(folder, "none*.png"), "no file matches"],
   ];
   for (const [module = "", input = "", words] of cases) {
     const { child, stderr } = await run(cluster, "map", module, "--input", input);

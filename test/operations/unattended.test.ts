@@ -57,8 +57,8 @@ test("a closed terminal does not end what nohup started, and what is killed is s
   const first = [pids.master, ...pids.workers.map(({ pid }) => pid)];
   for (const pid of [said.child.pid ?? 0, ...first]) process.kill(pid, "SIGHUP");
   for (const pid of first) process.kill(pid, "SIGKILL");
-  await hears(said, /The master works again/);
-  await hears(said, /The worker \S+ works again/);
+  await hears(said, /The master is running again/);
+  await hears(said, /The worker \S+ is running again/);
   // The address and the token are unchanged.
   const run = new Said(["run", "--url", url, "--data", data, "--", "echo", "hi"]);
   expect([await run.ended(), run.stdout]).toEqual([0, "hi\n"]);

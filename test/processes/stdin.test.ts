@@ -72,7 +72,7 @@ test("a loop that reads a pipe is told where its lines went", async () => {
   );
   expect([stdout, stderr]).toEqual([
     "b\n",
-    expect.stringContaining("In a loop that reads it add -n"),
+    expect.stringContaining("In a loop that reads stdin, add -n"),
   ]);
 });
 

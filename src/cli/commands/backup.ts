@@ -10,10 +10,10 @@ import { bytes, count, homePath, plural } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
 
 export function defineBackup(backup: Command, cli: Cli): void {
-  described(backup, "Pack the whole cluster into a file, while it works on.", [
+  described(backup, "Back up the whole cluster to a file while it keeps running.", [
     "skein backup skein-2026-11-21.backup",
   ]);
-  clusterOptions(jsonOption(backup.argument("<file>", "where to"))).action(
+  clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
     async (path: string, options: ClusterOptions) => {
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
@@ -39,7 +39,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
       cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
       if (made.lacks.length === 0) return;
-      cli.say(`${warn} ${plural(made.lacks.length, "payload")} no master had.`);
+      cli.say(`${warn} ${plural(made.lacks.length, "payload")} could not be found on any master.`);
     },
   );
 }
@@ -51,15 +51,17 @@ interface RestoreOptions {
 }
 
 export function defineRestore(restore: Command, cli: Cli): void {
-  described(restore, "Make a new data directory from a backup, under a new journal id.", [
+  described(restore, "Create a data directory from a backup, with a new journal id.", [
     "skein restore skein-2026-11-21.backup --data /var/lib/skein-new",
   ]);
-  jsonOption(restore.argument("<file>", "what `skein backup` wrote"))
-    .option("--data <dir>", "the new data directory; it must not exist, or be empty")
-    .option("--id <name>", "of the master that will start there first", "m1");
+  jsonOption(restore.argument("<file>", "a file written by `skein backup`"))
+    .option("--data <dir>", "the new data directory; must be empty or not exist")
+    .option("--id <name>", "id of the first master to start there", "m1");
   showOptions(restore).action(async (path: string, { data, id, json }: RestoreOptions) => {
     if (data === undefined) {
-      throw new SkeinError("usage", "Where to is not said.", { hint: "Name it with --data DIR." });
+      throw new SkeinError("usage", "The target directory is missing.", {
+        hint: "Name it with --data DIR.",
+      });
     }
     const { restore: run } = await import("../../master/backup/restore.ts");
     const dataDir = resolve(data);
@@ -71,7 +73,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const { from, journalId, jobs } = made;
     const what = `batch ${count(from.index)} of journal ${from.journalId}, ${plural(jobs, "job")}`;
     cli.say(`${symbols.ok} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
-    cli.say(`  Its journal is ${journalId}: workers of the old one are refused, start new ones.`);
+    cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be refused.`);
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
   });

@@ -17,7 +17,7 @@ import { httpTransport } from "../connection/http-transport.ts";
 export function defineCompletion(completion: Command, cli: Cli): void {
   described(
     completion,
-    "Commands, options and ids at the TAB key: a script for your shell's start-up file.\n" +
+    "Print a shell script that completes commands, options and ids on TAB.\n" +
       "It completes skein, not npx skein. If you have only npx, put this before it:\n" +
       '  skein() { npx --no -- skein "$@"; }    in bash and zsh',
     [
@@ -26,7 +26,7 @@ export function defineCompletion(completion: Command, cli: Cli): void {
       "skein completion fish | source         in ~/.config/fish/config.fish",
     ],
   );
-  const shell = new Argument("<shell>", "which one").choices(shells);
+  const shell = new Argument("<shell>", "your shell").choices(shells);
   showOptions(completion)
     .addArgument(shell)
     .action((name: Shell) => void cli.print(scripts[name]));

@@ -13,8 +13,8 @@ import { wrapped } from "../text/wrap.ts";
 
 export function defineDoctor(doctor: Command, cli: Cli): void {
   const text =
-    "What commonly goes wrong, looked for on this machine and in the cluster: what, why, what to do.\n" +
-    "Ends with 1 when something is bad. Without a cluster only this machine is looked at.";
+    "Check this machine and the cluster for common problems, and suggest fixes.\n" +
+    "Exits with 1 if a check fails. Without a cluster, only this machine is checked.";
   described(doctor, text, [
     "skein doctor",
     "skein doctor --backup /backups",
@@ -22,11 +22,11 @@ export function defineDoctor(doctor: Command, cli: Cli): void {
   ]);
   clusterOptions(
     jsonOption(doctor)
-      .option("--all", "what is well too, with what was found")
-      .option("--backup <path>", "your backups: a file, or a folder of them"),
+      .option("--all", "also show the details of passed checks")
+      .option("--backup <path>", "also check a backup file, or a folder of backups"),
   ).action(async (options: DoctorOptions & { readonly all?: boolean }) => {
     const { examine } = await import("../doctor/examine.ts");
-    if (!options.json) cli.progress(`looking ${cli.err.symbols.ellipsis}`);
+    if (!options.json) cli.progress(`checking ${cli.err.symbols.ellipsis}`);
     const examined = await examine(options, cli.io);
     const { findings, localOnly } = examined;
     cli.progress("");
@@ -50,7 +50,11 @@ function page({ findings, localOnly }: Examined, all: boolean, cli: Cli): string
   const column = Math.max(0, ...shown.map(({ check }) => check.length));
   const lines = shown.flatMap((finding) => linesOf(finding, column, width, style));
   if (well.length > 0)
-    lines.push(...wellLines(well, style), "", "`skein doctor --all` tells what was found of each.");
+    lines.push(
+      ...wellLines(well, style),
+      "",
+      "`skein doctor --all` shows the details of every check.",
+    );
   return [head, ...only, "", ...lines].map((line) => `${line}\n`).join("");
 }
 
@@ -65,10 +69,10 @@ function wellLines(findings: readonly Finding[], style: Style): string[] {
 function verdictOf(findings: readonly Finding[]): string {
   const of = (level: Level) => findings.filter((one) => one.level === level).length;
   const [bads, warns] = [of("bad"), of("warn")];
-  if (bads + warns === 0) return `All is well in ${plural(of("ok"), "check")}.`;
+  if (bads + warns === 0) return `No problems found in ${plural(of("ok"), "check")}.`;
   const parts = [
-    bads > 0 ? `${plural(bads, "thing is bad", "things are bad")}` : "",
-    warns > 0 ? `${plural(warns, "thing wants", "things want")} a look` : "",
+    bads > 0 ? plural(bads, "problem") : "",
+    warns > 0 ? plural(warns, "warning") : "",
   ];
   return `${parts.filter((part) => part !== "").join(", ")}.`;
 }

@@ -26,19 +26,19 @@ interface EventsOptions extends ClusterOptions {
 }
 
 export function defineEvents(events: Command, cli: Cli): void {
-  described(events, "What happened to the cluster, the newest last.", [
+  described(events, "Show the cluster's events, newest last.", [
     "skein events -f",
     "skein events --worker w3",
     "skein events --filter 'kind:worker.lost at>1d' --json",
   ]);
-  const narrowed = jsonOption(events, "print one JSON document; with -f a line of JSON each")
-    .option("-f, --follow", "go on as more happens, until Ctrl-C")
-    .option("--job <id>", "only what is about this job", jobArgument)
-    .option("--worker <id>", "only what is about this worker");
+  const narrowed = jsonOption(events, "print one JSON document; with -f, one line per event")
+    .option("-f, --follow", "keep printing new events until Ctrl-C")
+    .option("--job <id>", "only events about this job", jobArgument)
+    .option("--worker <id>", "only events about this worker");
   clusterOptions(
     filterOption(narrowed, "terms: kind:worker.lost queue:film at>2h").option(
       "--limit <n>",
-      "at most so many of the past",
+      "maximum number of past events",
       wholeNumber(1),
       50,
     ),
@@ -59,7 +59,7 @@ export function defineEvents(events: Command, cli: Cli): void {
       return follow(client, { options, terms, after }, cli);
     }
     sayPart(cli, page, "events", options.limit);
-    if (page.total === 0) cli.say("Nothing fits, or nothing has happened yet.");
+    if (page.total === 0) cli.say("No events found.");
   });
 }
 

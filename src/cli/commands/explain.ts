@@ -21,12 +21,12 @@ const codeOf: WordParser = Object.assign((text: string) => text, {
 });
 
 export function defineExplain(explain: Command, cli: Cli): void {
-  described(explain, "An error code, or the reason a task ended for: why, and what to do.", [
+  described(explain, "Explain an error code or a task's end reason, and what to do about it.", [
     "skein explain journal_full",
     "skein explain worker_lost",
   ]);
   showOptions(jsonOption(explain))
-    .argument("[code]", "as an error or the API names it; all of them unless given", codeOf)
+    .argument("[code]", "a code from an error or the API; omit it to list all codes", codeOf)
     .action((code: string | undefined, { json }: { readonly json?: boolean }) => {
       if (code === undefined) return listAll(json ?? false, cli);
       const reason = reasons.find(({ name }) => name === code);
@@ -37,7 +37,7 @@ export function defineExplain(explain: Command, cli: Cli): void {
         return cli.json({ code, title, cause: errorCauses[code], hint, status, exit, retryable });
       }
       if (!reason) {
-        throw usageError(`"${code}" is no code that Skein uses.`, "`skein explain` lists them.");
+        throw usageError(`"${code}" is not a Skein error code.`, "`skein explain` lists them.");
       }
       if (json) return cli.json(reason);
       cli.print(reasonPage(reason, cli.out));
@@ -52,12 +52,14 @@ function listAll(json: boolean, cli: Cli): void {
 
 function errorPage(code: ErrorCode, style: Style): string {
   const { title, status, exit, retryable, hint } = errorKinds[code];
-  const again = retryable ? "the same request may succeed later" : "not as it is";
+  const again = retryable
+    ? "the same request may succeed later"
+    : "the same request will fail again";
   const page = fieldList(
     [
       ["why", errorCauses[code]],
       ["fix", hint],
-      ["again", again],
+      ["retry", again],
       ["codes", `exit ${exit}, HTTP ${status}`],
     ],
     style,
@@ -68,11 +70,11 @@ function errorPage(code: ErrorCode, style: Style): string {
 function reasonPage({ name, text, state, retry, charged }: EndReason, style: Style): string {
   const again = charged
     ? "if the job allows more attempts (--attempts)"
-    : "always: it costs the task none of its attempts";
+    : "always: it does not count against the task's attempts";
   const page = fieldList(
     [
       ["state", state],
-      ["again", retry ? again : "never: another attempt would end the same way"],
+      ["retry", retry ? again : "never: another attempt would end the same way"],
     ],
     style,
   );

@@ -14,7 +14,7 @@ const topics: Readonly<Record<string, (style: Style) => string>> = {
 };
 
 export function defineHelp(help: Command, cli: Cli): void {
-  described(help, "Help on a command, or on a topic: exit-codes, environment.", [
+  described(help, "Show help for a command or a topic: exit-codes, environment.", [
     "skein help job",
     "skein help exit-codes",
   ]);
@@ -45,12 +45,12 @@ function exitCodePage(style: Style): string {
 
 function environmentPage(style: Style): string {
   const pairs = [
-    ["SKEIN_URL", "addresses of masters, with commas; else the data directory says"],
-    ["SKEIN_TOKEN", "the cluster's token: for CI; a file is safer (--token-file)"],
-    ["SKEIN_DATA", "data directory; else $XDG_STATE_HOME/skein or ~/.local/state/skein"],
+    ["SKEIN_URL", "comma-separated master addresses (default: from the data directory)"],
+    ["SKEIN_TOKEN", "the cluster's token, for CI; a file is safer (--token-file)"],
+    ["SKEIN_DATA", "data directory (default: $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
     ["BROWSER", "the program that `skein ui` opens the dashboard with"],
-    ["NO_COLOR", "no colours; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
-    ["FORCE_COLOR", "colours even into a file or pipe"],
+    ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
+    ["FORCE_COLOR", "use colors even in a file or pipe"],
   ] as const;
-  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags win over the environment.\n`;
+  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags override the environment.\n`;
 }

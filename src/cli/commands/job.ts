@@ -49,7 +49,7 @@ import type { Step } from "../text/wrap.ts";
 const waitMsMax = 25_000;
 
 export function defineJob(job: Command, cli: Cli): void {
-  described(job, "Jobs: what was submitted, and how it fares.", [
+  described(job, "Inspect and manage jobs.", [
     "skein job list --state failed",
     "skein job get 4f2a --wait",
     "skein job retry 4f2a",
@@ -67,7 +67,7 @@ interface ListOptions extends ClusterOptions, FilterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "Jobs, the newest first.", [
+  described(list, "List jobs, newest first.", [
     "skein job list --state running",
     "skein job list --state failed --json | jq -r '.items[].id' > ids.txt",
     "skein job list --filter 'state:failed,cancelled !queue:night created>2h'",
@@ -75,13 +75,13 @@ function defineList(list: Command, cli: Cli): void {
   const narrowed = labelOption(
     jsonOption(list)
       .option("--state <state>", jobStates.join(", "), someOf(...jobStates))
-      .option("--queue <name>", "jobs of one queue"),
+      .option("--queue <name>", "jobs in this queue"),
     "jobs with this label",
   );
   clusterOptions(
     filterOption(narrowed)
-      .option("--oldest", "the oldest first")
-      .option("--limit <n>", "at most so many", wholeNumber(1), 50),
+      .option("--oldest", "list the oldest first")
+      .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (options: ListOptions) => {
     const { limit } = options;
     const client = await cli.client(options);
@@ -91,7 +91,7 @@ function defineList(list: Command, cli: Cli): void {
     const page = await take(limit, (part) => client.jobs({ ...query, ...part }, { signal }));
     if (options.json) return printPage(cli, page, "jobs", limit);
     if (page.total === 0) {
-      cli.say(filter.filter ? "No job fits." : "No jobs yet. Try: skein run -- echo hi");
+      cli.say(filter.filter ? "No job matches." : "No jobs yet. Try: skein run -- echo hi");
       return;
     }
     cli.print(jobTable(page.items, cli));
@@ -129,11 +129,14 @@ interface GetOptions extends ClusterOptions {
 }
 
 function defineGet(get: Command, cli: Cli): void {
-  described(get, "One job.", ["skein job get 4f2a", "skein job get 4f2a --wait 10m --json"]);
+  described(get, "Show a job.", ["skein job get 4f2a", "skein job get 4f2a --wait 10m --json"]);
   clusterOptions(
     jsonOption(get)
-      .argument("<job>", "id, or the first digits of one", jobArgument)
-      .option("--wait [time]", "until it has ended, or so long (exit 6): 90s, 10m"),
+      .argument("<job>", "job id, or a prefix of it", jobArgument)
+      .option(
+        "--wait [time]",
+        "wait for the job to end; exit with 6 after a time such as 90s or 10m",
+      ),
   ).action(async (id: string, options: GetOptions) => {
     const client = await cli.client(options);
     const job = await getJob(client, id, options.wait, cli);
@@ -142,7 +145,7 @@ function defineGet(get: Command, cli: Cli): void {
     if (options.wait === undefined) return;
     if (!hasEnded(job)) {
       cli.exitCode = exitCodes.timeout;
-      cli.say(`The wait is over; job ${shortId(job.id)} is ${job.state} and goes on.`);
+      cli.say(`Timed out: job ${shortId(job.id)} is still ${job.state}.`);
     } else if (job.state !== "succeeded") cli.exitCode = exitCodes.failed;
   });
 }
@@ -183,7 +186,7 @@ function jobPage(job: JobView, cli: Cli): string {
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${countsText(job.counts, style)}`],
       ["attempts", `${count(job.attempts)}${lost}`],
-      ["run time", `${duration(job.runMs)} in all attempts together`],
+      ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["started", job.started === null ? undefined : `${job.started} (${ago(job.started, now)})`],
       ["ended", job.ended === null ? undefined : `${job.ended} (${ago(job.ended, now)})`],
@@ -202,7 +205,7 @@ function jobPage(job: JobView, cli: Cli): string {
 function steps(job: JobView): readonly Step[] {
   const id = shortId(job.id);
   if (job.state === "succeeded") {
-    const whole: Step = ["with those before", `skein results ${id} --whole`];
+    const whole: Step = ["all results", `skein results ${id} --whole`];
     return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
   }
   const why: Step = ["why", `skein why ${id}`];
@@ -214,7 +217,7 @@ interface CancelOptions extends ClusterOptions, BulkOptions {
 }
 
 function defineCancel(cancel: Command, cli: Cli): void {
-  described(cancel, "Cancel what has not ended of a job.", [
+  described(cancel, "Cancel a job's unfinished tasks.", [
     "skein job cancel 4f2a",
     "skein job cancel - < ids.txt",
     "skein job cancel --filter 'label.team=film state:waiting' --dry-run",
@@ -258,11 +261,11 @@ function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
   const id = shortId(before.id);
   const { ok } = cli.err.symbols;
   if (hasEnded(before)) {
-    return cli.say(`Job ${id} has ended already: ${before.state}. Nothing to cancel.`);
+    return cli.say(`Job ${id} has already ended: ${before.state}. Nothing to cancel.`);
   }
   const left = plural(before.tasks - doneTasks(before), "task");
   if (dryRun) {
-    return cli.say(`Would cancel ${left} of job ${id}; ${before.counts.assigned} of them run.`);
+    return cli.say(`Would cancel ${left} of job ${id} (${before.counts.assigned} running).`);
   }
   cli.sayNext(`${ok} Job ${id}: ${left} cancelled.`, ["see", `skein job get ${id}`]);
 }
@@ -272,13 +275,13 @@ type RetryOptions = ClusterOptions & BulkOptions;
 function bulkOptions(command: Command): Command {
   return filterOption(command).option(
     "--expect <n>",
-    "with --filter: only if so many jobs fit",
+    "with --filter: proceed only if exactly this many jobs match",
     wholeNumber(0),
   );
 }
 
 function defineRetry(retry: Command, cli: Cli): void {
-  described(retry, "A new job of the inputs whose tasks did not succeed.", [
+  described(retry, "Retry the tasks that did not succeed, as a new job.", [
     "skein job retry 4f2a",
     "skein job retry - < ids.txt",
     "skein job retry --filter 'state:failed created>2h' --expect 12",
@@ -289,7 +292,7 @@ function defineRetry(retry: Command, cli: Cli): void {
         bulkOptions(
           retry
             .argument("[job...]", 'ids, or "-" for ids on stdin')
-            .option("--failed", "only what did not succeed: always so, said for clarity"),
+            .option("--failed", "retry only unsuccessful tasks (always the case)"),
         ),
       ),
     ),
@@ -330,14 +333,14 @@ function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
 }
 
 function defineReport(report: Command, cli: Cli): void {
-  described(report, "A job as one HTML file: opens anywhere, needs nothing else.", [
+  described(report, "Write a job report as a self-contained HTML file.", [
     "skein job report 4f2a night.html",
     "skein job report 4f2a - | ssh host 'cat > night.html'",
   ]);
   clusterOptions(
     jsonOption(report)
-      .argument("<job>", "id, or the first digits of one", jobArgument)
-      .argument("<file>", 'where to; "-" for stdout'),
+      .argument("<job>", "job id, or a prefix of it", jobArgument)
+      .argument("<file>", 'the file to write, or "-" for stdout'),
   ).action(async (id: string, path: string, options: ClusterOptions) => {
     const client = await cli.client(options);
     const { gather } = await import("../report/facts.ts");

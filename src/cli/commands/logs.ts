@@ -23,7 +23,7 @@ interface LogsOptions extends ClusterOptions {
 }
 
 export function defineLogs(logs: Command, cli: Cli): void {
-  described(logs, "What a task printed: its stdout on stdout, its stderr on stderr.", [
+  described(logs, "Print a task's output: its stdout on stdout, its stderr on stderr.", [
     "skein logs 4f2a -f",
     "skein logs 4f2a/17 --attempt 1",
     "skein logs 4f2a --grep error --since 10m",
@@ -31,15 +31,15 @@ export function defineLogs(logs: Command, cli: Cli): void {
   ]);
   clusterOptions(
     logs
-      .argument("<job[/task]>", "of a job: lines of all its tasks, by the time they were printed")
-      .option("-f, --follow", "go on until the task has ended, or the job")
-      .option("--attempt <n>", "this attempt; the latest unless set", wholeNumber(1))
-      .option("--stdout", "only what it wrote to stdout")
-      .option("--stderr", "only what it wrote to stderr; comes on stdout")
-      .option("--grep <text>", "only lines that contain this text; no pattern, case counts")
-      .option("--tail <n>", "only the last lines", wholeNumber(0, 10_000))
-      .option("--since <time>", "only what was printed since: 90s, 10m, 2h, 1d, or a date and time")
-      .option("--limit <n>", "of a job, at most so many lines", wholeNumber(1), 100_000),
+      .argument("<job[/task]>", "a task, or a job to merge the lines of all its tasks by time")
+      .option("-f, --follow", "keep printing until the task or job ends")
+      .option("--attempt <n>", "show this attempt (default: the latest)", wholeNumber(1))
+      .option("--stdout", "only the task's stdout")
+      .option("--stderr", "only the task's stderr, printed on stdout")
+      .option("--grep <text>", "only lines that contain this exact text (case-sensitive)")
+      .option("--tail <n>", "only the last n lines", wholeNumber(0, 10_000))
+      .option("--since <time>", "only lines newer than 90s, 10m, 2h, 1d, or a date and time")
+      .option("--limit <n>", "maximum number of lines for a whole job", wholeNumber(1), 100_000),
   ).action(async (text: string, options: LogsOptions) => {
     const since = options.since === undefined ? undefined : timeOf(options.since, cli.io.now());
     const client = await cli.client(options);
@@ -73,7 +73,10 @@ function timeOf(text: string, now: number): number {
   if (number !== undefined) return now - Number(number) * (units[unit] ?? 0);
   const time = Date.parse(text);
   if (!Number.isNaN(time) && /^\d{4}-/.test(text)) return time;
-  throw usageError(`"${text}" is no time.`, "Write 90s, 10m, 2h, 1d, or 2026-11-21T08:00:00Z.");
+  throw usageError(
+    `"${text}" is not a valid time.`,
+    "Write 90s, 10m, 2h, 1d, or 2026-11-21T08:00:00Z.",
+  );
 }
 
 type Stream = "stdout" | "stderr" | "both";
@@ -124,6 +127,6 @@ async function showOne(
   const { grep, tail, since } = options;
   const searches = grep !== undefined || tail !== undefined || since !== undefined;
   const name = `${shortId(address.job)}/${address.task}`;
-  if (searches) return cli.say(cli.err.dim(`${name}: no line fits.`));
+  if (searches) return cli.say(cli.err.dim(`${name}: no line matches.`));
   cli.say(cli.err.dim(`${name} printed nothing.`));
 }

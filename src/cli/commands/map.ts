@@ -38,11 +38,11 @@ interface Mapped {
 
 const about = `Run a TypeScript task, or a command, once for each input.
 
-Results of a task are printed as lines of JSON, of a command what it prints: both in the order of the inputs.
+Prints a task's results as lines of JSON, or a command's output, in input order.
 
-In a command these stand for parts of its input; without any, the input comes last. No shell is involved.
+A command runs without a shell and can use these placeholders. If it uses none, the input becomes its last argument.
   {}      the input           {.}   without its extension   {#}   its number
-  {/}     its file's name     {/.}  both                    {//}  its folder
+  {/}     its file name       {/.}  both                    {//}  its folder
   {name}  a column of --rows, also by its number: {2}`;
 
 export function defineMap(map: Command, cli: Cli): void {
@@ -55,7 +55,7 @@ export function defineMap(map: Command, cli: Cli): void {
   ]);
   map
     .summary("Run a TypeScript task, or a command, once for each input.")
-    .argument("[file[#export]]", "module that defines the task, and which of its tasks")
+    .argument("[file[#export]]", "module that defines the task, and optionally the export's name")
     .argument("[command...]", "after --: a program and its arguments")
     .option(
       "--input <what>",
@@ -63,11 +63,11 @@ export function defineMap(map: Command, cli: Cli): void {
       collected,
     )
     .option("--rows <file>", "each row of a CSV, TSV, JSON or NDJSON file; - for stdin", collected)
-    .option("--text", "lines are texts, not JSON")
-    .option("-0, --null", "texts end with a zero byte: find -print0")
-    .option("--encoding <name>", "of a text that is neither UTF-8 nor UTF-16")
-    .option("--separator <mark>", "between the cells of --rows, where that is not clear")
-    .option("--no-header", "the first of --rows has no names: columns are {1}, {2}, {3}")
+    .option("--text", "read lines as plain text, not JSON")
+    .option("-0, --null", "inputs end with a NUL byte, as from find -print0")
+    .option("--encoding <name>", "input encoding, if not UTF-8 or UTF-16")
+    .option("--separator <mark>", "cell separator for --rows (default: detected)")
+    .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel those that have not ended")
     .option("-d, --detach", "do not wait: print the job's id");
   const all = clusterOptions(
@@ -98,13 +98,13 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
   const [program, ...args] = command;
   if (program === undefined) {
     const hint = "skein map ./square.ts --input 1..9, or skein map --input 1..9 -- echo {}";
-    throw usageError("A module with a task is missing, or a command behind --.", hint);
+    throw usageError("Specify a task module, or a command after --.", hint);
   }
   const inputs = await inputsOf(options, true, cli);
   const { argv, fill, items, unknown } = await fillCommand([program, ...args], inputs.items);
   if (unknown.length > 0) {
     const named = unknown.map((name) => `{${name}}`).join(", ");
-    cli.say(`${named} stays as it is: the rows have no column of that name.`);
+    cli.say(`${named} is left unchanged: the rows have no column of that name.`);
   }
   return {
     task: commandTask(argv, options, { fill }),
@@ -122,8 +122,8 @@ function tooMany(input: string | undefined, file = "", words: readonly string[] 
     );
   }
   return usageError(
-    `"${file}" stands where only a module with a task may stand, and something else does, too.`,
-    "A command stands behind --: skein map --input 1..9 -- echo {}",
+    `Too many arguments after "${file}": specify either one task module or a command.`,
+    "Put a command after --: skein map --input 1..9 -- echo {}",
   );
 }
 
@@ -132,7 +132,7 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
   if (input.length + rows.length === 0) {
     throw usageError(
       "Inputs are missing.",
-      "Say --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
+      "Use --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
     );
   }
   const { stdin } = cli.io;
@@ -168,7 +168,7 @@ async function loadTask(text: string): Promise<Task<unknown, unknown>> {
     const names = [...tasks.keys()];
     throw usageError(
       `${file} exports ${plural(tasks.size, "task")}: ${names.join(", ")}.`,
-      `Say which one: ${file}#${names[0]}`,
+      `Choose one: ${file}#${names[0]}`,
     );
   }
   const task = name === undefined ? [...tasks.values()][0] : tasks.get(name);

@@ -40,7 +40,7 @@ interface MasterOptions extends LogFlags {
 }
 
 export function defineMaster(master: Command, cli: Cli): void {
-  described(master, "One master: it keeps the cluster's state and serves the API.", [
+  described(master, "Run a master, which keeps the cluster's state and serves the API.", [
     "skein master",
     "skein master --data /var/lib/skein --log-format json",
     "skein master --id m2 --port 7421        a second one on this machine",
@@ -53,16 +53,21 @@ export function defineMaster(master: Command, cli: Cli): void {
         .option("--data <dir>", "data directory: journal, token, archive (SKEIN_DATA)")
         .option(
           "--journal <url>",
-          "the journal of all masters; SQLite in the data directory unless set",
+          "journal shared by all masters (default: SQLite in the data directory)",
         )
         .option(
           "--host <address>",
-          "where it listens; loopback only, there is no TLS yet",
+          "address to listen on; loopback only, since TLS is not supported yet",
           "127.0.0.1",
         )
-        .option("--port <port>", "0: any free one", wholeNumber(0, 65_535), 7420)
-        .option("--advertise <url>", "what others dial instead: the address of a tunnel or proxy")
-        .option("--id <name>", "its name among masters: m1, or the host's with --journal")
+        .option(
+          "--port <port>",
+          "port to listen on; 0 picks a free one",
+          wholeNumber(0, 65_535),
+          7420,
+        )
+        .option("--advertise <url>", "address that others connect to, such as a tunnel or proxy")
+        .option("--id <name>", "master id (default: m1, or the host name with --journal)")
         .option(
           "--join <urls>",
           "addresses of other masters, to copy from; may be repeated",

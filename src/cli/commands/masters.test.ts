@@ -115,7 +115,7 @@ describe("masters", () => {
     expect(await cluster.run("master step-down --dry-run")).toMatchInlineSnapshot(`
       {
         "code": 0,
-        "stderr": "m1 would give the lead to m2.
+        "stderr": "m1 would hand over to m2.
       ",
         "stdout": "",
       }
@@ -123,7 +123,7 @@ describe("masters", () => {
     const { code, stdout, stderr } = await cluster.run("master step-down --to m2 --wait");
     expect({ code, stdout }).toEqual({ code: 0, stdout: "" });
     expect(stderr.replace(/after .*\./, "after 5 ms.")).toMatchInlineSnapshot(`
-      "✔ m1 gives the lead to m2.
+      "✔ m1 is handing over to m2.
       ✔ m2 leads in term 4, after 5 ms.
       "
     `);
@@ -188,9 +188,9 @@ describe("the status of a cluster", () => {
     };
     await using other = await fakeCluster({ "GET /v1/status": () => behind });
     const { stdout } = await other.run("status");
-    expect(stdout).toMatch(/^leader +nobody leads$/m);
+    expect(stdout).toMatch(/^leader +no leader$/m);
     expect(stdout).toMatch(
-      /^masters +this is m2, which stands by in term 3; of m1 it knows nothing$/m,
+      /^masters +this is m2, which stands by in term 3; no information about m1$/m,
     );
   });
 });

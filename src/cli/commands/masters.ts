@@ -20,7 +20,7 @@ const lookMs = 50;
 const clockMsMax = 1_000;
 
 export function defineMasterList(list: Command, cli: Cli): void {
-  described(list, "Masters: who leads, who stands by and how far behind.", [
+  described(list, "List masters with their role and lag.", [
     "skein master list",
     "skein master list --json | jq -r '.items[] | select(.state == \"leading\") | .id'",
   ]);
@@ -67,16 +67,16 @@ interface StepDownOptions extends ClusterOptions {
 }
 
 export function defineStepDown(stepDown: Command, cli: Cli): void {
-  described(stepDown, "Let the leader give the lead to a master that stands by.", [
+  described(stepDown, "Hand leadership over to a standby master.", [
     "skein master step-down --wait",
     "skein master step-down --to m2",
   ]);
   clusterOptions(
     jsonOption(
       stepDown
-        .option("--to <id>", "to this one; to whichever is soonest unless set")
-        .option("--wait", "until another one leads")
-        .option("-n, --dry-run", "say what would be done, and do nothing"),
+        .option("--to <id>", "the new leader (default: the first standby to respond)")
+        .option("--wait", "wait until the new leader is elected")
+        .option("-n, --dry-run", "show what would be done, without doing it"),
     ),
   ).action(async (options: StepDownOptions) => {
     const client = await cli.client(options);
@@ -101,13 +101,13 @@ function sayPlan(view: MastersView, { to, json }: StepDownOptions, cli: Cli): vo
     return cli.json({ dryRun: true, id: leader?.id ?? null, term: view.term, to: to ?? null });
   const standing = view.items.filter((one) => one.state === "standing by").map(({ id }) => id);
   const any = standing.length > 1 ? `one of ${standing.join(", ")}` : standing[0];
-  const whom = to ?? any ?? "nobody: none stands by";
-  cli.say(`${leader?.id ?? "Nobody"} would give the lead to ${whom}.`);
+  const whom = to ?? any ?? "nobody: there is no standby";
+  cli.say(`${leader?.id ?? "Nobody"} would hand over to ${whom}.`);
 }
 
 function sayDone(id: string, to: string | undefined, { wait }: StepDownOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
-  const text = `${ok} ${id} gives the lead to ${to ?? "whoever is soonest"}.`;
+  const text = `${ok} ${id} is handing over to ${to ?? "the first standby to respond"}.`;
   if (wait) cli.say(text);
   else cli.sayNext(text, ["see", "skein master list"]);
 }
@@ -119,12 +119,12 @@ async function untilElected(client: Client, term: number, cli: Cli): Promise<Mas
     const view = await client.masters({ signal });
     const leader = leaderIn(view);
     if (leader && view.term > term) return leader;
-    cli.progress(`term ${term} has ended; nobody leads yet`);
+    cli.progress(`term ${term} has ended; no leader yet`);
     await delay(lookMs, signal);
   }
   cli.progress("");
-  throw new SkeinError("wait_expired", `Nobody leads after ${electionMs / 1_000} s.`, {
-    hint: "Look at the masters' logs; `skein master list` shows who lives.",
+  throw new SkeinError("wait_expired", `No leader was elected within ${electionMs / 1_000} s.`, {
+    hint: "Check the masters' logs. `skein master list` shows which are running.",
   });
 }
 

@@ -20,7 +20,7 @@ import { table } from "../text/render.ts";
 import type { Step } from "../text/wrap.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
-  described(queue, "Queues: the lines that jobs wait in.", [
+  described(queue, "Inspect and manage the queues that jobs wait in.", [
     "skein queue list",
     "skein queue set film --weight 2 --running-max 8",
     'skein queue pause film --reason "disk is full"',
@@ -36,11 +36,11 @@ interface ListOptions extends ClusterOptions, FilterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "Queues with what waits and runs in them.", []);
+  described(list, "List queues with their waiting and running tasks.", []);
   clusterOptions(
     filterOption(jsonOption(list))
       .option("--state <state>", "paused, open", someOf("paused", "open"))
-      .option("--limit <n>", "at most so many", wholeNumber(1), 50),
+      .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (options: ListOptions) => {
     const client = await cli.client(options);
     const query = filterQuery(options);
@@ -49,8 +49,8 @@ function defineList(list: Command, cli: Cli): void {
     );
     if (options.json) return printPage(cli, page, "queues", options.limit);
     if (page.total === 0) {
-      const none = "No queues yet: a queue begins with its first job.";
-      return cli.say(query.filter ? "No queue fits." : none);
+      const none = "No queues yet: a queue is created by its first job.";
+      return cli.say(query.filter ? "No queue matches." : none);
     }
     cli.print(queueTable(page.items, cli));
     sayPart(cli, page, "queues", options.limit);
@@ -95,9 +95,13 @@ function defineSet(set: Command, cli: Cli): void {
       dryRunOption(
         set
           .argument("<queue>")
-          .option("--weight <n>", "share relative to other queues; 1 unless set")
-          .option("--running-max <n>", "tasks running at once; 0: no limit", wholeNumber(0))
-          .option("--queued-max <n>", "tasks waiting; past it submits get 429", wholeNumber(0)),
+          .option("--weight <n>", "share relative to other queues (initially 1)")
+          .option("--running-max <n>", "maximum running tasks; 0 means no limit", wholeNumber(0))
+          .option(
+            "--queued-max <n>",
+            "maximum waiting tasks; further submits get HTTP 429",
+            wholeNumber(0),
+          ),
       ),
     ),
   ).action(async (name: string, options: SetOptions) => {
@@ -122,7 +126,10 @@ function defineSet(set: Command, cli: Cli): void {
 function weightOf(text: string): number {
   const weight = Number(text) * 1_000;
   if (text.trim() !== "" && Number.isFinite(weight) && weight >= 1) return Math.round(weight);
-  throw usageError(`--weight: "${text}" is no weight.`, "Write a number above 0: 1, 2, 0.5.");
+  throw usageError(
+    `--weight: "${text}" is not a valid weight.`,
+    "Write a number above 0: 1, 2, 0.5.",
+  );
 }
 
 interface PauseOptions extends ClusterOptions {
@@ -131,28 +138,26 @@ interface PauseOptions extends ClusterOptions {
 }
 
 function definePause(pause: Command, cli: Cli): void {
-  described(pause, "Start nothing more from a queue; what runs goes on.", [
+  described(pause, "Pause a queue. Running tasks continue.", [
     'skein queue pause film --reason "disk is full"',
   ]);
   clusterOptions(
     jsonOption(
-      dryRunOption(
-        pause.argument("<queue>").option("--reason <text>", "shown to whoever asks why"),
-      ),
+      dryRunOption(pause.argument("<queue>").option("--reason <text>", "shown by `skein why`")),
     ),
   ).action((name: string, options: PauseOptions) => {
     const reason = options.reason === undefined ? {} : { pausedReason: options.reason };
     return change(name, { paused: true, ...reason }, "paused", options, cli, [
-      ["go on", `skein queue resume ${name}`],
+      ["resume", `skein queue resume ${name}`],
     ]);
   });
 }
 
 function defineResume(resume: Command, cli: Cli): void {
-  described(resume, "Let a paused queue go on.", ["skein queue resume film"]);
+  described(resume, "Resume a paused queue.", ["skein queue resume film"]);
   clusterOptions(jsonOption(dryRunOption(resume.argument("<queue>")))).action(
     (name: string, options: PauseOptions) =>
-      change(name, { paused: false }, "goes on", options, cli, [["see", "skein queue list"]]),
+      change(name, { paused: false }, "resumed", options, cli, [["see", "skein queue list"]]),
   );
 }
 
@@ -170,7 +175,7 @@ async function change(
     const { items } = await client.queues({ limit: 1_000 }, { signal });
     const queue = items.find((one) => one.name === name);
     if (options.json) return cli.json({ dryRun: true, change: body, queue: queue ?? null });
-    const known = queue ? `${count(queue.waiting)} tasks wait in it` : "no such queue yet";
+    const known = queue ? `${count(queue.waiting)} tasks waiting` : "no such queue yet";
     return cli.say(`Would change queue ${name}: ${what} (${known}).`);
   }
   const queue = await client.setQueue(name, body, { signal });

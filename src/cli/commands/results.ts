@@ -18,8 +18,8 @@ interface ResultsOptions extends ClusterOptions {
 
 export function defineResults(results: Command, cli: Cli): void {
   const text =
-    "Results of a job, in the order of its tasks, a line of JSON each.\n" +
-    "A task without a result gives null, so that line n is always of task n.";
+    "Print a job's results in task order, one line of JSON each.\n" +
+    "A task without a result prints null, so line n always belongs to task n.";
   described(results, text, [
     "skein results 4f2a | jq .",
     "skein results 4f2a -f > results.ndjson",
@@ -27,10 +27,10 @@ export function defineResults(results: Command, cli: Cli): void {
   ]);
   clusterOptions(
     results
-      .argument("<job>", "id, or the first digits of one", jobArgument)
+      .argument("<job>", "job id, or a prefix of it", jobArgument)
       .option("-f, --follow", "wait for each result in turn, until the job has ended")
       .option("--from <n>", "begin with this task", wholeNumber(0), 0)
-      .option("--whole", "with the results of the jobs that it retries, in their order"),
+      .option("--whole", "for a retry, merge in the results of the earlier jobs"),
   ).action(async (id: string, options: ResultsOptions) => {
     const client = await cli.client(options);
     const { signal } = cli.io;

@@ -33,10 +33,10 @@ interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly stdin?: boolean;
 }
 
-const about = `Run a command on the cluster: its output here, its exit code ours.
+const about = `Run a command on the cluster, stream its output, and exit with its exit code.
 
-It runs in an empty folder of its own on a worker: give absolute paths, or the folder with --cwd.
-It reads what is piped into this one, each attempt from the beginning.`;
+It runs in a new, empty folder on a worker, so use absolute paths or --cwd.
+Piped stdin is sent to the command, and each attempt reads it from the start.`;
 
 export function defineRun(run: Command, cli: Cli): void {
   described(run, about, [
@@ -47,12 +47,12 @@ export function defineRun(run: Command, cli: Cli): void {
     "skein run --detach --cwd . -- ./nightly.sh",
   ]);
   run
-    .summary("Run a command on the cluster: its output here, its exit code ours.")
+    .summary("Run a command on the cluster, stream its output, and exit with its exit code.")
     .passThroughOptions()
     .argument("<command...>", "the program and its arguments; no shell is involved")
     .option("-d, --detach", "do not wait: print the job's id")
-    .option("--stdin", "send stdin, however long it takes to come")
-    .option("-n, --no-stdin", "send none: in a loop that reads it, as with ssh");
+    .option("--stdin", "always send stdin, however long it takes to arrive")
+    .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops");
   clusterOptions(
     jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
   ).action(async (argv: readonly string[], options: RunOptions) => {
@@ -86,9 +86,7 @@ async function runCommand(
     return warnIfStuck(skein.client, handle.id, cli);
   }
   stop.signal.addEventListener("abort", () => {
-    cli.say(
-      `\nCancelling job ${shortId(handle.id)}, waiting for its end; Ctrl-C again leaves at once.`,
-    );
+    cli.say(`\nCancelling job ${shortId(handle.id)}. Press Ctrl-C again to exit without waiting.`);
   });
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
   try {

@@ -13,7 +13,7 @@ import { stepsText, wrapped } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
 
 export function defineStatus(status: Command, cli: Cli): void {
-  described(status, "The cluster in one screen.", ["skein status", "skein status --json"]);
+  described(status, "Show a summary of the cluster.", ["skein status", "skein status --json"]);
   clusterOptions(jsonOption(status)).action(async (options: ClusterOptions) => {
     const client = await cli.client(options);
     const view = await fromLeader(cli, (how) => client.status(how));
@@ -57,7 +57,7 @@ function statusPage(view: StatusView, cli: Cli): string {
 }
 
 function leaderText({ leader }: StatusView, cli: Cli): string {
-  if (!leader) return cli.out.red("nobody leads");
+  if (!leader) return cli.out.red("no leader");
   const { id, address, term, since } = leader;
   return `${id} at ${address}, elected ${ago(since, cli.io.now())} in term ${term}`;
 }
@@ -71,7 +71,7 @@ function mastersText({ master, masters }: StatusView, cli: Cli): string {
       ? `${standingBy.join(", ")} ${standingBy.length > 1 ? "stand" : "stands"} by`
       : "",
     away.length > 0 ? cli.out.yellow(`${away.join(", ")} away`) : "",
-    unknown.length > 0 ? `of ${unknown.join(", ")} it knows nothing` : "",
+    unknown.length > 0 ? `no information about ${unknown.join(", ")}` : "",
   ];
   return parts.filter((part) => part !== "").join("; ");
 }

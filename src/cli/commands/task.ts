@@ -27,7 +27,7 @@ import type { Step } from "../text/wrap.ts";
 const valueCharsMax = 2_000;
 
 export function defineTaskCommand(task: Command, cli: Cli): void {
-  described(task, "Tasks: one for each input of a job.", [
+  described(task, "Inspect and cancel tasks. A job has one task per input.", [
     "skein task list 4f2a --state failed",
     "skein task get 4f2a/17",
   ]);
@@ -41,17 +41,17 @@ interface ListOptions extends ClusterOptions, FilterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "Tasks of a job.", [
+  described(list, "List a job's tasks.", [
     "skein task list 4f2a --state failed --limit 1000",
     "skein task list 4f2a --filter reason:out_of_memory",
   ]);
   clusterOptions(
     filterOption(
       jsonOption(list)
-        .argument("<job>", "id, or the first digits of one", jobArgument)
+        .argument("<job>", "job id, or a prefix of it", jobArgument)
         .option("--state <state>", shownTaskStates.join(", "), someOf(...shownTaskStates))
-        .option("--worker <id>", "tasks that are with this worker, or ended there"),
-    ).option("--limit <n>", "at most so many", wholeNumber(1), 50),
+        .option("--worker <id>", "tasks that are assigned to this worker or ended on it"),
+    ).option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (id: string, options: ListOptions) => {
     const client = await cli.client(options);
     const query = filterQuery(options);
@@ -59,7 +59,8 @@ function defineList(list: Command, cli: Cli): void {
       client.tasks(id, { ...query, ...part }, { signal: cli.io.signal }),
     );
     if (options.json) return printPage(cli, page, "tasks", options.limit);
-    if (page.total === 0) return cli.say(query.filter ? "No task fits." : "The job has no tasks.");
+    if (page.total === 0)
+      return cli.say(query.filter ? "No task matches." : "The job has no tasks.");
     cli.print(taskTable(page.items, cli));
     sayPart(cli, page, "tasks", options.limit);
   });
@@ -93,9 +94,12 @@ function taskTable(tasks: readonly TaskView[], cli: Cli): string {
 }
 
 function defineGet(get: Command, cli: Cli): void {
-  described(get, "One task with its attempts.", ["skein task get 4f2a/17"]);
+  described(get, "Show a task and its attempts.", ["skein task get 4f2a/17"]);
   clusterOptions(
-    jsonOption(get).argument("<job/task>", "4f2a/17; of a job of one task its id will do"),
+    jsonOption(get).argument(
+      "<job/task>",
+      "such as 4f2a/17, or just the id of a job with one task",
+    ),
   ).action(async (text: string, options: ClusterOptions) => {
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -112,12 +116,14 @@ interface CancelOptions extends ClusterOptions {
 }
 
 function defineCancel(cancel: Command, cli: Cli): void {
-  described(cancel, "Cancel one task; the others of its job go on.", ["skein task cancel 4f2a/17"]);
+  described(cancel, "Cancel one task. The rest of its job continues.", [
+    "skein task cancel 4f2a/17",
+  ]);
   clusterOptions(
     jsonOption(
       dryRunOption(
         cancel
-          .argument("<job/task>", "4f2a/17; of a job of one task its id will do")
+          .argument("<job/task>", "such as 4f2a/17, or just the id of a job with one task")
           .option("--reason <text>", "shown as the task's error"),
       ),
     ),
@@ -132,7 +138,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
     const view = idle ? before : await client.cancelTask(job, task, body, { signal });
     if (options.json) return cli.json({ dryRun, ...view });
     const name = `${shortId(before.job)}/${task}`;
-    if (hasEnded(before)) cli.say(`Task ${name} has ended already: ${before.state}.`);
+    if (hasEnded(before)) cli.say(`Task ${name} has already ended: ${before.state}.`);
     else if (dryRun) cli.say(`Would cancel task ${name}, which is ${before.state}.`);
     else cli.say(`${cli.err.symbols.ok} Task ${name} cancelled.`);
   });

@@ -35,7 +35,9 @@ async function browser(name: string, exit = 0) {
 test("prints an address whose code logs in once", async () => {
   const { code, stdout, stderr } = await ui("", {});
   expect(code).toBe(0);
-  expect(stderr).toBe("Open it in a browser of this machine. It logs in once, within a minute.\n");
+  expect(stderr).toBe(
+    "Open it in a browser on this machine. The link works once and expires in a minute.\n",
+  );
   const url = new URL(stdout.trim());
   expect([url.origin, url.pathname]).toEqual([master.url, "/login"]);
   const login = async () => {

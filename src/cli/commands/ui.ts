@@ -12,7 +12,7 @@ interface UiOptions extends ClusterOptions {
 }
 
 export function defineUi(ui: Command, cli: Cli): void {
-  described(ui, "The dashboard, in a browser. The address it prints logs in once, for a minute.", [
+  described(ui, "Open the dashboard in a browser. The login link works once, for one minute.", [
     "skein ui",
     "skein ui --no-open              only print the address",
   ]);
@@ -26,8 +26,8 @@ export function defineUi(ui: Command, cli: Cli): void {
       // A script that reads the URL needs the single-use code for itself.
       const opens = options.open && cli.io.stdout.isTTY;
       const opened = opens && (await openBrowser(url, cli.io.env));
-      const where = opened ? "Opened in your browser." : "Open it in a browser of this machine.";
-      cli.say(cli.err.dim(`${where} It logs in once, within a minute.`));
+      const where = opened ? "Opened in your browser." : "Open it in a browser on this machine.";
+      cli.say(cli.err.dim(`${where} The link works once and expires in a minute.`));
     });
 }
 

@@ -32,22 +32,32 @@ interface UpOptions {
 }
 
 export function defineUp(up: Command, cli: Cli): void {
-  described(up, "A cluster on this machine, in the foreground: masters and workers.", [
+  described(up, "Run a cluster of masters and workers on this machine, in the foreground.", [
     "skein up",
-    "skein up --masters 3            any two of them may die",
+    "skein up --masters 3            survives the loss of any two masters",
     "skein up --workers 2 --data /tmp/try --port 0",
   ]);
   jsonOption(up, "when ready, print one line of JSON")
-    .option("--data <dir>", "where it keeps everything (SKEIN_DATA)")
-    .option("--port <port>", "of the first master; 0: any free one", wholeNumber(0, 65_535), 7420)
+    .option("--data <dir>", "data directory (SKEIN_DATA)")
+    .option(
+      "--port <port>",
+      "port of the first master; 0 picks a free one",
+      wholeNumber(0, 65_535),
+      7420,
+    )
     .option(
       "--masters <n>",
       "master processes: one leads, the others stand by",
       wholeNumber(1, 7),
       1,
     )
-    .option("--workers <n>", "worker processes, each with its share", wholeNumber(0, 64), 1)
-    .option("--no-restart", "leave what dies dead, and say how to start it again")
+    .option(
+      "--workers <n>",
+      "worker processes, which split the machine's resources",
+      wholeNumber(0, 64),
+      1,
+    )
+    .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
@@ -143,8 +153,8 @@ class Up {
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;
       this.#watch(service, [
         several
-          ? "Another one leads, or will at once. Start it again:"
-          : "Workers go on with what they have. Start it again:",
+          ? "The other masters continue without it. Start it again:"
+          : "Workers continue their current tasks. Start it again:",
         `skein master ${only} --port ${new URL(url).port}`,
       ]);
     }
@@ -153,7 +163,7 @@ class Up {
   #tellReady(): void {
     const cluster = this.#cluster;
     if (!this.#options.json) {
-      const steps = "First job:  skein run -- echo hi     See it:  skein ui     End:  Ctrl-C";
+      const steps = "First job:  skein run -- echo hi     See it:  skein ui     Stop:  Ctrl-C";
       return this.#note(steps);
     }
     const masters = cluster.masters.map(({ id, url, child }) => ({ id, url, pid: child.pid }));
@@ -184,11 +194,11 @@ class Up {
       signal: this.#ending.signal,
       onEnd: (child, exit, waitMs) => {
         this.#sayEnd(child, exit);
-        if (waitMs !== undefined) this.#cli.say(`  It starts again in ${duration(waitMs)}.`);
+        if (waitMs !== undefined) this.#cli.say(`  Restarting it in ${duration(waitMs)}.`);
       },
       onLeave: ({ name }) => this.#cli.say(`The ${name} was drained and has left.`),
       onBack: ({ child }) =>
-        this.#cli.say(`${symbols.ok} The ${child.name} works again (pid ${child.pid}).`),
+        this.#cli.say(`${symbols.ok} The ${child.name} is running again (pid ${child.pid}).`),
     });
   }
 
@@ -205,14 +215,14 @@ class Up {
   async #lost(): Promise<Exit> {
     const { kind, exit } = await this.#supervisor.lost;
     const often = `${failuresMax} times in a row`;
-    this.#cli.say(`No ${kind} can be kept running: it ended ${often}. This cluster ends.`);
+    this.#cli.say(`No ${kind} can be kept running: it ended ${often}. Stopping the cluster.`);
     return exit;
   }
 
   async #allDead(): Promise<undefined> {
     await Promise.all(this.#cluster.children.map(({ exited }) => exited));
     if (this.#ending.signal.aborted) return;
-    this.#cli.say("Nothing of the cluster is left.");
+    this.#cli.say("All processes of the cluster have exited.");
     throw new Quit(exitCodes.failed);
   }
 
@@ -224,12 +234,12 @@ class Up {
     let forced = false;
     const force = shutdown.insisted.then(async () => {
       forced = true;
-      this.#cli.say("Forced: tasks that ran start anew when the cluster is up again.");
+      this.#cli.say("Forced: interrupted tasks will restart when the cluster is up again.");
       await cluster.force();
     });
     await Promise.race([this.#endGently(), force]);
     if (forced) throw new Quit(exitCodes.interrupted);
-    this.#note("Stopped. `skein up` goes on where it was.");
+    this.#note("Stopped. `skein up` resumes where it left off.");
   }
 
   async #endGently(): Promise<void> {

@@ -10,7 +10,7 @@ import { clusterOptions, described, jsonOption } from "../invocation/options.ts"
 import { fieldList } from "../text/render.ts";
 
 export function defineVersion(version: Command, cli: Cli): void {
-  described(version, "Versions of this CLI and of the cluster.", ["skein version --json"]);
+  described(version, "Show the versions of this CLI and the cluster.", ["skein version --json"]);
   clusterOptions(jsonOption(version)).action((options: ClusterOptions) =>
     showVersion(cli, options),
   );

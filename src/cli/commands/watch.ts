@@ -19,17 +19,17 @@ import { httpTransport } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =
-    "The cluster, or one job, as it is now, once a second until q, Ctrl-C or the job's end.\n" +
-    "Into a pipe or file: a line for every change.";
+    "Show the cluster or a job live, updated every second until q, Ctrl-C or the job ends.\n" +
+    "In a pipe or file, prints one line per change.";
   described(watch, text, [
     "skein watch",
     "skein watch 4f2a",
     "skein watch 4f2a --json | jq .job.counts",
   ]);
   clusterOptions(
-    jsonOption(watch, "a line of JSON for every change").argument(
+    jsonOption(watch, "print one line of JSON per change").argument(
       "[job]",
-      "id, or the first digits of one",
+      "job id, or a prefix of it",
       jobArgument,
     ),
   ).action(async (job: string | undefined, options: ClusterOptions) => {
@@ -121,7 +121,7 @@ async function poll(
       if (!(error instanceof SkeinError) || !passes.has(error.code) || signal.aborted) throw error;
       if (!last) throw new SkeinError(error.code, error.message, { cause: error, hint });
       const old = duration(performance.now() - since);
-      take(last, `No master answers: what is shown is ${old} old.`, false);
+      take(last, `No master answers: this view is ${old} old.`, false);
     }
     await delay(everyMs, signal);
   }

@@ -17,9 +17,12 @@ import type { Step } from "../text/wrap.ts";
 const workersShown = 6;
 
 export function defineWhy(why: Command, cli: Cli): void {
-  described(why, "Why a task waits, runs or failed.", ["skein why 4f2a", "skein why 4f2a/17"]);
+  described(why, "Explain why a task is waiting, is running or has failed.", [
+    "skein why 4f2a",
+    "skein why 4f2a/17",
+  ]);
   clusterOptions(
-    jsonOption(why).argument("<job[/task]>", "of a job, the task that tells most is taken"),
+    jsonOption(why).argument("<job[/task]>", "a task, or a job to pick its most relevant task"),
   ).action(async (text: string, options: ClusterOptions) => {
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -31,7 +34,8 @@ export function defineWhy(why: Command, cli: Cli): void {
       const telling = await mostRelevantTask(client, job, { signal });
       if (!telling) {
         if (options.json) return cli.json({ job: job.id, state: job.state, reasons: [] });
-        const more = job.state === "open" ? "its client still sends inputs" : "it was given none";
+        const more =
+          job.state === "open" ? "its client is still sending inputs" : "it was given none";
         return void cli.print(
           `Job ${shortId(job.id)} is ${job.state} and has no tasks: ${more}.\n`,
         );
@@ -95,7 +99,7 @@ function attempts(why: WhyView, cli: Cli): string {
     [
       { title: "ATTEMPT", cell: ({ attempt }) => String(attempt), align: "right" },
       { title: "WORKER", cell: ({ worker }) => worker },
-      { title: "WHAT BECAME OF IT", cell: ({ text }) => text, prose: true },
+      { title: "WHAT HAPPENED", cell: ({ text }) => text, prose: true },
     ],
     why.attempts,
     cli.out,

@@ -20,12 +20,12 @@ interface Change {
 }
 
 export function defineCordon(command: Command, cli: Cli): void {
-  described(command, "Let a worker take nothing new; what runs goes on, and the worker stays.", [
+  described(command, "Stop giving a worker new tasks. It stays up, and running tasks continue.", [
     'skein worker cordon w4 --reason "driver upgrade"',
   ]);
   define(command.option("--reason <text>", "shown with the worker and in the events"), cli, {
-    would: "Would let it take nothing new",
-    done: "takes nothing new",
+    would: "Would cordon it",
+    done: "takes no new tasks",
     change: (client, id, { reason }) =>
       client.cordonWorker(id, reason === undefined ? {} : { reason }, { signal: cli.io.signal }),
   });
@@ -34,17 +34,17 @@ export function defineCordon(command: Command, cli: Cli): void {
 export function defineUncordon(command: Command, cli: Cli): void {
   described(command, "Let a worker take work again.", ["skein worker uncordon w4"]);
   define(command, cli, {
-    would: "Would let it take work again",
+    would: "Would uncordon it",
     done: "takes work again",
     change: (client, id) => client.cordonWorker(id, { undo: true }, { signal: cli.io.signal }),
   });
 }
 
 export function defineRemove(command: Command, cli: Cli): void {
-  described(command, "Forget a worker that is lost or gone.", ["skein worker remove w4"]);
+  described(command, "Remove a worker that is lost or gone.", ["skein worker remove w4"]);
   define(command, cli, {
-    would: "Would forget it",
-    done: "is forgotten",
+    would: "Would remove it",
+    done: "was removed",
     change: async (client, id) => {
       await client.forgetWorker(id, { signal: cli.io.signal });
       return { id, done: true };

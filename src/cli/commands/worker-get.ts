@@ -11,11 +11,11 @@ import { stepsText } from "../text/wrap.ts";
 import type { Step } from "../text/wrap.ts";
 
 export function defineGet(get: Command, cli: Cli): void {
-  described(get, "One worker, and what it ran last.", ["skein worker get w4"]);
+  described(get, "Show a worker and its latest attempts.", ["skein worker get w4"]);
   clusterOptions(
     jsonOption(get)
       .argument("<worker>")
-      .option("--limit <n>", "at most so many attempts", wholeNumber(1, 1_000), 10),
+      .option("--limit <n>", "maximum number of attempts", wholeNumber(1, 1_000), 10),
   ).action(async (id: string, options: ClusterOptions & { readonly limit: number }) => {
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -82,12 +82,12 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
 
 /** Suggests the commands that apply to the worker's state. */
 function stepsOf({ id, state: word }: WorkerDetailView): readonly Step[] {
-  if (word === "lost" || word === "gone") return [["forget", `skein worker remove ${id}`]];
+  if (word === "lost" || word === "gone") return [["remove", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {
-    return [["take work again", `skein worker uncordon ${id}`]];
+    return [["uncordon", `skein worker uncordon ${id}`]];
   }
   return [
-    ["take nothing new", `skein worker cordon ${id}`],
-    ["and end", `skein worker drain ${id}`],
+    ["cordon", `skein worker cordon ${id}`],
+    ["drain", `skein worker drain ${id}`],
   ];
 }

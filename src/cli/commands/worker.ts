@@ -69,7 +69,7 @@ interface WorkerOptions extends ClusterOptions, LogFlags {
 }
 
 export function defineWorker(worker: Command, cli: Cli): void {
-  described(worker, "One worker: it offers this machine's resources and runs tasks.", [
+  described(worker, "Run a worker, which offers this machine's resources and runs tasks.", [
     "skein worker",
     "skein worker --cpus 4 --memory 8GiB --label rack=a --amount license=2",
     "skein worker list",
@@ -79,17 +79,17 @@ export function defineWorker(worker: Command, cli: Cli): void {
     logOptions(
       jsonOption(worker, "when ready, print one line of JSON")
         .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
-        .option("--id <name>", "its name; the host's unless set")
-        .option("--cpus <n>", "processors it offers; all unless set")
-        .option("--memory <size>", "memory it offers: 8GiB; 80 % unless set")
+        .option("--id <name>", "worker id (default: the host name)")
+        .option("--cpus <n>", "CPUs to offer (default: all)")
+        .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
         .option("--label <k=v...>", "labels that tasks may ask for", pairs)
-        .option("--amount <name=n...>", "amounts of your own naming: license=2", pairs)
+        .option("--amount <name=n...>", "custom resources, such as license=2", pairs)
         .option(
           "--pass-env <name>",
-          "a variable of its environment that commands are to see; may be repeated",
+          "pass this environment variable to commands; may be repeated",
           collected,
         )
-        .option("--pool <name>", "group of like workers", "default"),
+        .option("--pool <name>", "name for a group of similar workers", "default"),
     ),
   );
   showOptions(placeOptions(worker)).action((options: WorkerOptions) => runWorker(options, cli));
@@ -160,7 +160,10 @@ function amountsOf(options: WorkerOptions): Readonly<Record<string, number>> {
 function thousandths(what: string, text: string): number {
   const value = Number(text);
   if (text !== "" && Number.isFinite(value) && value >= 0) return Math.floor(value * 1_000);
-  throw usageError(`${what}: "${text}" is no amount.`, "Write a number: 4, 0.5.");
+  throw usageError(
+    `${what}: "${text}" is not a valid amount.`,
+    "Use a number of 0 or more, such as 4 or 0.5.",
+  );
 }
 
 interface ListOptions extends ClusterOptions, FilterOptions {
@@ -168,18 +171,18 @@ interface ListOptions extends ClusterOptions, FilterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "Workers with what they offer and what runs on them.", [
+  described(list, "List workers with their resources and running tasks.", [
     "skein worker list --state lost,gone",
     "skein worker list --filter 'state:active label.rack=a' --json | jq -r '.items[].id'",
   ]);
   const narrowed = labelOption(
     jsonOption(list)
       .option("--state <state>", workerStates.join(", "), someOf(...workerStates))
-      .option("--pool <name>", "workers of one pool"),
+      .option("--pool <name>", "workers in this pool"),
     "workers with this label",
   );
   clusterOptions(
-    filterOption(narrowed).option("--limit <n>", "at most so many", wholeNumber(1), 100),
+    filterOption(narrowed).option("--limit <n>", "maximum number to show", wholeNumber(1), 100),
   ).action(async (options: ListOptions) => {
     const client = await cli.client(options);
     const query = filterQuery(options);
@@ -188,7 +191,7 @@ function defineList(list: Command, cli: Cli): void {
     );
     if (options.json) return printPage(cli, page, "workers", options.limit);
     if (page.total === 0) {
-      return cli.say(query.filter ? "No worker fits." : "No workers. Start one: skein worker");
+      return cli.say(query.filter ? "No worker matches." : "No workers. Start one: skein worker");
     }
     cli.print(workerTable(page.items, cli));
     for (const { id, state: word, fault } of page.items) {
@@ -240,7 +243,7 @@ interface DrainOptions extends ClusterOptions {
 }
 
 function defineDrain(drain: Command, cli: Cli): void {
-  described(drain, "Let a worker finish what runs and take nothing new.", [
+  described(drain, "Let a worker finish its running tasks and take no new ones.", [
     "skein worker drain w4 --wait",
     "skein worker drain w4 --undo",
   ]);
@@ -249,11 +252,15 @@ function defineDrain(drain: Command, cli: Cli): void {
       dryRunOption(
         drain
           .argument("<worker...>")
-          .option("--deadline <time>", "what still runs then is killed and starts elsewhere", "1h")
-          .option("--no-exit", "the worker stays when it is done")
+          .option(
+            "--deadline <time>",
+            "after this time, kill remaining tasks and restart them elsewhere",
+            "1h",
+          )
+          .option("--no-exit", "keep the worker running once it is drained")
           .option("--undo", "let it take work again")
           .option("--reason <text>", "shown with the worker and in the events")
-          .option("--wait", "until it is done"),
+          .option("--wait", "wait until the worker is drained"),
       ),
     ),
   ).action(async (ids: readonly string[], options: DrainOptions) => {
@@ -299,7 +306,7 @@ function sayDrained(worker: WorkerView, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
   if (options.undo) return cli.say(`${ok} Worker ${worker.id} takes work again.`);
   const limit = duration(parseDuration(options.deadline));
-  const end = options.exit ? "Then it ends" : "Then it stays";
+  const end = options.exit ? "Then it exits" : "Then it stays up";
   const running = `${plural(worker.running, "task")} running, at most ${limit}`;
   const text = `${ok} Draining ${worker.id}: ${running}. ${end}.`;
   cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);

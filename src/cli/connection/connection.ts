@@ -116,7 +116,7 @@ function reportingFailures(
   return async (request) => {
     try {
       const response = await transport(request);
-      if (told) say("The master answers again.");
+      if (told) say("The master is responding again.");
       [answered, troubleSince, told] = [true, undefined, false];
       return response;
     } catch (cause) {
@@ -127,7 +127,7 @@ function reportingFailures(
       const { host } = new URL(request.url);
       if (!answered && spentMs >= firstContactMs) {
         const where = cluster.masters.length > 1 ? cluster.masters.join(", ") : host;
-        const message = `Nobody answers at ${where}: ${why} (tried for ${duration(spentMs)}).`;
+        const message = `No master answers at ${where}: ${why} (tried for ${duration(spentMs)}).`;
         throw new SkeinError("unreachable", message, { cause, hint: cluster.hint });
       }
       if (!told && spentMs >= quietMs) {

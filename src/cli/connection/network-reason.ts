@@ -3,11 +3,11 @@
 export function networkReason(error: unknown): string {
   const words: Record<string, string> = {
     ECONNREFUSED: "connection refused",
-    ECONNRESET: "the connection was cut",
+    ECONNRESET: "connection reset",
     ENOTFOUND: "no such host",
     EAI_AGAIN: "the host name cannot be looked up now",
-    EHOSTUNREACH: "no way to that host",
-    ENETUNREACH: "no way to that network",
+    EHOSTUNREACH: "no route to that host",
+    ENETUNREACH: "no route to that network",
     ETIMEDOUT: "no answer in time",
   };
   for (let at = error; at instanceof Error; at = at.cause) {

@@ -18,7 +18,7 @@ export function logOptions(command: Command): Command {
   return levelOption(
     command.option(
       "--log-format <format>",
-      "json or text; text on a terminal unless set",
+      "json or text (default: text on a terminal)",
       oneOf("json", "text"),
     ),
     "info",

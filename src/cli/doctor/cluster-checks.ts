@@ -27,11 +27,16 @@ export function checkReach(reached: readonly Reached[]): Finding {
   const why = silent.map(({ address, why: reason }) => `${address}: ${reason}`).join("\n");
   if (silent.length === reached.length) {
     const what = "no master answers from here";
-    return bad("masters", what, why, "Start one with `skein up`, or look at the way there.");
+    return bad("masters", what, why, "Start one with `skein up`, or check the network.");
   }
   if (silent.length > 0) {
     const what = `${plural(silent.length, "master")} of ${reached.length} not reached from here`;
-    return warn("masters", what, why, "Look at firewall and address (--advertise), or restart it.");
+    return warn(
+      "masters",
+      what,
+      why,
+      "Check the firewall and its address (--advertise), or restart it.",
+    );
   }
   const slowest = Math.max(...reached.map(({ ms }) => ms ?? 0));
   return ok(
@@ -42,9 +47,9 @@ export function checkReach(reached: readonly Reached[]): Finding {
 
 export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
   if (leader) return ok("leader", `${leader.id} leads in term ${leader.term}`);
-  const why = "Nothing is decided until a master is elected: seconds, where all is well.";
-  const todo = "Look at the masters' logs; `skein master list` shows who lives.";
-  return bad("leader", "nobody leads", why, todo);
+  const why = "Nothing is decided until a master is elected, which normally takes seconds.";
+  const todo = "Check the masters' logs. `skein master list` shows which are running.";
+  return bad("leader", "no leader", why, todo);
 }
 
 export function checkStandbys({ items, survives }: MastersView): Finding {
@@ -62,7 +67,7 @@ const ntp = "Let every machine set its clock by NTP.";
 export function checkMasterClocks({ items }: MastersView): Finding {
   const known = items.filter(({ clockMs }) => clockMs !== null);
   const worst = Math.max(0, ...known.map(({ clockMs }) => Math.abs(clockMs ?? 0)));
-  if (known.length < 2) return ok("masters' clocks", "there is only one to look at");
+  if (known.length < 2) return ok("masters' clocks", "only one clock is known");
   const what = `up to ${duration(worst)} apart`;
   const why = "Times of jobs and the age of logs jump when another master leads.";
   if (worst >= skewBadMs) return bad("masters' clocks", what, why, ntp);
@@ -74,12 +79,12 @@ const ownSkewMs = 3_000;
 
 export function checkOwnClock(reached: readonly Reached[]): Finding {
   const known = reached.flatMap(({ clockMs }) => (clockMs === undefined ? [] : [clockMs]));
-  if (known.length === 0) return unknown("own clock", "no master told its time");
+  if (known.length === 0) return unknown("own clock", "no master reported its time");
   const worst = known.reduce((a, b) => (Math.abs(b) > Math.abs(a) ? b : a));
   if (Math.abs(worst) < ownSkewMs) return ok("own clock", "agrees with the masters'");
   const side = worst > 0 ? "behind" : "ahead of";
   const what = `${duration(Math.abs(worst))} ${side} a master's`;
-  return warn("own clock", what, "What is shown as '2m ago' is wrong by as much.", ntp);
+  return warn("own clock", what, "Relative times such as '2m ago' are off by that much.", ntp);
 }
 
 export interface Versions {
@@ -102,8 +107,9 @@ export function checkVersions({ own, cluster, masters, workers }: Versions): Fin
   for (const { id, version, connected } of workers) if (connected) add(version, `worker ${id}`);
   if (all.size === 1) return ok("versions", `all are ${own.version}`);
   const why = [...all].map(([version, who]) => `${version}: ${names(who)}`).join("\n");
-  const todo = "Bring all to the newest: standbys first, then the leader, then workers.";
-  return warn("versions", `${all.size} versions are at work`, why, todo);
+  const todo =
+    "Upgrade everything to the newest version: standbys first, then the leader, then workers.";
+  return warn("versions", `${all.size} versions are in use`, why, todo);
 }
 
 export function checkWorkers(
@@ -115,16 +121,16 @@ export function checkWorkers(
   const waiting = tasks.ready + tasks.waiting + tasks.backoff;
   const start = "skein worker, or skein up --workers 2";
   if (active === 0 && waiting > 0) {
-    const why = `${plural(waiting, "task")} wait, and nobody takes them.`;
+    const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
     return bad("workers", "none is active", why, start);
   }
   const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
   if (gone.length > 0) {
     const what = `${names(gone)}; ${count(active)} active`;
-    const why = "They stopped without a word, or cannot be reached; their tasks start elsewhere.";
-    return warn("workers", what, why, "Look at those machines, and start the workers again.");
+    const why = "They stopped unexpectedly or cannot be reached; their tasks start elsewhere.";
+    return warn("workers", what, why, "Check those machines and restart the workers.");
   }
-  if (active === 0) return warn("workers", "none is there", "Nothing would run.", start);
+  if (active === 0) return warn("workers", "none is active", "Nothing would run.", start);
   return ok("workers", `${count(active)} active`);
 }
 
@@ -138,15 +144,16 @@ export function checkWorkerReach(
   if (cut.length > 0) {
     const why =
       "It has no connection to the leader: a firewall, a wrong --master, a stopped process.";
-    return warn("worker connections", `${names(cut)} not connected`, why, "Look at its log.");
+    return warn("worker connections", `${names(cut)} not connected`, why, "Check its log.");
   }
   if (refused.length > 0) {
-    const what = `${names(refused.map(({ id }) => id))} cannot be dialled from here`;
+    const what = `${names(refused.map(({ id }) => id))} cannot be reached from here`;
     const why = refused.map((one) => `${one.id}: ${one.why}`).join("\n");
-    const todo = "Masters read logs there, and notice its death by that port: open it for them.";
+    const todo =
+      "Open the port to the masters, which use it to read logs and detect a dead worker.";
     return warn("worker connections", what, why, todo);
   }
-  return ok("worker connections", wanted.length === 0 ? "none to look at" : "both ways open");
+  return ok("worker connections", wanted.length === 0 ? "none to check" : "both ways open");
 }
 
 const behindWarn = 10_000;
@@ -160,8 +167,8 @@ export function checkArchive({
   if (behind < behindWarn) return ok("archive", `${plural(behind, "batch", "batches")} behind`);
   const what = `${count(behind)} batches behind`;
   const why =
-    "Finished jobs cannot leave memory, and the journal cannot be trimmed, until it has them.";
-  const todo = "Look for a slow disk under the data directory, and at the leader's log.";
+    "Finished jobs cannot leave memory, and the journal cannot be trimmed, until the archive catches up.";
+  const todo = "Check the speed of the data directory's disk, and the leader's log.";
   return behind >= behindBad ? bad("archive", what, why, todo) : warn("archive", what, why, todo);
 }
 
@@ -169,11 +176,11 @@ export function checkArchive({
 export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   const make = "skein backup FILE";
   if (found === undefined) {
-    const what = "its age is unknown: the cluster keeps no list of them";
-    return unknown("backup", what, "skein doctor --backup FILE-OR-FOLDER looks at yours.");
+    const what = "age unknown: the cluster does not track backups";
+    return unknown("backup", what, "skein doctor --backup FILE-OR-FOLDER checks yours.");
   }
-  const why = "What a broken disk takes is what came after the last one.";
-  if (found === "none") return bad("backup", "there is none where you said", why, make);
+  const why = "A disk failure loses everything since the last backup.";
+  if (found === "none") return bad("backup", "none found at that path", why, make);
   const { ageMs, trouble, soundAgeMs } = found;
   if (trouble !== undefined) {
     const older =

@@ -99,7 +99,12 @@ const rows: readonly Row[] = [
     "unknown",
     "nothing could be written to measure it",
   ],
-  ["a token of its owner's", local.checkToken(token), "ok", "/data/token is its owner's alone"],
+  [
+    "a token of its owner's",
+    local.checkToken(token),
+    "ok",
+    "/data/token is readable only by its owner",
+  ],
   [
     "a token that all can read",
     local.checkToken({ ...token, mode: 0o100644 }),
@@ -110,7 +115,7 @@ const rows: readonly Row[] = [
     "no token yet",
     local.checkToken({ ...token, mode: undefined }),
     "ok",
-    "none yet: the first master makes it",
+    "none yet: the first master creates it",
   ],
   ["many files", local.checkOpenFiles(65_536), "ok", "at most 65536"],
   ["few files", local.checkOpenFiles(1_024), "warn", "at most 1024"],
@@ -140,7 +145,7 @@ const rows: readonly Row[] = [
     "a container without an init",
     local.checkInit("node"),
     "warn",
-    "process 1 is node, which collects no ended processes",
+    "process 1 is node, which does not reap exited processes",
   ],
   [
     "names that resolve",
@@ -175,7 +180,7 @@ const rows: readonly Row[] = [
     "a proxy that is not used",
     local.checkProxy({ HTTP_PROXY: "http://p:3128" }, [home]),
     "ok",
-    "HTTP_PROXY is set; Skein goes to its masters directly",
+    "HTTP_PROXY is set; Skein connects to its masters directly",
   ],
   [
     "a proxy that is used",
@@ -192,7 +197,7 @@ const rows: readonly Row[] = [
   ],
   ["no master", cluster.checkReach([silent]), "bad", "no master answers from here"],
   ["a leader", cluster.checkLeader(fakeStatus()), "ok", "m1 leads in term 1"],
-  ["no leader", cluster.checkLeader({ leader: null }), "bad", "nobody leads"],
+  ["no leader", cluster.checkLeader({ leader: null }), "bad", "no leader"],
   [
     "standbys",
     cluster.checkStandbys(twoMasters({ state: "standing by" })),
@@ -230,13 +235,18 @@ const rows: readonly Row[] = [
     "warn",
     "1m 30s behind a master's",
   ],
-  ["masters without a date", cluster.checkOwnClock([silent]), "unknown", "no master told its time"],
+  [
+    "masters without a date",
+    cluster.checkOwnClock([silent]),
+    "unknown",
+    "no master reported its time",
+  ],
   ["one version", cluster.checkVersions(versions), "ok", "all are 0.1.0"],
   [
     "two versions",
     cluster.checkVersions({ ...versions, workers: [fakeWorker({ version: "0.0.9" })] }),
     "warn",
-    "2 versions are at work",
+    "2 versions are in use",
   ],
   [
     "another protocol",
@@ -251,7 +261,7 @@ const rows: readonly Row[] = [
     "warn",
     "w2 (lost); 1 active",
   ],
-  ["no workers, and no work", cluster.checkWorkers([], fakeStatus()), "warn", "none is there"],
+  ["no workers, and no work", cluster.checkWorkers([], fakeStatus()), "warn", "none is active"],
   [
     "work without workers",
     cluster.checkWorkers([], { tasks: counts({ ready: 3 }) }),
@@ -269,7 +279,7 @@ const rows: readonly Row[] = [
     "a worker that cannot be dialled",
     cluster.checkWorkerReach([worker], [{ id: "laptop", why: "connection refused" }]),
     "warn",
-    "laptop cannot be dialled from here",
+    "laptop cannot be reached from here",
   ],
   ["an archive", cluster.checkArchive(fakeStatus()), "ok", "2 batches behind"],
   [
@@ -298,17 +308,12 @@ const rows: readonly Row[] = [
     "bad",
     "the newest cannot be restored",
   ],
-  [
-    "a backup that is not there",
-    cluster.checkBackup("none"),
-    "bad",
-    "there is none where you said",
-  ],
+  ["a backup that is not there", cluster.checkBackup("none"), "bad", "none found at that path"],
   [
     "a backup that nobody named",
     cluster.checkBackup(undefined),
     "unknown",
-    "its age is unknown: the cluster keeps no list of them",
+    "age unknown: the cluster does not track backups",
   ],
   [
     "masters at ease",
@@ -413,13 +418,13 @@ describe("a cluster", () => {
       "ok    masters             1 master answers within …
       ok    leader              m1 leads in term 1
       ok    standbys            Nothing is lost when it dies.
-      ok    masters' clocks     there is only one to look at
+      ok    masters' clocks     only one clock is known
       ok    versions            all are 0.1.0
       ok    workers             1 active
       ok    worker connections  both ways open
       ok    archive             2 batches behind
-      ?     backup              its age is unknown: the cluster keeps no list of them
-                                do   skein doctor --backup FILE-OR-FOLDER looks at yours.
+      ?     backup              age unknown: the cluster does not track backups
+                                do   skein doctor --backup FILE-OR-FOLDER checks yours.
       ok    cluster             the masters see nothing wrong
       "
     `);
@@ -431,15 +436,15 @@ describe("a cluster", () => {
     const { code, stdout } = await examined("doctor", routes, { columns: 80, env });
     expect(code).toBe(1);
     expect(stdout).toBe(plainText(stdout));
-    expect(stdout).toMatch(/^1 thing is bad/);
+    expect(stdout).toMatch(/^1 problem/);
     expect(/^bad[^]*?(?=^ok)/m.exec(stdout)?.[0]).toMatchInlineSnapshot(`
-      "bad   leader  nobody leads
-                    why  Nothing is decided until a master is elected: seconds, where
-                         all is well.
-                    do   Look at the masters' logs; \`skein master list\` shows who
-                         lives.
-      ?     backup  its age is unknown: the cluster keeps no list of them
-                    do   skein doctor --backup FILE-OR-FOLDER looks at yours.
+      "bad   leader  no leader
+                    why  Nothing is decided until a master is elected, which normally
+                         takes seconds.
+                    do   Check the masters' logs. \`skein master list\` shows which are
+                         running.
+      ?     backup  age unknown: the cluster does not track backups
+                    do   skein doctor --backup FILE-OR-FOLDER checks yours.
       "
     `);
     const shown = ofCluster(stdout).split("\n");

@@ -30,24 +30,29 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts
     return bad(
       "data directory",
       `${dir} is on ${fileSystem.name}`,
-      "Locks of a network file system do not hold: two masters could write one journal.",
+      "Locks are unreliable on a network file system: two masters could write one journal.",
       "Name a directory on a local disk with --data or SKEIN_DATA; for several machines use etcd.",
     );
   }
   if (!writable) {
-    const what = exists ? `${dir} cannot be written` : `${dir} cannot be made`;
+    const what = exists ? `${dir} cannot be written` : `${dir} cannot be created`;
     const why = "A master keeps its journal there.";
-    return bad("data directory", what, why, "Own it, or name another with --data or SKEIN_DATA.");
+    return bad(
+      "data directory",
+      what,
+      why,
+      "Fix its permissions, or choose another with --data or SKEIN_DATA.",
+    );
   }
   if (fileSystem.kind === "memory") {
     return warn(
       "data directory",
       `${dir} is in memory (${fileSystem.name})`,
-      "All that a master keeps there is lost at a reboot.",
+      "Everything a master stores there is lost on reboot.",
       "Name a directory on a disk with --data or SKEIN_DATA.",
     );
   }
-  return ok("data directory", exists ? dir : `${dir}, which is not there yet`);
+  return ok("data directory", exists ? dir : `${dir}, which does not exist yet`);
 }
 
 /** The space that a master reserves for outcomes and trims. With less, the disk counts as full. */
@@ -74,8 +79,8 @@ const syncBadMs = 250;
 export function checkDiskSpeed(syncMs: number | undefined): Finding {
   if (syncMs === undefined) return unknown("disk speed", "nothing could be written to measure it");
   const what = `an fsync takes ${syncMs < 1 ? "under 1 ms" : duration(syncMs)}`;
-  const why = "Every decision waits for one; many share it, but a single task feels it.";
-  const todo = "Use a local SSD for the data directory; look for what else writes there.";
+  const why = "Every batch of decisions waits for an fsync, which adds to each task's latency.";
+  const todo = "Use a local SSD for the data directory; check what else writes to that disk.";
   if (syncMs >= syncBadMs) return bad("disk speed", what, why, todo);
   return syncMs >= syncWarnMs ? warn("disk speed", what, why, todo) : ok("disk speed", what);
 }
@@ -93,25 +98,25 @@ export function checkToken({ path, mode, inEnvironment }: TokenFile): Finding {
     return bad(
       "token file",
       `${path} has mode ${shown}`,
-      "Whoever reads it may run anything on the cluster.",
+      "Anyone who can read it can run anything on the cluster.",
       `chmod 600 ${path}`,
     );
   }
   if (inEnvironment) return ok("token file", "the token comes from SKEIN_TOKEN");
   return mode === undefined
-    ? ok("token file", "none yet: the first master makes it")
-    : ok("token file", `${path} is its owner's alone`);
+    ? ok("token file", "none yet: the first master creates it")
+    : ok("token file", `${path} is readable only by its owner`);
 }
 
 const filesBad = 256;
 const filesWarn = 4_096;
 
 export function checkOpenFiles(limit: number | undefined): Finding {
-  if (limit === undefined) return unknown("open files", "this system does not tell its limit");
+  if (limit === undefined) return unknown("open files", "this system does not report its limit");
   const what = limit === Infinity ? "no limit" : `at most ${limit}`;
   if (limit >= filesWarn) return ok("open files", what);
   const why =
-    "A master holds a connection for each worker and client, a worker pipes for each task.";
+    "A master holds a connection for each worker and client, and a worker holds pipes for each task.";
   const todo = "ulimit -n 65536, or LimitNOFILE=65536 in the unit.";
   return limit < filesBad
     ? bad("open files", what, why, todo)
@@ -139,7 +144,7 @@ export function checkCpu(capacity: Capacity): Finding {
   return warn(
     "cpu",
     `${what}, a worker offers 1`,
-    "A task needs one cpu unless it says otherwise, and is slower here.",
+    "A task expects one full cpu by default, so it runs slower here.",
     "Raise the quota of this container or service.",
   );
 }
@@ -150,8 +155,8 @@ export function checkInit(name: string | undefined): Finding {
   if (name !== "node") return ok("init", `process 1 is ${name}`);
   return warn(
     "init",
-    "process 1 is node, which collects no ended processes",
-    "Those that commands leave behind pile up, until none can be started.",
+    "process 1 is node, which does not reap exited processes",
+    "Zombie processes left by commands pile up until no new process can start.",
     "Start the container with an init: docker run --init.",
   );
 }
@@ -168,7 +173,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
     return bad(
       "names",
       `no address for ${lost.join(", ")}`,
-      "What has no address cannot be dialled.",
+      "A host whose name does not resolve cannot be reached.",
       "Correct the name in --url or SKEIN_URL, /etc/hosts, or the name server.",
     );
   }
@@ -176,7 +181,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
   const strange = local?.addresses.find((address) => !isLoopback(address));
   if (strange !== undefined) {
     const why = "Masters listen on loopback and refuse other hosts.";
-    const todo = "Give localhost back 127.0.0.1 and ::1 in /etc/hosts.";
+    const todo = "Map localhost to 127.0.0.1 and ::1 in /etc/hosts.";
     return bad("names", `localhost is ${strange}`, why, todo);
   }
   return ok("names", `${lookups.map(({ name }) => name).join(", ")} resolve`);
@@ -190,14 +195,14 @@ export function isLoopback(host: string): boolean {
 export function checkPort(port: number, owner: "nobody" | "skein" | "another"): Finding {
   if (owner === "nobody") return ok("port", `${port} is free`);
   if (owner === "skein") return ok("port", `a master listens at ${port}`);
-  const why = "`skein up` listens there unless it is told another.";
+  const why = "`skein up` uses that port by default.";
   return warn("port", `another program listens at ${port}`, why, "skein up --port 0");
 }
 
 export function checkLoopback(trouble: string | undefined): Finding {
   if (trouble === undefined) return ok("loopback", "this machine reaches itself");
   const why = "Masters, workers and this program talk over 127.0.0.1.";
-  return bad("loopback", `127.0.0.1 does not answer: ${trouble}`, why, "Look at the firewall.");
+  return bad("loopback", `127.0.0.1 does not answer: ${trouble}`, why, "Check the firewall.");
 }
 
 const proxyNames = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY"];
@@ -214,11 +219,11 @@ export function checkProxy(
     bypass.includes("*") || bypass.some((part) => part !== "" && host.endsWith(part));
   const through = hosts.filter((host) => !spared(host));
   if (env["NODE_USE_ENV_PROXY"] && through.length > 0) {
-    const why = "A proxy cuts long answers and cannot reach this machine's loopback.";
+    const why = "A proxy may cut off long responses and cannot reach this machine's loopback.";
     const todo = `Add ${[...new Set(through)].join(",")} to NO_PROXY.`;
     return warn("proxy", `${set.join(", ")} is used for masters`, why, todo);
   }
-  return ok("proxy", `${set.join(", ")} is set; Skein goes to its masters directly`);
+  return ok("proxy", `${set.join(", ")} is set; Skein connects to its masters directly`);
 }
 
 /** Returns "" for an invalid URL. */

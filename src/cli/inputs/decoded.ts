@@ -68,7 +68,7 @@ function decoderOf(encoding: string): TextDecoder {
     return new TextDecoder(encoding, { fatal: true });
   } catch {
     const hint = "Use a name such as utf-8, utf-16le, windows-1252 or iso-8859-2.";
-    throw usageError(`--encoding: "${encoding}" is no encoding that is known here.`, hint);
+    throw usageError(`--encoding: "${encoding}" is not a supported encoding.`, hint);
   }
 }
 
@@ -76,7 +76,7 @@ function decode(decoder: TextDecoder, bytes: Uint8Array | undefined, name: strin
   try {
     return bytes ? decoder.decode(bytes, { stream: true }) : decoder.decode();
   } catch {
-    const hint = "Say what it is, for example --encoding windows-1252, or save it as UTF-8.";
-    throw usageError(`${name} is no ${decoder.encoding.toUpperCase()} text.`, hint);
+    const hint = "Specify its encoding, for example --encoding windows-1252, or save it as UTF-8.";
+    throw usageError(`${name} is not valid ${decoder.encoding.toUpperCase()} text.`, hint);
   }
 }

@@ -62,7 +62,7 @@ export async function readRowFiles(
     const file = name === "-" ? undefined : resolve(cwd, name);
     if (file === undefined) checkPiped(stdin, "--rows");
     else if (!(await stat(file).catch(() => undefined))?.isFile()) {
-      throw usageError(`--rows: there is no file "${name}".`, "Look at the path.");
+      throw usageError(`--rows: there is no file "${name}".`, "Check the path.");
     }
     const shown = file === undefined ? "stdin" : name;
     const source = { name: shown, file, stream: stdin, encoding };
@@ -93,13 +93,16 @@ async function readOne(word: string, options: InputOptions): Promise<MapInputs> 
   if (isPattern(word)) {
     const paths = await glob(word, options.cwd);
     if (paths.length > 0) return { items: paths, size: paths.length };
-    throw usageError(`--input: no file fits "${word}".`, "Look at the pattern and where you are.");
+    throw usageError(
+      `--input: no file matches "${word}".`,
+      "Check the pattern and the current folder.",
+    );
   }
   const file = resolve(options.cwd, word);
   const found = await stat(file).catch(() => undefined);
   if (!found) {
     throw usageError(
-      `--input: there is no file "${word}", and it is no range.`,
+      `--input: there is no file "${word}", and it is not a range.`,
       "Give 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
     );
   }
@@ -127,7 +130,10 @@ function parseRange(word: string): MapInputs | undefined {
   if (!match) return undefined;
   const [first, last, step] = [Number(match[1]), Number(match[2]), Number(match[3] ?? 1)];
   if (![first, last].every(Number.isSafeInteger) || step < 1) {
-    throw usageError(`--input: "${word}" is no range.`, "Write it as 1..1000, or 0..100..5.");
+    throw usageError(
+      `--input: "${word}" is not a valid range.`,
+      "Write it as 1..1000, or 0..100..5.",
+    );
   }
   const size = Math.floor(Math.abs(last - first) / step) + 1;
   if (size > rangeMax) {

@@ -46,7 +46,7 @@ function parsedLine(line: string, where: string): unknown {
   } catch (cause) {
     throw new SkeinError("bad_line", `${where}: ${jsonProblem(line, cause)}`, {
       cause,
-      hint: "Write one JSON value a line, or add --text to take each line as a text.",
+      hint: "Write one JSON value per line, or add --text to read lines as plain text.",
     });
   }
 }
@@ -58,7 +58,7 @@ export function jsonProblem(text: string, cause: unknown): string {
   if (!comma || !parses(text.slice(0, comma.index) + text.slice(comma.index + 1))) return said;
   const line = text.slice(0, comma.index).split("\n").length;
   const where = text.trim().includes("\n") ? ` in line ${line}` : "";
-  return `there is a comma too many${where}, after ${JSON.stringify(text.slice(Math.max(0, comma.index - 20), comma.index))}`;
+  return `there is a trailing comma${where}, after ${JSON.stringify(text.slice(Math.max(0, comma.index - 20), comma.index))}`;
 }
 
 /** Whether the text is JSON. */

@@ -99,7 +99,7 @@ describe("rows of a table", () => {
     expect(await refusal("People\na;b\n1;2\n")).toMatch(/Line 2 .*titles above/);
     expect(await refusal("a,,c\n1,2,3\n")).toMatch(/column 2 has no name/);
     expect(await refusal("a,a\n1,2\n")).toMatch(/two columns are named "a"/);
-    expect(await refusal('a,b\n1,"2\n')).toMatch(/Quote Not Closed.*Look at the quotes/);
+    expect(await refusal('a,b\n1,"2\n')).toMatch(/Quote Not Closed.*Check the quotes/);
     expect(await refusal(Buffer.from("PK\u0003\u0004\0\0xl"))).toMatch(/Save the sheet as CSV/);
   });
 });
@@ -122,9 +122,9 @@ describe("rows of JSON", () => {
 
   test("name a comma too many, and a list inside an object", async () => {
     await expect(saved("comma.json", '[\n{"a":1},\n]')).rejects.toThrow(
-      'comma.json is no JSON: there is a comma too many in line 2, after "[\\n{\\"a\\":1}"',
+      'comma.json is not valid JSON: there is a trailing comma in line 2, after "[\\n{\\"a\\":1}"',
     );
-    await expect(saved("lines.ndjson", '{"a":1},\n')).rejects.toThrow(/there is a comma too many/);
+    await expect(saved("lines.ndjson", '{"a":1},\n')).rejects.toThrow(/there is a trailing comma/);
     await expect(saved("inner.json", '{\n"items": [1]}')).rejects.toThrow(/its "items" is a list/);
   });
 });

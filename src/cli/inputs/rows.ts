@@ -27,17 +27,19 @@ export async function* rowsOf(
     head += value;
   }
   if (workbooks.some((mark) => head.startsWith(mark))) {
-    throw usageError(`${name} is a workbook, not a text.`, "Save the sheet as CSV.");
+    throw usageError(`${name} is a workbook, not a text file.`, "Save the sheet as CSV.");
   }
   const zero = head.indexOf("\0");
   if (zero >= 0) {
     const line = head.slice(0, zero).split("\n").length;
-    throw usageError(`${name} is no text: there is a zero byte in line ${line}.`);
+    throw usageError(`${name} is not a text file: there is a zero byte in line ${line}.`);
   }
   const first = head.trimStart()[0];
   const isJson = /\.(json|ndjson|jsonl)$/i.test(name);
   if (isJson && head !== "" && first !== "[" && first !== "{" && !parses(firstLine(head))) {
-    throw usageError(`${name} is no JSON: it begins with "${firstLine(head).slice(0, 40)}".`);
+    throw usageError(
+      `${name} is not valid JSON: it begins with "${firstLine(head).slice(0, 40)}".`,
+    );
   }
   if (/\.(ndjson|jsonl)$/i.test(name) && parses(firstLine(head)))
     return yield* jsonLines(joined(head, chunks), name);
@@ -63,7 +65,7 @@ async function* jsonObjects(
   if (!list) return yield value;
   throw usageError(
     `${name} is one object, and its "${list[0]}" is a list.`,
-    `Give the list alone: jq '.${list[0]}' FILE | skein map … --rows -`,
+    `Pass only the list: jq '.${list[0]}' FILE | skein map … --rows -`,
   );
 }
 
@@ -81,9 +83,9 @@ function parsed(text: string, name: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new SkeinError("bad_line", `${name} is no JSON: ${jsonProblem(text, cause)}`, {
+    throw new SkeinError("bad_line", `${name} is not valid JSON: ${jsonProblem(text, cause)}`, {
       cause,
-      hint: "Correct it there.",
+      hint: "Correct the file.",
     });
   }
 }

@@ -65,7 +65,7 @@ export async function* tableRows(
     if (!(cause instanceof Error && "code" in cause && String(cause.code).startsWith("CSV_"))) {
       throw cause;
     }
-    throw usageError(`${options.name}: ${cause.message}.`, "Look at the quotes in that line.");
+    throw usageError(`${options.name}: ${cause.message}.`, "Check the quotes in that line.");
   }
 }
 
@@ -97,8 +97,8 @@ async function separatorOf(head: string, name: string): Promise<string> {
   if (next && next.fitting === best.fitting && next.width === best.width) {
     const [a, b] = [separators[best.delimiter], separators[next.delimiter]];
     throw usageError(
-      `${name}: its cells may be parted by ${a} or by ${b}.`,
-      `Say which: --separator '${best.delimiter}'`,
+      `${name}: its cells could be separated by ${a} or by ${b}.`,
+      `Choose one: --separator '${best.delimiter}'`,
     );
   }
   return best.delimiter;
@@ -116,8 +116,7 @@ function mostCommon(widths: readonly number[]): number {
 function checkNames(record: readonly string[], name: string): readonly string[] {
   const names = record.slice(0, record.findLastIndex((cell) => cell !== "") + 1);
   const nameless = names.indexOf("");
-  const hint =
-    "The first row names the columns: take away what stands above it, or add --no-header.";
+  const hint = "The first row names the columns: remove anything above it, or add --no-header.";
   if (nameless >= 0) throw usageError(`${name}: column ${nameless + 1} has no name.`, hint);
   const twice = names.find((one, i) => names.indexOf(one) < i);
   if (twice !== undefined) throw usageError(`${name}: two columns are named "${twice}".`, hint);
@@ -128,7 +127,7 @@ function row(names: readonly string[], cells: readonly string[], where: string):
   const over = cells.slice(names.length).some((cell) => cell !== "");
   if (cells.length < names.length || over) {
     const count = `${plural(cells.length, "cell")}, and the first row names ${names.length}`;
-    const hint = "Quote a cell that holds the separator; take away titles above the names.";
+    const hint = "Quote cells that contain the separator, and remove titles above the header.";
     throw usageError(`${where} has ${count}.`, hint);
   }
   return Object.fromEntries(names.map((name, i) => [name, cells[i] ?? ""]));

@@ -28,12 +28,13 @@ interface Change {
 /** Checks that the user gave either ids or a filter, but not both. */
 export function checkSelection(words: readonly string[], { filter, expect }: BulkOptions): void {
   const example = "Give ids, or --filter 'state:failed label.team=x'.";
-  if (words.length === 0 && filter === undefined) throw usageError("Which jobs?", example);
+  if (words.length === 0 && filter === undefined)
+    throw usageError("No jobs were specified.", example);
   if (words.length > 0 && filter !== undefined) {
-    throw usageError("Ids and --filter do not go together.", example);
+    throw usageError("Ids and --filter cannot be combined.", example);
   }
   if (expect !== undefined && filter === undefined) {
-    throw usageError("--expect is for --filter.", example);
+    throw usageError("--expect requires --filter.", example);
   }
 }
 
@@ -49,7 +50,7 @@ export async function changeMatching(
   const jobs = plural(plan.matched, "job");
   if (dryRun || plan.matched === 0) {
     if (json) return cli.json(plan);
-    if (plan.matched === 0) return cli.say(`No job fits that can be ${done}.`);
+    if (plan.matched === 0) return cli.say(`No matching job can be ${done}.`);
     for (const { id } of plan.items) cli.print(`${id}\n`);
     return cli.say(`Would ${verb} ${jobs}.`);
   }

@@ -98,9 +98,9 @@ test("a bulk retry names what it made, and what it could not do", async () => {
 test("ids or a filter, not both and not none", async () => {
   expect(await run("job cancel")).toMatchObject({ code: 2 });
   expect((await run(`job retry ${a} --filter state:failed`)).stderr).toContain(
-    "do not go together",
+    "cannot be combined",
   );
-  expect((await run(`job retry ${a} --expect 3`)).stderr).toContain("--expect is for --filter");
+  expect((await run(`job retry ${a} --expect 3`)).stderr).toContain("--expect requires --filter");
 });
 
 test("a worker is cordoned, given work again, and removed", async () => {
@@ -110,12 +110,12 @@ test("a worker is cordoned, given work again, and removed", async () => {
     "DELETE /v1/workers/w1": () => ({ id: "w1", done: true }),
   });
   const said = async (args: string) => (await cluster.run(args)).stderr;
-  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 takes nothing new.\n");
+  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 takes no new tasks.\n");
   expect(JSON.parse(cluster.requests[0]?.body ?? "")).toEqual({ reason: "upgrade" });
   expect(await said("worker uncordon w1")).toBe("✔ Worker w1 takes work again.\n");
   expect(JSON.parse(cluster.requests[1]?.body ?? "")).toEqual({ undo: true });
-  expect(await said("worker remove w1")).toBe("✔ Worker w1 is forgotten.\n");
-  expect(await said("worker remove w1 -n")).toContain("Would forget it: worker w1 is active");
+  expect(await said("worker remove w1")).toBe("✔ Worker w1 was removed.\n");
+  expect(await said("worker remove w1 -n")).toContain("Would remove it: worker w1 is active");
   expect(JSON.parse((await cluster.run("worker remove w1 --json")).stdout)).toMatchObject({
     dryRun: false,
     items: [{ id: "w1", done: true }],

@@ -5,8 +5,8 @@ import type { Command } from "commander";
 import { parseTaskName } from "../../protocol/ids.ts";
 import { usageError } from "../text/errors.ts";
 
-const placeGroup = "Which cluster:";
-const showGroup = "Everywhere:";
+const placeGroup = "Cluster options:";
+const showGroup = "Global options:";
 
 /** Adds the options that select a cluster. */
 export function placeOptions(command: Command): Command {
@@ -27,11 +27,9 @@ export function placeOptions(command: Command): Command {
 /** Flags that work before and after a command; program.ts reads them before anything else. */
 export function showOptions(command: Command): Command {
   return command
-    .addOption(new Option("--no-color", "no colours (NO_COLOR)").helpGroup(showGroup))
-    .addOption(new Option("--ascii", "plain characters only").helpGroup(showGroup))
-    .addOption(
-      new Option("--debug", "with an error, print where it came from").helpGroup(showGroup),
-    );
+    .addOption(new Option("--no-color", "disable colors (NO_COLOR)").helpGroup(showGroup))
+    .addOption(new Option("--ascii", "use ASCII characters only").helpGroup(showGroup))
+    .addOption(new Option("--debug", "print stack traces with errors").helpGroup(showGroup));
 }
 
 /** Adds the options of every command that talks to a cluster. */
@@ -44,7 +42,7 @@ export function jsonOption(command: Command, text = "print one JSON document"): 
 }
 
 export function dryRunOption(command: Command): Command {
-  return command.option("-n, --dry-run", "say what would be done, and do nothing");
+  return command.option("-n, --dry-run", "show what would be done, without doing it");
 }
 
 /** Sets a command's description, with examples that appear before the list of options. */
@@ -60,7 +58,7 @@ export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): (text: 
   return (text) => {
     const number = Number(text);
     if (/^-?\d+$/.test(text) && number >= min && number <= max) return number;
-    const most = max === Number.MAX_SAFE_INTEGER ? " on" : ` to ${max}`;
+    const most = max === Number.MAX_SAFE_INTEGER ? " up" : ` to ${max}`;
     throw new InvalidArgumentError(`It must be a whole number from ${min}${most}.`);
   };
 }
@@ -74,7 +72,7 @@ export interface WordParser {
 export function oneOf(...words: readonly string[]): WordParser {
   const parse = (text: string) => {
     if (words.includes(text)) return text;
-    throw new InvalidArgumentError(`It is one of ${words.join(", ")}.`);
+    throw new InvalidArgumentError(`It must be one of ${words.join(", ")}.`);
   };
   return Object.assign(parse, { words });
 }
@@ -84,7 +82,7 @@ export function someOf(...words: readonly string[]): (text: string) => readonly 
   return (text) => {
     const some = text.split(",");
     if (some.every((word) => words.includes(word))) return some;
-    throw new InvalidArgumentError(`It is one of ${words.join(", ")}.`);
+    throw new InvalidArgumentError(`It must be one of ${words.join(", ")}.`);
   };
 }
 
@@ -121,7 +119,7 @@ export function jobArgument(text: string): string {
   const name = parseTaskName(text.toLowerCase());
   if (!name) throw badId(text);
   if (name.task === undefined) return name.job;
-  throw usageError(`"${text}" names a task; a job is wanted here.`, `Leave out "/${name.task}".`);
+  throw usageError(`"${text}" names a task; a job is expected here.`, `Leave out "/${name.task}".`);
 }
 
 /** Parses JOB or JOB/TASK. */
@@ -133,7 +131,7 @@ export function taskArgument(text: string): { readonly job: string; readonly tas
 
 function badId(text: string) {
   return usageError(
-    `"${text}" is no id of a job or task.`,
-    "An id has 4 to 16 digits 0-9 a-f, and for a task /NUMBER behind it: 4f2a91c0 or 4f2a91c0/17.",
+    `"${text}" is not a job or task id.`,
+    "An id has 4 to 16 hex digits, followed by /NUMBER for a task: 4f2a91c0 or 4f2a91c0/17.",
   );
 }

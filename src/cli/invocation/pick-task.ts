@@ -21,7 +21,7 @@ export async function oneTask(
   if (job.tasks === 1) return { job: job.id, task: 0 };
   const id = shortId(job.id);
   throw usageError(
-    `Job ${id} has ${count(job.tasks)} tasks: say which one.`,
+    `Job ${id} has ${count(job.tasks)} tasks: specify one.`,
     `Write ${id}/NUMBER; \`skein task list ${id}\` shows them.`,
   );
 }

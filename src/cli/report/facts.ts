@@ -141,7 +141,7 @@ export function jobVerdict(
     endSentence(state, tasks, counts),
     parts.length > 0 ? `${parts.join(", ")}.` : "",
     worst && counts.failed > 0 ? `Most often: ${sentence(worst.message || worst.reason)}` : "",
-    attemptsLost > 0 ? `${plural(attemptsLost, "attempt")} ended with the worker.` : "",
+    attemptsLost > 0 ? `${plural(attemptsLost, "attempt")} lost with a worker.` : "",
   ];
   return sentences.filter((part) => part !== "").join(" ");
 }
@@ -152,7 +152,7 @@ function endSentence(state: JobView["state"], tasks: number, counts: JobView["co
   }
   if (state === "failed" || state === "cancelled") return "";
   const done = counts.succeeded + counts.failed + counts.cancelled;
-  return `Not ended: ${count(done)} of ${count(tasks)} tasks are done.`;
+  return `In progress: ${count(done)} of ${count(tasks)} tasks are done.`;
 }
 
 const sentenceMax = 160;

@@ -27,7 +27,7 @@ export const stateWords = pictureStates.map((state) =>
   state === "given_back"
     ? "given back unstarted"
     : state === "backoff"
-      ? "waits to try again"
+      ? "waiting to retry"
       : state,
 );
 
@@ -110,12 +110,12 @@ function figures({ job, stream, at }: Facts): Html {
     [count(tasks), tasks === 1 ? "task" : "tasks"],
     [between(job.started, job.ended, at) || "none", job.ended === null ? "so far" : "took"],
     [waited || "none", job.started === null ? "not started yet" : "until it started"],
-    [duration(job.runMs), "run time in all"],
+    [duration(job.runMs), "total run time"],
     [count(job.attempts), `attempts${lostText(job)}`],
     ...(sorted.length > 1
       ? [
           [duration(percentile(sorted, 0.5)), "median run time"] as const,
-          [duration(percentile(sorted, 0.99)), "99 % ran no longer"] as const,
+          [duration(percentile(sorted, 0.99)), "99th percentile"] as const,
         ]
       : []),
   ];
@@ -179,14 +179,14 @@ function legend({ states }: SvgPicture): Html | undefined {
 function shades({ stream }: Facts): string {
   if (!stream.cells) return "";
   const what = `${count(stream.total)} attempts, in cells of ${duration(stream.cells.ms)}`;
-  return ` ${what}: the darker, the nearer to the most that ran there at once.`;
+  return ` ${what}: darker cells are closer to the worker's peak load.`;
 }
 
 function gridText({ grid }: Facts): string {
   if (grid.tasks === 0) return "The job has no tasks.";
   if (grid.perCell === 1) return "A square is a task, in the order of the inputs.";
   const each = `A square stands for ${count(grid.perCell)} tasks, in the order of the inputs`;
-  return `${each}, and shows the one that needs a look most.`;
+  return `${each}, and shows the one that most needs attention.`;
 }
 
 // ── errors, slow tasks ───────────────────────────────────────────────────────────────────
@@ -210,7 +210,7 @@ function errors({ id }: JobView, { groups, looked, partial }: ErrorGroupsView): 
     </div>`;
   });
   const parts = [
-    `${plural(looked, "failed attempt")}, those that are alike together.`,
+    `${plural(looked, "failed attempt")}, grouped by error.`,
     groups.length > groupsShown
       ? `The ${groupsShown} largest of ${count(groups.length)} groups.`
       : "",
@@ -226,7 +226,7 @@ function errors({ id }: JobView, { groups, looked, partial }: ErrorGroupsView): 
 function slow({ stream, job }: Facts): Html | undefined {
   const attempts = attemptsOf(stream);
   if (!attempts) {
-    const many = `${count(stream.total)} attempts are too many to be told one by one here, so the slowest are not listed.`;
+    const many = `${count(stream.total)} attempts are too many to load individually, so the slowest are not listed.`;
     return markup`<section>
       <h2>Slowest tasks</h2>
       <p class="soft">${many}</p>
@@ -334,7 +334,7 @@ function spec(job: JobView): Html {
   const pairs: readonly (readonly [string, Html | string | undefined])[] = [
     ["Task", markup`${named(job.task)} (${job.kind})`],
     ["Command", job.argv && markup`<code>${commandLine(job.argv)}</code>`],
-    ["Added to its environment", job.env?.join(", ")],
+    ["Environment", job.env?.join(", ")],
     ["Folder", job.cwd],
     ["Queue", markup`${named(job.queue)}${job.priority === 0 ? "" : `, priority ${job.priority}`}`],
     ["Labels", labels(job)],
@@ -373,6 +373,6 @@ function labels({ labels: all }: JobView): Html | undefined {
 function footer({ job, at }: Facts): string {
   const made = `Made by skein ${version} on ${moment(new Date(at).toISOString())}`;
   const live =
-    job.ended === null ? " while the job was not ended: run it again for the rest." : ".";
+    job.ended === null ? " before the job ended: run the report again for the final state." : ".";
   return `${made}${live} This file needs no network.`;
 }

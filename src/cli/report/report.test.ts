@@ -147,7 +147,7 @@ describe("the page", () => {
     });
     expect(text).toContain("Nothing ran in this time.");
     expect(text).toContain("No worker ran any of it.");
-    expect(text).toContain("run it again for the rest");
+    expect(text).toContain("run the report again for the final state");
   });
 });
 

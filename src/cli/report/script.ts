@@ -39,7 +39,7 @@ export const script = `
       const row = here && stream.rows[here.row];
       if (!row) return "";
       const cell = Math.min(stream.columns - 1, Math.floor(here.at * stream.columns));
-      const state = row.running[cell] ? "\\nworst end: " + words[row.states[cell]] : "";
+      const state = row.running[cell] ? "\\nworst outcome: " + words[row.states[cell]] : "";
       return row.label + "\\n" + row.running[cell] + " running at " + time(here.at * stream.span) + state;
     });
   } else {

@@ -17,9 +17,13 @@ export interface CommandFlags {
 
 export function commandFlags(command: Command): Command {
   return command
-    .option("--cwd <dir>", "the folder it starts in, on its worker; else an empty one of its own")
-    .option("--env <name=value>", "added to its clean environment; may be repeated", variable)
-    .option("--name <name>", "name of the task; the program's unless set");
+    .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")
+    .option(
+      "--env <name=value>",
+      "set a variable in the command's clean environment; may be repeated",
+      variable,
+    )
+    .option("--name <name>", "task name (default: the program's name)");
 }
 
 /** Resolves --cwd locally. The path is valid on workers that share this machine or its disk. */
@@ -40,7 +44,7 @@ export function olderMaster(error: unknown): never {
   if (what === undefined) throw error;
   throw new SkeinError(
     "invalid",
-    `The cluster's master is older than this skein: it does not know ${what}.`,
+    `The cluster's master is older than this skein: it does not support ${what}.`,
     {
       cause: error,
       hint: "Update the masters first, then the workers.",

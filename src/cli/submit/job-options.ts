@@ -24,12 +24,12 @@ export interface JobOptions {
   readonly after?: readonly string[];
 }
 
-const group = "How it is treated:";
+const group = "Job options:";
 
 export function jobOptions(command: Command): Command {
   const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
   return command
-    .addOption(option("--queue <name>", 'the line it waits in; "default" unless set'))
+    .addOption(option("--queue <name>", 'queue to submit to (default: "default")'))
     .addOption(
       option("--priority <n>", "-1000 to 1000, higher first").argParser(wholeNumber(-1_000, 1_000)),
     )
@@ -37,18 +37,22 @@ export function jobOptions(command: Command): Command {
       option("--needs <k=v...>", "cpu=2, memory=4GiB, gpu=1, or your own").argParser(pairs),
     )
     .addOption(option("--require <k=v...>", "labels its worker must have").argParser(pairs))
-    .addOption(option("--prefer <k=v...>", "labels its worker had better have").argParser(pairs))
+    .addOption(option("--prefer <k=v...>", "labels to prefer in a worker").argParser(pairs))
     .addOption(
-      option("--attempts <n>", "tries in all; 1 unless set").argParser(wholeNumber(1, 1_000)),
+      option("--attempts <n>", "maximum attempts per task (default: 1)").argParser(
+        wholeNumber(1, 1_000),
+      ),
     )
-    .addOption(option("--backoff <time>", "before the second try; doubles; 1s unless set"))
-    .addOption(option("--timeout <time>", "the longest run of one attempt: 90s, 10m"))
-    .addOption(option("--silence <time>", "the longest time without output or progress"))
-    .addOption(option("--queued-timeout <time>", "the longest wait before it starts"))
+    .addOption(option("--backoff <time>", "delay before a retry, doubled each time (default: 1s)"))
+    .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
+    .addOption(option("--silence <time>", "time limit without output or progress"))
+    .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
     .addOption(option("--delay <time>", "start no sooner than this"))
-    .addOption(option("--after <job>", "only when that job has succeeded").argParser(collected))
+    .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
     .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
-    .addOption(option("--key <text>", "the same key within 24 h gives the same job"));
+    .addOption(
+      option("--key <text>", "idempotency key: reusing it within 24 h returns the same job"),
+    );
 }
 
 export function toSubmitOptions(options: JobOptions): SubmitOptions {
@@ -87,7 +91,10 @@ function needsOf({ needs = {}, require, prefer }: JobOptions): TaskNeeds | undef
 function number(name: string, text: string): number {
   const value = Number(text);
   if (text !== "" && Number.isFinite(value) && value >= 0) return value;
-  throw usageError(`--needs: ${name}=${text} is no amount.`, "Write a number: cpu=2, gpu=1.");
+  throw usageError(
+    `--needs: ${name}=${text} is not a valid amount.`,
+    "Use a number of 0 or more, such as cpu=2.",
+  );
 }
 
 type Set<T> = { readonly [Key in keyof T]?: Exclude<T[Key], undefined> };

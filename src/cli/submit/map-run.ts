@@ -146,7 +146,9 @@ export class MapRun {
     const soon = `Ctrl-C again within ${secondMs / 1_000} s cancels it.`;
     const asks = cli.io.stderr.isTTY;
     const state = `${count(watch.done)} of ${count(watch.total)} done`;
-    cli.say(`\nNo longer watching: job ${id} goes on (${state}). ${asks ? soon : ""}`.trimEnd());
+    cli.say(
+      `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
+    );
     const steps: readonly Step[] = [
       ["results", `skein results ${id} -f`],
       ["cancel", `skein job cancel ${id}`],

@@ -76,6 +76,6 @@ test("a file that somebody has begun to read stays theirs, unless it is asked fo
 
 test("whoever feeds a loop with the pipe is told that it is read to its end", async () => {
   const loop = { ...pipe, loop: true };
-  expect((await sent("a", loop)).said).toContain("In a loop that reads it add -n");
+  expect((await sent("a", loop)).said).toContain("In a loop that reads stdin, add -n");
   expect((await sent("a", loop, { stdin: true })).said).toBe("");
 });

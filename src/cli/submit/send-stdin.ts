@@ -42,7 +42,7 @@ export async function sendStdin(
   if (source.kind === "file" && source.begun && !wanted) {
     if (source.left > 0) {
       cli.say(
-        "stdin is not sent: the loop or script around this has begun to read it. --stdin sends the rest, -n says nothing.",
+        "stdin is not sent: the enclosing loop or script has already read from it. Use --stdin to send the rest, or -n to hide this message.",
       );
     }
     return undefined;
@@ -58,7 +58,7 @@ export async function sendStdin(
   const pieces = await told(cli, signal, store(client, again(first, chunks), signal));
   if (pieces.length > 0 && source.kind === "pipe" && source.loop && !wanted) {
     cli.say(
-      "The command took all of stdin, as with ssh. In a loop that reads it add -n; --stdin says that it is meant.",
+      "The command took all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.",
     );
   }
   return pieces.length > 0 ? pieces : undefined;
@@ -67,7 +67,7 @@ export async function sendStdin(
 /** Warns if data arrives after stdin was skipped, so that it is not lost silently. */
 function sayLate(cli: Cli, first: Promise<IteratorResult<unknown>>): void {
   const late =
-    "Something came on stdin after the command had begun without it. --stdin waits for it.";
+    "Data arrived on stdin after the command had started without it. Use --stdin to wait for it.";
   first.then(
     ({ done }) => void (done || cli.say(late)),
     () => {},
@@ -93,7 +93,7 @@ async function isSilent(
 async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Promise<T> {
   const stop = new AbortController();
   delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
-    () => cli.say("The command starts when stdin has ended. With -n it would start without."),
+    () => cli.say("The command starts when stdin has ended. Use -n to start without stdin."),
     () => {},
   );
   const aborted = new Promise<never>((_, reject) => {

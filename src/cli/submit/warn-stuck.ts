@@ -7,7 +7,7 @@ import type { Cli } from "../invocation/cli.ts";
 export async function warnIfStuck(client: Client, job: string, cli: Cli): Promise<void> {
   try {
     const { stuck, verdict } = await client.why(job, 0, { signal: cli.io.signal, retryMs: 0 });
-    if (stuck) cli.say(`${cli.err.symbols.warn} It waits: ${verdict}`);
+    if (stuck) cli.say(`${cli.err.symbols.warn} The job is waiting: ${verdict}`);
   } catch {
     // The job was submitted, so a failure of this extra check is not an error.
   }

@@ -97,8 +97,8 @@ class JobLines {
       stream !== "both" || [grep, since, tail, attempt].some((one) => one !== undefined);
     const name = shortId(this.#job);
     // A power failure may have lost the lines. Only a single task's log records how much the task printed.
-    const nothing = `no line is kept. \`skein logs ${name}/0\` says whether its first task printed any`;
-    if (this.#count === 0) say(`${name}: ${isSearch ? "no line fits" : nothing}.`);
+    const nothing = `no lines are stored. \`skein logs ${name}/0\` says whether its first task printed any`;
+    if (this.#count === 0) say(`${name}: ${isSearch ? "no line matches" : nothing}.`);
     if (this.#more) say(`${plural(this.#count, "line")} are shown; --limit shows more.`);
     if (this.#partial) say(`Lines may be missing: ${this.#partial}.`);
   }

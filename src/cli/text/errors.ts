@@ -80,14 +80,17 @@ function linesOf(thrown: unknown, style: Style): string[] {
 const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   EACCES: ["permission denied", "Change its permissions, or choose another place."],
   EDQUOT: ["the quota is used up", "Free space, or choose another place."],
-  EEXIST: ["it exists already", "Choose another name."],
-  EFBIG: ["no file may grow this large", "Raise the limit (ulimit -f), or choose another place."],
+  EEXIST: ["it already exists", "Choose another name."],
+  EFBIG: [
+    "the file size limit was reached",
+    "Raise the limit (ulimit -f), or choose another place.",
+  ],
   EISDIR: ["it is a folder", "Name a file."],
-  ENOENT: ["no such file or folder", "Correct the path, or make the folder first."],
+  ENOENT: ["no such file or folder", "Correct the path, or create the folder first."],
   ENOSPC: ["no space is left on the disk", "Free space, or choose another place."],
-  ENOTDIR: ["a part of the path is no folder", "Correct the path."],
+  ENOTDIR: ["part of the path is not a folder", "Correct the path."],
   EPERM: ["not permitted", "Change its permissions, or choose another place."],
-  EROFS: ["the disk can only be read", "Choose another place."],
+  EROFS: ["the disk is read-only", "Choose another place."],
 };
 
 /** Describes an operating system error, such as a denied path or a full disk. */
@@ -95,7 +98,7 @@ function systemLines(error: Error, style: Style): string[] {
   const { path }: NodeJS.ErrnoException = error;
   const words = systemWords[systemCode(error)];
   if (!words || path === undefined) {
-    const fix = "Look at the path, its permissions, and the free space there.";
+    const fix = "Check the path, its permissions, and the free space there.";
     return [...headLines(error.message, style), ...block("fix", fix, style)];
   }
   return [...headLines(`${path}: ${words[0]}.`, style), ...block("fix", words[1], style)];
@@ -122,7 +125,7 @@ function skeinLines(error: SkeinError, style: Style): string[] {
 function bugLines(error: unknown, style: Style): string[] {
   const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
   return [
-    ...headLines("An error inside the CLI", style),
+    ...headLines("Internal error in the CLI", style),
     ...block("why", text, style),
     ...block("fix", "Run it again with --debug and report what it prints.", style),
   ];

@@ -4,7 +4,7 @@
 const esc = 0x1b;
 const bell = 0x07;
 const newline = 0x0a;
-/** Letters after ESC, and C1 codes, that begin a string: OSC, DCS, SOS, PM, APC. */
+/** Letters after ESC, and 8-bit control codes, that begin a string: OSC, DCS, SOS, PM, APC. */
 const stringStarts = new Set([0x5d, 0x50, 0x58, 0x5e, 0x5f]);
 const kept = new Set([0x09, newline, 0x0d]);
 const paramsMax = 64;
@@ -61,7 +61,7 @@ export class TerminalText {
     else if ((byte >= 0x20 && byte !== 0x7f) || kept.has(byte)) out.push(byte);
   }
 
-  /** C1 codes are two bytes in UTF-8: C2 80 to C2 9F. */
+  /** An 8-bit control code is two bytes in UTF-8: 0xc2, then 0x80 to 0x9f. */
   #afterLead(byte: number, out: number[]): void {
     this.#state = "text";
     if (byte >= 0x80 && byte <= 0x9f) return this.#begin(byte - 0x40);

@@ -127,7 +127,7 @@ test("an error of ours and one that is a bug differ in text and exit code", () =
   const bug = new TypeError("x is not a function");
   expect(exitCodeOf(bug)).toBe(70);
   expect(describeError(bug, plain, false)).toMatchInlineSnapshot(`
-    "error: An error inside the CLI
+    "error: Internal error in the CLI
       why  TypeError: x is not a function
       fix  Run it again with --debug and report what it prints.
     "
@@ -174,7 +174,7 @@ describe("inputs", () => {
     const at = (...names: string[]) => names.map((name) => join(cwd, "photos", name));
     expect((await all(["photos/*.jpg"])).list).toEqual(at("a.jpg", "b.jpg"));
     expect((await all(["photos/a.jpg"])).list).toEqual(at("a.jpg"));
-    await expect(all(["photos/*.gif"])).rejects.toThrow("no file fits");
+    await expect(all(["photos/*.gif"])).rejects.toThrow("no file matches");
     await expect(all(["nothing"])).rejects.toThrow("no file");
   });
 

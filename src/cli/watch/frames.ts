@@ -119,7 +119,7 @@ function jobsLines(
   style: Style,
 ): string[] {
   const head = ["", style.dim(`JOBS      ${count(jobs.unfinished)} unfinished`)];
-  if (running.length === 0) head.push(style.dim("  none runs"));
+  if (running.length === 0) head.push(style.dim("  none running"));
   const barWidth = columns >= 100 ? 24 : 12;
   const rows = running.slice(0, room).map((job) => {
     const done = doneTasks(job);

@@ -145,7 +145,7 @@ describe("the picture of a cluster", () => {
       cpu                                        _###:  3 of 8, 3 tasks assigned
 
       JOBS      1 unfinished
-        none runs
+        none running
         and 1 more: skein job list
 
       WORKERS   1
@@ -324,7 +324,7 @@ describe("skein watch", () => {
     ill = true;
     await expect
       .poll(() => second.io.text.stdout)
-      .toMatch(/No master answers: what is shown is .* old\./);
+      .toMatch(/No master answers: this view is .* old\./);
     ill = false;
     const lastFrame = () => second.io.text.stdout.split("\u001b[H").at(-1);
     await expect.poll(lastFrame).not.toContain("No master answers");
