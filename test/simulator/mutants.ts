@@ -124,7 +124,7 @@ export const mutants: readonly Mutant[] = [
   ),
   {
     name: "heartbeats expire while the master stands still",
-    seed: 413,
+    seed: 3,
     patches: [
       {
         file: "src/master/workers/liveness.ts",
