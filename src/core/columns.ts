@@ -133,3 +133,14 @@ export function sumTask(job: Job, task: number, sign: 1 | -1): void {
   job.sumA = (job.sumA + sign * (a ^ (a >>> 16))) | 0;
   job.sumB = (job.sumB + sign * (b ^ (b >>> 14))) | 0;
 }
+
+/** The number of tasks that have no outcome yet. */
+export function unended(job: Job): number {
+  const { counts } = job.tasks;
+  return (
+    (counts[taskState.waiting] ?? 0) +
+    (counts[taskState.ready] ?? 0) +
+    (counts[taskState.backoff] ?? 0) +
+    (counts[taskState.assigned] ?? 0)
+  );
+}

@@ -29,3 +29,8 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
 };
+
+/** Formats a wall clock time as ISO 8601. The time 0 means "not yet" and becomes null. */
+export function iso(wall: number): string | null {
+  return wall === 0 ? null : new Date(wall).toISOString();
+}

@@ -6,9 +6,9 @@ import type { Note } from "../core/note.ts";
 import type { State } from "../core/state.ts";
 import { endReasons } from "../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "./archive/archive.ts";
+import { encodeJob } from "./archive/job-json.ts";
 import { noteWords } from "./archive/timeline/timeline-words.ts";
 import type { Hub } from "./hub.ts";
-import { bareJobView } from "./api/jobs/view.ts";
 
 export interface FedBatch {
   readonly index: number;
@@ -33,7 +33,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       if (!job) return undefined;
       const { number, id, spec, createdWall } = job;
       const { queue, labels, task, by } = spec;
-      const json = JSON.stringify({ ...bareJobView(job), spec });
+      const json = encodeJob(job);
       return { kind: "job", number, id, queue, labels, task, by, created: createdWall, json };
     }
     case "inputs": {
@@ -64,7 +64,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobEnded": {
       const job = state.jobs.get(effect.job);
       if (!job || job.ended === "") return undefined;
-      const json = JSON.stringify({ ...bareJobView(job), spec: job.spec });
+      const json = encodeJob(job);
       return { kind: "jobEnded", job: effect.job, state: job.ended, json };
     }
     case "retired":

@@ -1,7 +1,6 @@
 // The end of a run: checks that everything has settled and that clients find what they were promised.
 
-import { attemptOf, isHeld, stateOf, workerOf } from "../../src/core/columns.ts";
-import { unended } from "../../src/core/commands/end-job.ts";
+import { attemptOf, isHeld, stateOf, unended, workerOf } from "../../src/core/columns.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import { taskState } from "../../src/protocol/model.ts";
 import { stateOfCode } from "./archive.ts";

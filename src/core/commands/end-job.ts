@@ -1,23 +1,19 @@
 // Ends a job once it is closed and all its tasks have ended, and later retires it from the state (A2).
 
 import { taskState } from "../../protocol/model.ts";
-import { bytesOfPart, bytesPerJob, runBytesPerTask, stateBytesPerTask } from "../columns.ts";
+import {
+  bytesOfPart,
+  bytesPerJob,
+  runBytesPerTask,
+  stateBytesPerTask,
+  unended,
+} from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import type { Retired } from "../entry.ts";
 import { assert, present } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
 import { keepForArchive } from "./payloads.ts";
-
-export function unended(job: Job): number {
-  const { counts } = job.tasks;
-  return (
-    (counts[taskState.waiting] ?? 0) +
-    (counts[taskState.ready] ?? 0) +
-    (counts[taskState.backoff] ?? 0) +
-    (counts[taskState.assigned] ?? 0)
-  );
-}
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {

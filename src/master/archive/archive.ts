@@ -112,7 +112,7 @@ export interface JobCreated {
   readonly task: string;
   readonly by: string;
   readonly created: number;
-  /** The job's JSON at the time of its creation. */
+  /** The job's JSON at the time of its creation. See job-json.ts. */
   readonly json: string;
 }
 

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { Cluster } from "../../core/cluster.fixture.ts";
 import { feedArchive } from "../feed.ts";
 import type { ArchiveEvent } from "./archive.ts";
+import { decodeJob } from "./job-json.ts";
 
 // These bytes are in users' archives. A new field must be optional for readers, because old rows lack it.
 const fixed =
@@ -29,6 +30,11 @@ test("a job is stored with the same bytes as in 0.1.0, when it is created and wh
   cluster.report(worker, job, [{ task: 0 }]);
   cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });
   expect(storedBy(cluster)).toEqual([ended + spec]);
+});
+
+test("a row from before jobs had a reason is read with a reason of null", () => {
+  const old = `${created.replace('"reason":null,', "")}}`;
+  expect(decodeJob(old)).toEqual(JSON.parse(`${created}}`));
 });
 
 /** The job JSON that the last turn sends to the archive. */

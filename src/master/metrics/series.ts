@@ -2,8 +2,8 @@
 // other program, and survive a failover. The series is kept in memory, so a restarted master begins with
 // none.
 
+import { unended } from "../../core/columns.ts";
 import type { State, Worker } from "../../core/state.ts";
-import { unended } from "../../core/commands/end-job.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { SeriesView } from "../../protocol/picture-views.ts";
 

@@ -1,9 +1,11 @@
 // GET /v1/overview and /v1/series: the data for the dashboard's first screen.
 
-import { unended } from "../../../core/commands/end-job.ts";
+import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/commands/worker.ts";
+import { countsOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import { look } from "../../loop/ask.ts";
@@ -11,7 +13,7 @@ import type { Master } from "../../parts.ts";
 import { cpus, oldestWait } from "../../metrics/series.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { commandOf, countsOf, iso } from "../jobs/view.ts";
+import { commandOf } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 

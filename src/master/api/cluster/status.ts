@@ -1,6 +1,7 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
 import { lasting } from "../../../core/explain/forecast.ts";
+import { countsOf } from "../../../core/explain/job-status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { protocolVersion } from "../../../protocol/messages.ts";
 import type { TaskCounts } from "../../../protocol/model.ts";
@@ -10,7 +11,6 @@ import type { Master } from "../../parts.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { cpus, oldestWait } from "../../metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { countsOf } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";

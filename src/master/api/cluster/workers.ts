@@ -3,13 +3,13 @@
 import { isAway, shownState } from "../../../core/commands/worker.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { ask, look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing } from "../http/list-query.ts";
-import { iso } from "../jobs/view.ts";
 import { noSuchWorker, ownLabels } from "../tasks/view.ts";
 
 export async function handleWorkers(

@@ -3,9 +3,8 @@
 import type { JobView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { viewOfRow } from "./job-rows.ts";
 import { findJob, retiredView, seeJob } from "./lookup.ts";
-import { jobView } from "./view.ts";
+import { jobView, viewOfRow } from "./view.ts";
 
 export async function handleCancelJob(
   context: ApiContext,

@@ -2,10 +2,9 @@
 
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { wholeViewOfRow } from "./job-rows.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
-import { wholeJobView } from "./view.ts";
+import { wholeJobView, wholeViewOfRow } from "./view.ts";
 
 export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);

@@ -1,6 +1,7 @@
 // GET /v1/jobs: jobs ordered by number. The archive has every job and the final state of those that ended.
 // Only the state knows whether an unfinished job is open, waiting or running.
 
+import { jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { Term } from "../../../protocol/filter.ts";
@@ -12,8 +13,7 @@ import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { ListPage, ListQuery } from "../http/list-query.ts";
-import { viewOfRow } from "./job-rows.ts";
-import { jobStateOf, jobView } from "./view.ts";
+import { jobView, viewOfRow } from "./view.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
 

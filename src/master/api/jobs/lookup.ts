@@ -7,7 +7,7 @@ import { archiveLimits } from "../../archive/archive.ts";
 import type { Archive, JobRow } from "../../archive/archive.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { viewOfRow } from "./job-rows.ts";
+import { viewOfRow } from "./view.ts";
 
 const idLength = 16;
 const matchesMax = archiveLimits.jobsMatchedMax;

@@ -7,10 +7,9 @@ import type { JobView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
-import { viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, retiredView, seeJob } from "./lookup.ts";
 import { checkCapacity, securePayloads } from "./submit.ts";
-import { jobView } from "./view.ts";
+import { jobView, viewOfRow } from "./view.ts";
 
 export async function handlePart(
   context: ApiContext,

@@ -15,9 +15,9 @@ import { ReaderGone } from "../http/body-stream.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
-import { viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { outcomeError, outcomeReason, storedOf } from "./outcome-json.ts";
+import { viewOfRow } from "./view.ts";
 
 const pageBytes = 512 * 1024;
 /** The first page is short, because a client may want only one result. */

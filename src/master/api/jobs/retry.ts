@@ -17,13 +17,12 @@ import { ask, look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { specOfRow, viewOfRow } from "./job-rows.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { piecesOf } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
 import type { TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId, securePayloads } from "./submit.ts";
-import { jobView } from "./view.ts";
+import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
 /** The number of parts sent with the submit. They fit easily into one batch. */
 const partsAtOnce = 4;

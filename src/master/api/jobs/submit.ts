@@ -20,12 +20,11 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { toParts } from "./input-lines.ts";
-import { specOfRow, viewOfRow } from "./job-rows.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { readSubmit } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
-import { jobView } from "./view.ts";
+import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
   const { master } = context;

@@ -1,9 +1,9 @@
 // GET /v1/jobs/:job/errors: a job's errors, grouped by similarity. Failed attempts count even if retried.
 
+import { iso } from "../../../lib/clock.ts";
 import type { ErrorGroupsView } from "../../../protocol/picture-views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob } from "../jobs/lookup.ts";
-import { iso } from "../jobs/view.ts";
 
 /** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
 const lookMax = 50_000;

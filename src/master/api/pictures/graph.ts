@@ -1,13 +1,13 @@
 // GET /v1/jobs/:job/graph: the jobs that are connected to this one by dependencies.
 
-import { unended } from "../../../core/commands/end-job.ts";
+import { unended } from "../../../core/columns.ts";
+import { countsOf, jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobGraphView } from "../../../protocol/picture-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { viewOfRow } from "../jobs/job-rows.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
-import { countsOf, jobStateOf } from "../jobs/view.ts";
+import { viewOfRow } from "../jobs/view.ts";
 
 type Node = JobGraphView["nodes"][number];
 

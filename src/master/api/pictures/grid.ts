@@ -11,8 +11,8 @@ import { attemptStateOf } from "../../archive/ended-attempts.ts";
 import { noCode } from "../../archive/pictures/codes-and-errors.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { viewOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { viewOfRow } from "../jobs/view.ts";
 import { isRunning } from "../tasks/view.ts";
 
 /** Maps a byte of the state column to an index in `pictureStates`. */

@@ -10,8 +10,8 @@ import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import { JsonText } from "../http/handler.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { specOfRow, viewOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { specOfRow, viewOfRow } from "../jobs/view.ts";
 import { assignedFrom } from "../tasks/state-search.ts";
 import { isRunning } from "../tasks/view.ts";
 

@@ -5,6 +5,7 @@
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import { taskName } from "../../../protocol/ids.ts";
@@ -18,10 +19,9 @@ import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
 import type { Listing, ListQuery } from "../http/list-query.ts";
-import { viewOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
-import { iso } from "../jobs/view.ts";
+import { viewOfRow } from "../jobs/view.ts";
 import { assignedFrom } from "./state-search.ts";
 import { isRunning, logFile, noSuchWorker } from "./view.ts";
 

@@ -4,8 +4,8 @@ import { commandArguments, commandLine } from "../../../protocol/command-line.ts
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { specOfRow } from "../jobs/job-rows.ts";
 import { seeJob } from "../jobs/lookup.ts";
+import { specOfRow } from "../jobs/view.ts";
 
 interface Shown {
   readonly command?: string;

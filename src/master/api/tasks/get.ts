@@ -2,6 +2,7 @@
 
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { Code } from "../../../protocol/model.ts";
@@ -9,10 +10,9 @@ import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../archive/archive.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { specOfRow } from "../jobs/job-rows.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeError, outcomeReason, parsed, runMsOf, storedOf } from "../jobs/outcome-json.ts";
-import { iso } from "../jobs/view.ts";
+import { specOfRow } from "../jobs/view.ts";
 import { taskCommandOf } from "./command-line.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
 

@@ -6,7 +6,8 @@
 // tags.n0 … n3 always equal the tag's number of rows in `tagged`, by state. Both change in one transaction.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
-import type { JobView } from "../../../protocol/views.ts";
+import { decodeJob } from "../job-json.ts";
+import type { JobRecord } from "../job-json.ts";
 import { single, type Connection } from "./connection.ts";
 import { finalState, finalStates } from "./wire.ts";
 import type { FinalState, JobCreated, JobRow, JobsPage, JobsQuery, Labels } from "../archive.ts";
@@ -95,7 +96,7 @@ export class JobTable implements JobsKnown {
   }
 
   end(job: number, ended: Ended): void {
-    const row = this.#find(job) ?? this.#fromView(job, ended.json);
+    const row = this.#find(job) ?? this.#fromJson(job, ended.json);
     if (!row) return;
     row.state = 1 + finalStates.indexOf(ended.state);
     row.bytes += ended.json.length - row.json.length;
@@ -142,18 +143,18 @@ export class JobTable implements JobsKnown {
   }
 
   /** Builds the row from the final JSON, for a job that was created in a batch this archive skipped. */
-  #fromView(number: number, json: string): StoredJob | undefined {
-    const view = JSON.parse(json) as Partial<JobView>;
-    if (typeof view.id !== "string" || typeof view.queue !== "string") return undefined;
+  #fromJson(number: number, json: string): StoredJob | undefined {
+    const record: Partial<JobRecord> = decodeJob(json);
+    if (typeof record.id !== "string" || typeof record.queue !== "string") return undefined;
     this.create({
       kind: "job",
       number,
-      id: view.id,
-      queue: view.queue,
-      labels: view.labels ?? {},
-      task: view.task ?? "",
-      by: view.by ?? "",
-      created: Date.parse(view.created ?? "") || 0,
+      id: record.id,
+      queue: record.queue,
+      labels: record.labels ?? {},
+      task: record.task ?? "",
+      by: record.by ?? "",
+      created: Date.parse(record.created ?? "") || 0,
       json,
     });
     return this.#held.get(number)?.row;

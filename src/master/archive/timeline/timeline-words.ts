@@ -4,7 +4,8 @@ import type { Note, QueueFacts } from "../../../core/note.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason } from "../../../protocol/model.ts";
-import type { JobView } from "../../../protocol/views.ts";
+import { decodeJob } from "../job-json.ts";
+import type { JobRecord } from "../job-json.ts";
 
 /** A timeline row without its position and time. */
 export interface Said {
@@ -116,10 +117,10 @@ function atMost(limit: number): string {
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
 
 export function createdWords(id: string, queue: string, json: string): Said {
-  const view = JSON.parse(json) as Partial<JobView>;
-  const many = view.open ? "open for more tasks" : counted(view.tasks ?? 0, "task");
-  const again = view.retryOf ? `, a retry of ${view.retryOf}` : "";
-  const text = `Job ${id} "${view.task ?? ""}" was submitted: ${many}${again}`;
+  const record: Partial<JobRecord> = decodeJob(json);
+  const many = record.open ? "open for more tasks" : counted(record.tasks ?? 0, "task");
+  const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
+  const text = `Job ${id} "${record.task ?? ""}" was submitted: ${many}${again}`;
   return { ...nobody, kind: "job.created", level: "info", text, job: id, queue };
 }
 
@@ -129,7 +130,7 @@ export function endedWords(
   state: "succeeded" | "failed" | "cancelled",
   json: string,
 ): Said {
-  const { counts, tasks = 0 } = JSON.parse(json) as Partial<JobView>;
+  const { counts, tasks = 0 }: Partial<JobRecord> = decodeJob(json);
   const parts = [
     counts && counts.failed > 0 ? `${counts.failed} failed` : "",
     counts && counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
