@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Archive, ArchiveEvent } from "../../src/master/archive/archive.ts";
-import { checkNext } from "../../src/master/archive/order.ts";
+import { isNewIndex } from "../../src/master/archive/archive.ts";
 import { endReason } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
@@ -28,7 +28,7 @@ export class SimArchive implements Pick<Archive, "add"> {
   }
 
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
-    if (!checkNext(this.added, index)) return;
+    if (!isNewIndex(this.added, index)) return;
     this.added = index;
     this.#log.push({ index, wall, events: structuredClone(events) });
     const life = this.#life;

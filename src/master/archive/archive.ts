@@ -18,17 +18,13 @@
 
 import type { Term } from "../../protocol/filter.ts";
 import type { JobId, JobNumber, TaskNumber } from "../../protocol/ids.ts";
+import type { EndState, Labels } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreTrouble } from "./trouble.ts";
-import type { Said } from "./timeline/timeline-words.ts";
 import type { RanTask } from "./ran-tasks.ts";
-import type { EventKind } from "../../protocol/event.ts";
-
-export type FinalState = "succeeded" | "failed" | "cancelled";
-/** Labels of a job: name → value. */
-export type Labels = Readonly<Record<string, string>>;
+import type { EventKind, EventLevel } from "../../protocol/event.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
@@ -92,10 +88,25 @@ export const archiveLimits = {
   jobsMatchedMax: 11,
 } as const;
 
+/** Returns false if the index was already added. Throws if an earlier one is missing, which is a bug. */
+export function isNewIndex(added: number, index: number): boolean {
+  if (index <= added) return false;
+  if (index === added + 1) return true;
+  throw new RangeError(
+    `index ${index} was added after ${added}: those between are missing (see skipTo)`,
+  );
+}
+
 // ── what is added ────────────────────────────────────────────────────────────────────────
 
+export interface AddedBatch {
+  readonly index: number;
+  readonly wall: number;
+  readonly events: readonly ArchiveEvent[];
+}
+
 export type ArchiveEvent =
-  | JobCreated
+  | JobAdded
   | InputsAdded
   | OutcomesRecorded
   | AttemptEnded
@@ -103,7 +114,7 @@ export type ArchiveEvent =
   | JobRetired
   | Noted;
 
-export interface JobCreated {
+export interface JobAdded {
   readonly kind: "job";
   readonly number: JobNumber;
   readonly id: JobId;
@@ -155,7 +166,7 @@ export interface AttemptEnded {
 export interface JobEnded {
   readonly kind: "jobEnded";
   readonly job: JobNumber;
-  readonly state: FinalState;
+  readonly state: EndState;
   /** The job's final JSON. */
   readonly json: string;
 }
@@ -166,7 +177,7 @@ export interface JobRetired {
 }
 
 /** A timeline row that cannot be derived from the other events. See docs/events.md. */
-export interface Noted extends Omit<Said, "kind"> {
+export interface Noted extends Omit<TimelineEvent, "kind"> {
   readonly kind: "note";
   readonly about: EventKind;
 }
@@ -177,7 +188,7 @@ export interface RecordedBlock extends Position {
   readonly block: Uint8Array;
 }
 
-export interface TaskRange {
+export interface TaskSpan {
   readonly first: TaskNumber;
   readonly count: number;
 }
@@ -195,7 +206,7 @@ export interface ResultsQuery {
 /** Covers tasks from … next - 1. `items` are the outcomes in task order, and `missing` the tasks without one. */
 export interface ResultsPage {
   readonly items: readonly OutcomeItem[];
-  readonly missing: readonly TaskRange[];
+  readonly missing: readonly TaskSpan[];
   readonly next: TaskNumber;
 }
 
@@ -216,12 +227,12 @@ export interface TaskRecord {
   readonly attempts: readonly AttemptRecord[];
 }
 
-export interface InputLines extends TaskRange {
+export interface InputLines extends TaskSpan {
   readonly bytes: Uint8Array;
 }
 
 export interface EndedTasksQuery {
-  readonly states: readonly FinalState[];
+  readonly states: readonly EndState[];
   /** Where the previous page ended. Omit it to start at the beginning. */
   readonly after?: Position;
   /** A page ends with the block that brings it to this many tasks. */
@@ -311,7 +322,7 @@ export interface JobRow {
   readonly task: string;
   readonly by: string;
   /** Null until the job has ended. */
-  readonly state: FinalState | null;
+  readonly state: EndState | null;
   readonly created: number;
   readonly ended: number | null;
   /** The index of the batch that ended the job. */
@@ -327,7 +338,7 @@ export interface JobsQuery {
   /** Returns only the jobs that follow this one in `order`. */
   readonly beyond?: JobNumber;
   /** The states to match. Omit it to match every state. */
-  readonly states?: readonly (FinalState | "unfinished")[];
+  readonly states?: readonly (EndState | "unfinished")[];
   /** Filter terms on queue, task, label.*, by, created and ended. All must match. */
   readonly terms: readonly Term[];
 }
@@ -338,8 +349,20 @@ export interface JobsPage {
   readonly total: number;
 }
 
+/** A timeline row without its position and time. */
+export interface TimelineEvent {
+  readonly kind: EventKind;
+  readonly level: EventLevel;
+  readonly text: string;
+  /** This id and the next three are empty where they do not apply. */
+  readonly job: string;
+  readonly worker: string;
+  readonly queue: string;
+  readonly master: string;
+}
+
 /** `n` counts the rows of a batch from 1. */
-export interface TimelineRow extends Position, Said {
+export interface TimelineRow extends Position, TimelineEvent {
   readonly wall: number;
 }
 
@@ -387,6 +410,20 @@ export interface ArchiveUsage {
   /** The size of everything that was added and not pruned. */
   readonly bytes: number;
   readonly fileBytes: number;
+}
+
+/** The cluster's state at the last batch on which an archive and its journal agree. */
+export interface Agreed {
+  readonly index: number;
+  readonly wall: number;
+  /** The jobs in the state, each with its number of tasks. */
+  readonly nextJob: number;
+  /** Jobs in the state, with how many tasks each has. */
+  readonly jobs: readonly {
+    readonly number: number;
+    readonly tasks: number;
+    readonly hasEnded: boolean;
+  }[];
 }
 
 /** Indexes first … last. */

@@ -1,10 +1,9 @@
 // Extracts the task range and final states of an outcome block, without decoding its values.
 
+import type { EndState } from "../../protocol/model.ts";
 import { ByteReader } from "../../protocol/varint.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
-import { endReason } from "../../protocol/model.ts";
-import { finalStates } from "./sqlite/wire.ts";
-import type { FinalState } from "./archive.ts";
+import { endReason, endStates } from "../../protocol/model.ts";
 
 export interface BlockScan {
   readonly count: number;
@@ -14,8 +13,8 @@ export interface BlockScan {
   readonly states: number;
 }
 
-export function stateBit(state: FinalState): number {
-  return 1 << finalStates.indexOf(state);
+export function stateBit(state: EndState): number {
+  return 1 << endStates.indexOf(state);
 }
 
 /** Indexed by end reason code, without the stored bit. */

@@ -5,7 +5,7 @@ import { parseFilter } from "../../protocol/filter.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobsQuery } from "./archive.ts";
-import { jobEvent, listed, outcome, type ArchiveCase } from "./conformance.fixture.ts";
+import { jobEvent, listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts";
 import type { AttemptsPlace, AttemptsQuery } from "./ended-attempts.ts";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
@@ -27,7 +27,7 @@ export const listCases: readonly ArchiveCase[] = [
         { kind: "retired", job: 4 },
       ]);
       const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
-        listed(archive, filter, { limit: 3, ...more });
+        listedJobs(archive, filter, { limit: 3, ...more });
       deepEqual(await numbers(""), [[12, 11, 10], 12]);
       deepEqual(await numbers("", { beyond: 3 }), [[2, 1], 12]);
       deepEqual(await numbers("", { order: "oldest" }), [[1, 2, 3], 12]);
@@ -64,7 +64,7 @@ export const listCases: readonly ArchiveCase[] = [
       archive.add(13, 500, [{ ...end, job: 3 }]);
       archive.add(14, 600, [{ ...end, job: 4 }]);
       const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
-        listed(archive, filter, more);
+        listedJobs(archive, filter, more);
       deepEqual(await numbers("task:cut queue:night"), [[6, 4, 2], 3]);
       deepEqual(await numbers("by:ana"), [[5], 1]);
       deepEqual(await numbers("!by:token"), [[5], 1]);

@@ -8,7 +8,7 @@ import type {
   Archive,
   ArchiveEvent,
   AttemptEnded,
-  JobCreated,
+  JobAdded,
   JobsQuery,
   StreamQuery,
 } from "./archive.ts";
@@ -26,7 +26,7 @@ export interface ArchiveCase {
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
-export function jobEvent(number: number, more: Partial<JobCreated> = {}): JobCreated {
+export function jobEvent(number: number, more: Partial<JobAdded> = {}): JobAdded {
   const id = number.toString(16).padStart(16, "0");
   const json = `{"number":${number},"text":"ä"}`;
   const rest = { queue: "film", labels: {}, task: "cut", by: "token", created: 1_000, json };
@@ -42,7 +42,7 @@ export function outcomesEvent(job: number, n: number, items: readonly OutcomeIte
 }
 
 /** The job numbers on a page, and the total. */
-export async function listed(
+export async function listedJobs(
   archive: Archive,
   filter: string,
   more: Partial<JobsQuery> = {},
@@ -94,7 +94,7 @@ export const archiveCases: readonly ArchiveCase[] = [
           [4, 0],
         ],
       );
-      deepEqual(await listed(second, ""), [[1], 1]);
+      deepEqual(await listedJobs(second, ""), [[1], 1]);
     },
   },
   {
@@ -425,21 +425,21 @@ export const archiveCases: readonly ArchiveCase[] = [
       equal((await archive.usage()).bytes, before.bytes - old.bytes);
       equal((await archive.usage()).jobs, 4);
       equal((await archive.prune({ bytesMax: before.bytes - old.bytes - 1 })).jobs, 1);
-      deepEqual(await listed(archive, ""), [[6, 5, 3], 3]);
+      deepEqual(await listedJobs(archive, ""), [[6, 5, 3], 3]);
       equal((await archive.prune({ bytesMax: 0 })).jobs, 1);
       for (const gone of [1, 2, 4, 5]) {
         deepEqual(await archive.job(gone), []);
         deepEqual(await archive.blocks(gone, start, 1e6), []);
         equal((await archive.inputs(gone, 0, 1)).count, 0);
-        deepEqual(await listed(archive, `label.only=${gone}`), [[], 0]);
-        deepEqual(await listed(archive, `label.only=${gone} task:cut`), [[], 0]);
+        deepEqual(await listedJobs(archive, `label.only=${gone}`), [[], 0]);
+        deepEqual(await listedJobs(archive, `label.only=${gone} task:cut`), [[], 0]);
       }
       equal((await archive.inputs(3, 0, 1)).count, 1);
       equal((await archive.results(6, { from: 0, count: 2 })).items.length, 2);
       await archive.flush();
       await archive[Symbol.asyncDispose]();
       await using again = await open();
-      deepEqual(await listed(again, "task:cut"), [[6, 3], 2]);
+      deepEqual(await listedJobs(again, "task:cut"), [[6, 3], 2]);
     },
   },
   {

@@ -5,6 +5,7 @@
 import { holds } from "../../protocol/filter.ts";
 import type { Term } from "../../protocol/filter.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
+import type { EndState } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 
@@ -152,9 +153,7 @@ function fromOutcome(
 }
 
 /** The state of an ended attempt. Unlike a task, an attempt can also be lost or given back. */
-export function attemptStateOf(
-  code: number,
-): "succeeded" | "failed" | "cancelled" | "lost" | "given_back" {
+export function attemptStateOf(code: number): EndState | "lost" | "given_back" {
   if (code === endReasons.workerLost.code) return "lost";
   if (code === endReasons.givenBack.code || code === endReasons.drained.code) return "given_back";
   return endReason(code).state;

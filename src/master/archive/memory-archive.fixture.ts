@@ -8,12 +8,18 @@ import { endReason } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
-import type { Added } from "./sqlite/wire.ts";
-import { archiveLimits, type Archive, type ArchiveEvent, type ArchiveUsage } from "./archive.ts";
+import {
+  archiveLimits,
+  isNewIndex,
+  type Archive,
+  type ArchiveEvent,
+  type ArchiveUsage,
+} from "./archive.ts";
 import type {
-  EndedTask,
+  AddedBatch,
   EndedInOrder,
   EndedInOrderQuery,
+  EndedTask,
   EndedTasks,
   EndedTasksQuery,
   ErrorGroups,
@@ -21,24 +27,24 @@ import type {
   InputLines,
   JobRow,
   StreamQuery,
+  TaskSpan,
 } from "./archive.ts";
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
-import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRange, TaskRecord } from "./archive.ts";
+import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
 import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
 import { newestPlace, pageOfAttempts } from "./ended-attempts.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import { inOrder } from "./pictures/ended-in-order.ts";
-import { checkNext } from "./order.ts";
 import { drawn, endsOf } from "./pictures/ends.ts";
 import type { EndRows } from "./pictures/ends.ts";
 import { codesPicture, errorsOf } from "./pictures/codes-and-errors.ts";
-import { streamPicture } from "./pictures/task-stream.ts";
+import { taskStreamPicture } from "./pictures/task-stream.ts";
 import { ranTasksOf } from "./ran-tasks.ts";
 import type { RanTask } from "./ran-tasks.ts";
 
 export class MemoryArchiveDisk {
-  readonly log: (Added | IndexRange)[] = [];
+  readonly log: (AddedBatch | IndexRange)[] = [];
   readonly pruned = new Set<number>();
   readonly timeline = new MemoryTimelineDisk();
 }
@@ -64,7 +70,7 @@ export class MemoryArchive implements Archive {
   readonly #listeners = new Set<(watermark: number) => void>();
   #blocks: Block[] = [];
   readonly #timeline: MemoryTimeline;
-  #uncommitted: (Added | IndexRange)[] = [];
+  #uncommitted: (AddedBatch | IndexRange)[] = [];
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
@@ -82,7 +88,7 @@ export class MemoryArchive implements Archive {
   }
 
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
-    if (!checkNext(this.added, index)) return;
+    if (!isNewIndex(this.added, index)) return;
     this.#take({ index, wall, events: events.map(copied) });
   }
 
@@ -90,7 +96,7 @@ export class MemoryArchive implements Archive {
     if (index > this.added) this.#take({ first: this.added + 1, last: index });
   }
 
-  #take(piece: Added | IndexRange): void {
+  #take(piece: AddedBatch | IndexRange): void {
     this.#apply(piece);
     this.#uncommitted.push(piece);
     if (this.#autoCommit) this.commit();
@@ -104,7 +110,7 @@ export class MemoryArchive implements Archive {
     for (const listener of this.#listeners) listener(this.watermark);
   }
 
-  #apply(piece: Added | IndexRange): void {
+  #apply(piece: AddedBatch | IndexRange): void {
     if ("first" in piece) {
       this.lacks = [...this.lacks, piece];
       this.added = piece.last;
@@ -120,7 +126,7 @@ export class MemoryArchive implements Archive {
     this.#timeline.end();
   }
 
-  #event(event: ArchiveEvent, { index, wall }: Added): void {
+  #event(event: ArchiveEvent, { index, wall }: AddedBatch): void {
     switch (event.kind) {
       case "job": {
         const { kind: _, ...row } = event;
@@ -202,7 +208,7 @@ export class MemoryArchive implements Archive {
     }
     const until = query.from + Math.max(1, Math.min(query.count, archiveLimits.resultsMax));
     const items: OutcomeItem[] = [];
-    const missing: TaskRange[] = [];
+    const missing: TaskSpan[] = [];
     let bytes = 0;
     for (let task = query.from; task < until; task++) {
       const found = byTask.get(task);
@@ -264,7 +270,7 @@ export class MemoryArchive implements Archive {
   }
 
   async stream(job: number, query: StreamQuery): Promise<Uint8Array> {
-    return drawn(endsOf(this.#ends(job)), streamPicture(query));
+    return drawn(endsOf(this.#ends(job)), taskStreamPicture(query));
   }
 
   async codes(job: number, count: number): Promise<Uint8Array> {

@@ -3,8 +3,13 @@
 import type { Term } from "../../protocol/filter.ts";
 import { isJobEvent } from "../../protocol/event.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
-import type { Added } from "./sqlite/wire.ts";
-import type { ArchiveEvent, TimelinePage, TimelineQuery, TimelineRow } from "./archive.ts";
+import type {
+  AddedBatch,
+  ArchiveEvent,
+  TimelinePage,
+  TimelineQuery,
+  TimelineRow,
+} from "./archive.ts";
 import type { TimelineSpan } from "./archive.ts";
 import { TimelineMaker } from "./timeline/timeline-maker.ts";
 import type { KnownJob } from "./timeline/timeline-maker.ts";
@@ -34,7 +39,7 @@ export class MemoryTimeline {
     });
   }
 
-  begin(added: Added): void {
+  begin(added: AddedBatch): void {
     this.#maker.begin(added);
   }
 

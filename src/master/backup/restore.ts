@@ -23,7 +23,7 @@ import { mastersDir } from "../../lib/master-addresses.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { giveArchive } from "../archive/sqlite/archive-owner.ts";
+import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { loadState } from "../recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
@@ -74,7 +74,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   await mkdir(own, { recursive: true, mode: 0o700 });
   const path = join(own, "archive.db");
   await rename(join(parts, "archive.db"), path);
-  giveArchive(path, { from: from.journalId, to: journalId });
+  reassignArchive(path, { from: from.journalId, to: journalId });
   const snapshot = join(parts, "snapshot.skein");
   const archive = await openArchive({ path, journalId });
   try {

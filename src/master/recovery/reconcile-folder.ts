@@ -20,8 +20,7 @@ import type { EncodedBatch, Head, Journal, StoredBatch } from "../../journal/jou
 import { EngineUnavailable } from "../../journal/unavailable.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import type { Agreed } from "../archive/agreed.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Agreed, Archive } from "../archive/archive.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";

@@ -6,9 +6,9 @@ import type { Job, State } from "../../../core/state.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
-import type { JobState } from "../../../protocol/model.ts";
+import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import type { FinalState, JobsQuery } from "../../archive/archive.ts";
+import type { JobsQuery } from "../../archive/archive.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
@@ -96,7 +96,7 @@ async function findJobs(
 async function archivedJobs(
   { master }: ApiContext,
   asked: Asked,
-  states: readonly (FinalState | "unfinished")[],
+  states: readonly (EndState | "unfinished")[],
 ): Promise<Found> {
   const { items: rows, total } = await master.archive.jobs(
     states.length === endStates.length + 1 ? asked : { ...asked, states },

@@ -3,14 +3,15 @@
 // overflows, the feed drops it and returns to the archive. So every block is delivered once.
 
 import { limits } from "../../../protocol/limits.ts";
+import type { EndState } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import type { FinalState, RecordedBlock } from "../../archive/archive.ts";
+import type { RecordedBlock } from "../../archive/archive.ts";
 import { isBefore } from "../../archive/timeline/timeline-order.ts";
 import type { Master } from "../../parts.ts";
 
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }
-  | { readonly kind: "end"; readonly at: Position; readonly state: FinalState }
+  | { readonly kind: "end"; readonly at: Position; readonly state: EndState }
   /** The feed has caught up and `follow` is off, or it was stopped. */
   | { readonly kind: "idle" };
 
@@ -33,7 +34,7 @@ export class OutcomeFeed {
   #waiting: RecordedBlock[] = [];
   #waitingBytes = 0;
   #dropped = false;
-  #end: { readonly at: Position; readonly state: FinalState } | undefined;
+  #end: { readonly at: Position; readonly state: EndState } | undefined;
   #wake = () => {};
   #stopped = false;
   #looked = false;

@@ -5,7 +5,7 @@ import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcom
 import type { ErrorGroup, ErrorGroups } from "../archive.ts";
 import { attemptStateOf } from "../ended-attempts.ts";
 import { errorMessage, firstLine } from "../error-message.ts";
-import type { EndRows, Picture } from "./ends.ts";
+import type { EndRows, PictureBuilder } from "./ends.ts";
 
 function plain(code: number): number {
   return code & ~storedBit;
@@ -16,7 +16,7 @@ function plain(code: number): number {
 export const noCode = 255;
 
 /** An end reason's code for each of the tasks 0 … count - 1; `noCode` where none is recorded. */
-export function codesPicture(count: number): Picture<Uint8Array> {
+export function codesPicture(count: number): PictureBuilder<Uint8Array> {
   const codes = new Uint8Array(count).fill(noCode);
   return {
     take(_worker, task, _attempt, _start, _end, code, isOutcome) {

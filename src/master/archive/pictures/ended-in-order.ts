@@ -4,13 +4,18 @@ import { holds } from "../../../protocol/filter.ts";
 import { outcomeCount } from "../../../protocol/outcome-block.ts";
 import type { EndedInOrder, EndedInOrderQuery, EndedRun } from "../archive.ts";
 import { drawn, endsOf } from "./ends.ts";
-import type { EndRows, Picture } from "./ends.ts";
+import type { EndRows, PictureBuilder } from "./ends.ts";
 
 /** This many matches may pile up beyond a page before they are sorted and cut. */
 const spare = 1_024;
 
 /** Counts all matches, but keeps only those that the page needs. */
-export function inOrder({ codes, workers, from, limit }: EndedInOrderQuery): Picture<EndedInOrder> {
+export function inOrder({
+  codes,
+  workers,
+  from,
+  limit,
+}: EndedInOrderQuery): PictureBuilder<EndedInOrder> {
   const fitsCode = new Set(codes);
   const fitsWorker = new Map<string, boolean>();
   const fits = (worker: string): boolean => {

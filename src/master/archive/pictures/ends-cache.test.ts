@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { EndsCache, rowsMax } from "./ends-cache.ts";
 import type { EndsPlace, EndsReader } from "./ends-cache.ts";
-import type { Ends, Picture } from "./ends.ts";
+import type { Ends, PictureBuilder } from "./ends.ts";
 
 /** One job, whose tasks 0 … count - 1 have ended; `read` counts the rows that were taken. */
 class Recorded implements EndsReader {
@@ -25,7 +25,7 @@ class Recorded implements EndsReader {
 }
 
 /** Counts the tasks that it receives. The result is NaN unless they arrive as 0, 1, 2 … */
-function counting(): Picture<number> {
+function counting(): PictureBuilder<number> {
   let count = 0;
   return {
     take(_worker, task) {

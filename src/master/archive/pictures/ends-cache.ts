@@ -7,8 +7,8 @@
 // - Drawing yields to other work every few milliseconds.
 
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import { RunColumns } from "./ends.ts";
-import type { Ends, Picture } from "./ends.ts";
+import type { Ends, PictureBuilder } from "./ends.ts";
+import { EndColumns } from "./ends.ts";
 
 export interface EndsPlace {
   block: Position;
@@ -22,7 +22,12 @@ export interface EndsReader {
    * Reads about `ends` outcomes and as many attempt rows after `place`, and advances `place` past them. Skips
    * the outcomes of workers that `wants` rejects.
    */
-  endsAfter(job: number, place: EndsPlace, ends: number, wants?: Picture<unknown>["wants"]): Ends;
+  endsAfter(
+    job: number,
+    place: EndsPlace,
+    ends: number,
+    wants?: PictureBuilder<unknown>["wants"],
+  ): Ends;
 }
 
 /** Columns grow by doubling. This nearly fills 2^20 rows, and leaves room for one more read. */
@@ -34,7 +39,7 @@ const readAtOnce = 8_192;
 const shownAtOnce = 65_536;
 
 interface Kept {
-  readonly columns: RunColumns;
+  readonly columns: EndColumns;
   /** Where the next read continues. */
   readonly place: EndsPlace;
 }
@@ -53,7 +58,7 @@ export class EndsCache {
   }
 
   /** Draws everything that was recorded before the call. Calls `begin` again if rows are deleted meanwhile. */
-  async draw<T>(job: number, begin: () => Picture<T>): Promise<T> {
+  async draw<T>(job: number, begin: () => PictureBuilder<T>): Promise<T> {
     for (let other = this.#drawing.get(job); other; other = this.#drawing.get(job)) {
       // oxlint-disable-next-line no-await-in-loop -- one drawing at a time; its own caller gets its error
       await other.catch(() => {});
@@ -72,7 +77,7 @@ export class EndsCache {
     }
   }
 
-  async #draw<T>(job: number, begin: () => Picture<T>): Promise<T> {
+  async #draw<T>(job: number, begin: () => PictureBuilder<T>): Promise<T> {
     for (;;) {
       const picture = begin();
       // oxlint-disable-next-line no-await-in-loop -- repeats only if the picture went stale
@@ -81,8 +86,8 @@ export class EndsCache {
   }
 
   /** Feeds the job's ends to a picture. Returns false if a `drop` made the picture stale. */
-  async #show(job: number, { take, wants }: Picture<unknown>): Promise<boolean> {
-    const kept = this.#kept.get(job) ?? { columns: new RunColumns(), place: beginning() };
+  async #show(job: number, { take, wants }: PictureBuilder<unknown>): Promise<boolean> {
+    const kept = this.#kept.get(job) ?? { columns: new EndColumns(), place: beginning() };
     this.#kept.delete(job);
     this.#kept.set(job, kept);
     const { columns } = kept;

@@ -30,14 +30,14 @@ export type TakeEnd = (
 ) => void;
 
 /** A fold over ends. `take` receives them one at a time, possibly with pauses, and `done` returns the result. */
-export interface Picture<T> {
+export interface PictureBuilder<T> {
   readonly take: TakeEnd;
   readonly done: () => T;
   /** Selects the workers of interest, so that the outcomes of the others need not be decoded. */
   readonly wants?: (worker: string) => boolean;
 }
 
-export function drawn<T>(ends: Ends, { take, done }: Picture<T>): T {
+export function drawn<T>(ends: Ends, { take, done }: PictureBuilder<T>): T {
   ends.each(take);
   return done();
 }
@@ -68,7 +68,7 @@ export function endsOf(rows: EndRows): Ends {
 const rowsFirst = 1_024;
 
 /** Ends as columns. Row `i` is one attempt and takes about 30 bytes. */
-export class RunColumns implements Ends {
+export class EndColumns implements Ends {
   count = 0;
   /** Worker names, indexed by the numbers in the `worker` column. */
   readonly workers: string[] = [];

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { RunColumns } from "./ends.ts";
+import { EndColumns } from "./ends.ts";
 import { inLanes } from "./stream-lanes.ts";
 
 /** One worker's recorded end times and run times, in ms. */
 type Recorded = readonly (readonly [end: number, took: number])[];
 
 function laid(recorded: Recorded, slots?: number) {
-  const runs = new RunColumns();
+  const runs = new EndColumns();
   for (const [task, [end, took]] of recorded.entries()) {
     runs.add("w1", task, 1, end - took, end, 0, true);
   }

@@ -6,9 +6,9 @@
 // - Bars in a lane do not overlap. A bar is moved earlier until it ends where the next one begins. That is
 //   closer to the truth, because ends are only ever recorded late. The bar keeps its measured length.
 
-import type { RunColumns } from "./ends.ts";
+import type { EndColumns } from "./ends.ts";
 
-export interface Lanes {
+export interface StreamLanes {
   /** Workers are in natural order of their names, and a worker's slots in order of first use. */
   readonly lanes: { readonly worker: string; readonly slot: number }[];
   /** Row numbers of the columns, sorted by lane and then by time. */
@@ -25,7 +25,7 @@ const lateMs = 1_000;
 const lanesMax = 256;
 
 /** Shifts the times in `runs` in place. `slots` is how many attempts of this job each worker runs at once. */
-export function inLanes(runs: RunColumns, slots: ReadonlyMap<string, number>): Lanes {
+export function inLanes(runs: EndColumns, slots: ReadonlyMap<string, number>): StreamLanes {
   const lanes: { worker: string; slot: number }[] = [];
   const order = new Uint32Array(runs.count);
   const lane = new Uint32Array(runs.count);
@@ -47,7 +47,7 @@ const collator = new Intl.Collator("en", { numeric: true });
 export const byName = (a: string, b: string): number => collator.compare(a, b);
 
 /** Each worker's rows, sorted by end time. Rows of one batch stay in the order reported. */
-function byWorker({ count, workers, worker, end }: RunColumns) {
+function byWorker({ count, workers, worker, end }: EndColumns) {
   const all = workers.map((name) => ({ worker: name, rows: [] as number[] }));
   for (let row = 0; row < count; row++) all[worker[row] ?? 0]?.rows.push(row);
   for (const { rows } of all) rows.sort((a, b) => (end[a] ?? 0) - (end[b] ?? 0));
@@ -55,7 +55,7 @@ function byWorker({ count, workers, worker, end }: RunColumns) {
 }
 
 /** Assigns one worker's bars to lanes, working backward from the last bar. */
-function place({ start, end }: RunColumns, rows: readonly number[], slots: number): number[][] {
+function place({ start, end }: EndColumns, rows: readonly number[], slots: number): number[][] {
   /** The start of the earliest bar placed in each lane so far. */
   const begins: number[] = [];
   const lanes: number[][] = [];

@@ -4,7 +4,7 @@ import type { StreamView } from "../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";
 import { drawn } from "./ends.ts";
 import type { Ends } from "./ends.ts";
-import { streamPicture } from "./task-stream.ts";
+import { taskStreamPicture } from "./task-stream.ts";
 
 /** Each worker runs one-second attempts in sequence, and its eighth attempt fails. */
 function crowded(workers: number, seconds: number): Ends {
@@ -22,7 +22,7 @@ function crowded(workers: number, seconds: number): Ends {
 
 function look(ends: Ends, query: Partial<StreamQuery> = {}): StreamView {
   const whole = { from: 1_000, to: 41_000, barsMax: 10, live: [], now: 41_000, slots: new Map() };
-  const bytes = drawn(ends, streamPicture({ ...whole, ...query }));
+  const bytes = drawn(ends, taskStreamPicture({ ...whole, ...query }));
   return JSON.parse(Buffer.from(bytes).toString()) as StreamView;
 }
 

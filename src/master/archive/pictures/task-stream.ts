@@ -8,8 +8,8 @@ import { pictureStates } from "../../../protocol/picture-states.ts";
 import type { StreamView } from "../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";
 import { attemptStateOf } from "../ended-attempts.ts";
-import { RunColumns } from "./ends.ts";
-import type { Picture, TakeEnd } from "./ends.ts";
+import type { PictureBuilder, TakeEnd } from "./ends.ts";
+import { EndColumns } from "./ends.ts";
 import { Cells } from "./stream-cells.ts";
 import { inLanes } from "./stream-lanes.ts";
 import { verdictOfBars, verdictOfCells } from "./stream-verdict.ts";
@@ -22,9 +22,9 @@ const stateOf = Uint8Array.from({ length: 256 }, (_, code) =>
 );
 
 /** A `StreamView` as JSON. */
-export function streamPicture(query: StreamQuery): Picture<Uint8Array> {
+export function taskStreamPicture(query: StreamQuery): PictureBuilder<Uint8Array> {
   const { from, to, barsMax, live, now } = query;
-  const runs = new RunColumns();
+  const runs = new EndColumns();
   let cells: Cells | undefined;
   let total = 0;
   const take: TakeEnd = (worker, task, attempt, start, end, code, isOutcome) => {
@@ -46,7 +46,7 @@ export function streamPicture(query: StreamQuery): Picture<Uint8Array> {
   return { take, done: () => jsonBytes(done()) };
 }
 
-function cellsOf(runs: RunColumns, query: StreamQuery): Cells {
+function cellsOf(runs: EndColumns, query: StreamQuery): Cells {
   const cells = new Cells(query);
   runs.each((worker, _task, _attempt, start, end, code) =>
     cells.add(worker, start, end, stateOf[code] ?? 0),
@@ -55,7 +55,7 @@ function cellsOf(runs: RunColumns, query: StreamQuery): Cells {
 }
 
 /** A plain loop takes a fifth of the time of the typed arrays' `map` and `from`. */
-function barsOf(runs: RunColumns, { from, to, slots }: StreamQuery) {
+function barsOf(runs: EndColumns, { from, to, slots }: StreamQuery) {
   const { lanes, order, lane } = inLanes(runs, slots);
   const { count } = runs;
   const [task, attempt] = [new Uint32Array(count), new Uint32Array(count)];

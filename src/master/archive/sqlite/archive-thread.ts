@@ -12,18 +12,17 @@ import type { ThreadHandlers } from "../../../lib/thread-calls.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { EndsCache } from "../pictures/ends-cache.ts";
+import { taskStreamPicture } from "../pictures/task-stream.ts";
 import type { PlainTrouble } from "../trouble.ts";
-import { archiveTrouble, openConnection } from "./connection.ts";
+import { archiveTrouble, openArchiveConnection } from "./connection.ts";
 import type { ArchiveOptions } from "./connection.ts";
 import { ArchiveStore } from "./store.ts";
 import { TaskReads } from "./task-reads.ts";
 import { readAll } from "./wire.ts";
-import type { IndexRange } from "../archive.ts";
-import type { Pruned, PruneQuery } from "../archive.ts";
+import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
 import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
 import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
 import { takeBack } from "./take-back.ts";
-import { streamPicture } from "../pictures/task-stream.ts";
 import { plainTrouble, StoreTrouble } from "../trouble.ts";
 import type { ArchiveCalls, ArchiveNotice } from "./wire.ts";
 
@@ -89,7 +88,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return fromFailures ?? ends.draw(job, () => inOrder(query));
   },
   ranTasks: (job, tasks) => readable().reads.ranTasks(job, tasks),
-  stream: (job, query) => readable().ends.draw(job, () => streamPicture(query)),
+  stream: (job, query) => readable().ends.draw(job, () => taskStreamPicture(query)),
   codes: (job, count) => readable().ends.draw(job, () => codesPicture(count)),
   errors: (job, lookMax) => errorsOf(readable().reads.failures(job), lookMax),
   timelineAfter(after, limit) {
@@ -122,7 +121,7 @@ serveCalls<ArchiveCalls, PlainTrouble>(handlers, {
 const notify: (notice: ArchiveNotice) => void = notifyParent;
 
 function open(options: ArchiveOptions) {
-  const connection = openConnection(options);
+  const connection = openArchiveConnection(options);
   try {
     if (options.takeBack) takeBack(connection, options.takeBack);
     const store = new ArchiveStore(connection);

@@ -5,13 +5,14 @@
 // - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { checkJournalId } from "../../../journal/batch.ts";
 import { isSqliteNoSpace } from "../../../lib/files/no-space.ts";
 import { sqliteCode, sqliteCodes, sqliteExtendedCode } from "../../../lib/sqlite-code.ts";
+import type { Agreed } from "../archive.ts";
 import { layouts } from "./layouts.ts";
-import type { Agreed } from "../agreed.ts";
 import { describeCause, StoreTrouble } from "../trouble.ts";
 
-export interface Connection {
+export interface ArchiveConnection {
   readonly db: DatabaseSyncInstance;
   readonly path: string;
 }
@@ -30,7 +31,7 @@ const applicationId = 0x534b4152; // "SKAR"
 /** Measured CPU per 1,100-byte block: 5.1 µs at 4 KiB, 3.5 at 16 KiB, 3.3 at 64 KiB (which writes more). */
 const pageBytes = 16_384;
 
-export function openConnection(options: ArchiveOptions): Connection {
+export function openArchiveConnection(options: ArchiveOptions): ArchiveConnection {
   let db: DatabaseSyncInstance | undefined;
   try {
     db = new DatabaseSync(options.path, { timeout: 1000 });
@@ -160,5 +161,26 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
         todo: "Check this master's disk, then restart it: what is missing is in the journal",
         cause,
       });
+  }
+}
+
+/**
+ * Reassigns a closed archive to another journal, when a cluster is restored under a new id. An archive of a
+ * third journal is left unchanged, so opening it later fails.
+ */
+export function reassignArchive(
+  path: string,
+  { from, to }: { readonly from: string; readonly to: string },
+): void {
+  for (const id of [from, to]) {
+    checkJournalId(id);
+    if (/['\\]/.test(id)) throw new TypeError(`a journal id with a quote: ${id}`);
+  }
+  const db = new DatabaseSync(path, { timeout: 0 });
+  try {
+    // No prepared statement here: it would keep the file open until it is garbage collected.
+    db.exec(`UPDATE meta SET value = '${to}' WHERE key = 'journal_id' AND value = '${from}'`);
+  } finally {
+    db.close();
   }
 }

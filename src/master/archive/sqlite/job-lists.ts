@@ -6,9 +6,10 @@
 
 import { labelPrefix } from "../../../protocol/filter.ts";
 import type { IsTerm, Term } from "../../../protocol/filter.ts";
-import type { Connection } from "./connection.ts";
-import { finalStates } from "./wire.ts";
-import type { FinalState, JobsQuery } from "../archive.ts";
+import type { EndState } from "../../../protocol/model.ts";
+import { endStates } from "../../../protocol/model.ts";
+import type { JobsQuery } from "../archive.ts";
+import type { ArchiveConnection } from "./connection.ts";
 
 export interface NumbersPage {
   readonly numbers: readonly number[];
@@ -18,16 +19,16 @@ export interface NumbersPage {
 type Value = string | number;
 
 export class JobLists {
-  readonly #connection: Connection;
+  readonly #connection: ArchiveConnection;
 
-  constructor(connection: Connection) {
+  constructor(connection: ArchiveConnection) {
     this.#connection = connection;
   }
 
   page(query: JobsQuery): NumbersPage {
     const asked = { ...query, limit: Math.max(0, Math.min(query.limit, 1_000)) };
     const tag = tagOf(query.terms);
-    return tag === undefined ? this.#look(asked) : this.#ofTag(tag, asked);
+    return tag === undefined ? this.#scan(asked) : this.#ofTag(tag, asked);
   }
 
   #ofTag(name: string, { limit, order, beyond, states }: JobsQuery): NumbersPage {
@@ -54,7 +55,7 @@ export class JobLists {
     return { numbers: numbers.slice(0, limit), total };
   }
 
-  #look({ limit, order, beyond, states, terms }: JobsQuery): NumbersPage {
+  #scan({ limit, order, beyond, states, terms }: JobsQuery): NumbersPage {
     const where = ["retired < 2"];
     const values: Value[] = [];
     if (states !== undefined) where.push(`state IN (${stateNumbers(states).join(", ")})`);
@@ -130,10 +131,10 @@ function condition(term: Term): { readonly sql: string; readonly values: readonl
   };
 }
 
-function stateNumbers(states: readonly (FinalState | "unfinished")[] | undefined): number[] {
+function stateNumbers(states: readonly (EndState | "unfinished")[] | undefined): number[] {
   if (states === undefined) return [0, 1, 2, 3];
   const numbers = states.map((state) =>
-    state === "unfinished" ? 0 : 1 + finalStates.indexOf(state),
+    state === "unfinished" ? 0 : 1 + endStates.indexOf(state),
   );
   return [...new Set(numbers)];
 }

@@ -6,14 +6,16 @@
 // tags.n0 … n3 always equal the tag's number of rows in `tagged`, by state. Both change in one transaction.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
+import type { EndState, Labels } from "../../../protocol/model.ts";
+import { endStates } from "../../../protocol/model.ts";
 import { decodeJob } from "../job-json.ts";
 import type { JobRecord } from "../job-json.ts";
-import { single, type Connection } from "./connection.ts";
-import { finalState, finalStates } from "./wire.ts";
-import type { FinalState, JobCreated, JobRow, JobsPage, JobsQuery, Labels } from "../archive.ts";
+import { single, type ArchiveConnection } from "./connection.ts";
+import type { JobAdded, JobRow, JobsPage, JobsQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
 import { JobLists, tagName } from "./job-lists.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
+import { endStateAt } from "./wire.ts";
 
 const columns =
   "number, id, queue, labels, state, retired, created, ended, ended_index, bytes, json, " +
@@ -47,14 +49,14 @@ interface Held {
 }
 
 interface Ended {
-  readonly state: FinalState;
+  readonly state: EndState;
   readonly json: string;
   readonly index: number;
   readonly wall: number;
 }
 
 export class JobTable implements JobsKnown {
-  readonly #connection: Connection;
+  readonly #connection: ArchiveConnection;
   readonly #statements: ReturnType<typeof prepareAll>;
   readonly #lists: JobLists;
   readonly #held = new Map<number, Held>();
@@ -62,7 +64,7 @@ export class JobTable implements JobsKnown {
   #total = 0;
   #tagIds = new Map<string, number>();
 
-  constructor(connection: Connection) {
+  constructor(connection: ArchiveConnection) {
     this.#connection = connection;
     this.#statements = prepareAll(connection);
     this.#lists = new JobLists(connection);
@@ -74,7 +76,7 @@ export class JobTable implements JobsKnown {
     return this.#total;
   }
 
-  create(event: JobCreated): void {
+  create(event: JobAdded): void {
     if (this.#find(event.number)) return;
     const row: StoredJob = {
       number: event.number,
@@ -98,7 +100,7 @@ export class JobTable implements JobsKnown {
   end(job: number, ended: Ended): void {
     const row = this.#find(job) ?? this.#fromJson(job, ended.json);
     if (!row) return;
-    row.state = 1 + finalStates.indexOf(ended.state);
+    row.state = 1 + endStates.indexOf(ended.state);
     row.bytes += ended.json.length - row.json.length;
     row.json = ended.json;
     row.ended = ended.wall;
@@ -282,7 +284,7 @@ export class JobTable implements JobsKnown {
   }
 }
 
-function prepareAll({ db }: Connection) {
+function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
   const marks = columns.split(", ").map(() => "?");
   return {
@@ -343,7 +345,7 @@ function toRow(row: StoredJob): JobRow {
     labels: JSON.parse(row.labels) as Labels,
     task: row.task,
     by: row.principal,
-    state: row.state === 0 ? null : finalState(row.state - 1),
+    state: row.state === 0 ? null : endStateAt(row.state - 1),
     created: row.created,
     ended: row.ended,
     endedIndex: row.ended_index,

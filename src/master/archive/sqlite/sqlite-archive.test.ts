@@ -13,7 +13,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
-import { openConnection } from "./connection.ts";
+import { openArchiveConnection } from "./connection.ts";
 import { layouts } from "./layouts.ts";
 import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
@@ -278,7 +278,7 @@ test("an archive of the first layout is brought up to date, and its jobs are fou
 });
 
 test("ends of a job are read in pieces, each once, or only those that a worker had", () => {
-  const connection = openConnection({ path, journalId });
+  const connection = openArchiveConnection({ path, journalId });
   try {
     const store = new ArchiveStore(connection);
     store.add({ index: 1, wall: 1, events: [jobEvent(1)] });

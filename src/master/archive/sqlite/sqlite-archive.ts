@@ -10,7 +10,7 @@ import { startThread } from "../../../lib/thread.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
-import { checkNext } from "../order.ts";
+import { isNewIndex } from "../archive.ts";
 import { fromPlain, StoreTrouble } from "../trouble.ts";
 import type { PlainTrouble } from "../trouble.ts";
 import type { ArchiveOptions } from "./connection.ts";
@@ -87,7 +87,7 @@ class SqliteArchive implements Archive {
   }
 
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
-    if (!checkNext(this.added, index)) return;
+    if (!isNewIndex(this.added, index)) return;
     this.added = index;
     if (this.#isDead()) return;
     writeAdded(this.#packed, { index, wall, events });

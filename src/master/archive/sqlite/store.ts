@@ -4,18 +4,17 @@
 // - `rollBack` returns the store to the last commit. The caller must keep later batches and add them again.
 
 import type { StatementSyncInstance } from "@photostructure/sqlite";
-import { single, type Connection } from "./connection.ts";
+import { single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
 import { blockAt, inputAt } from "./task-reads.ts";
-import type { Added } from "./wire.ts";
-import type { ArchiveEvent, IndexRange } from "../archive.ts";
+import type { AddedBatch, ArchiveEvent, IndexRange } from "../archive.ts";
 import { binOf } from "./bins.ts";
 import { TimelineMaker } from "../timeline/timeline-maker.ts";
 import { TimelineTable } from "./timeline-table.ts";
 import { scanBlock } from "../block-scan.ts";
 
 export class ArchiveStore {
-  readonly connection: Connection;
+  readonly connection: ArchiveConnection;
   readonly jobs: JobTable;
   readonly timeline: TimelineTable;
   readonly #maker: TimelineMaker;
@@ -23,7 +22,7 @@ export class ArchiveStore {
   #added: number;
   #committed: number;
 
-  constructor(connection: Connection) {
+  constructor(connection: ArchiveConnection) {
     this.connection = connection;
     this.jobs = new JobTable(connection);
     this.timeline = new TimelineTable(connection);
@@ -46,7 +45,7 @@ export class ArchiveStore {
     return rows.map(({ first, last }) => ({ first, last }));
   }
 
-  add(added: Added): void {
+  add(added: AddedBatch): void {
     const { index, wall, events } = added;
     if (index <= this.#added) return;
     if (events.length > 0) this.begin();
@@ -170,7 +169,7 @@ export class ArchiveStore {
 /** The size that an attempt counts for, not including its error. */
 const attemptBytes = 64;
 
-function prepareAll({ db }: Connection) {
+function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),

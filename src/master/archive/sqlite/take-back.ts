@@ -1,12 +1,12 @@
 // Rewinds an archive that is ahead of its journal to the last batch on which the two agree. This runs while
 // the archive is being opened.
 
-import type { Agreed } from "../agreed.ts";
-import type { Connection } from "./connection.ts";
+import type { Agreed } from "../archive.ts";
+import type { ArchiveConnection } from "./connection.ts";
 import { blockAt, inputAt } from "./task-reads.ts";
 import { ArchiveStore } from "./store.ts";
 
-export function takeBack(connection: Connection, to: Agreed): void {
+export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   const { db } = connection;
   const store = new ArchiveStore(connection);
   const run = (sql: string, ...values: (number | bigint | string)[]) =>

@@ -7,10 +7,15 @@ import { decodeOutcomes, outcomeCount, outcomeItem } from "../../../protocol/out
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { splitLines } from "../../../protocol/lines.ts";
-import type { Connection } from "./connection.ts";
 import { archiveLimits, type AttemptRecord, type EndedTask, type EndedTasks } from "../archive.ts";
-import type { EndedTasksQuery, InputLines, RecordedBlock, ResultsPage } from "../archive.ts";
-import type { ResultsQuery, TaskRange, TaskRecord } from "../archive.ts";
+import type {
+  EndedTasksQuery,
+  InputLines,
+  RecordedBlock,
+  ResultsPage,
+  TaskSpan,
+} from "../archive.ts";
+import type { ResultsQuery, TaskRecord } from "../archive.ts";
 import { newestPlace, pageOfAttempts } from "../ended-attempts.ts";
 import type {
   AttemptBlock,
@@ -24,6 +29,7 @@ import { bitOf, stateBit } from "../block-scan.ts";
 import { endsOf } from "../pictures/ends.ts";
 import type { EndRows, Ends } from "../pictures/ends.ts";
 import type { EndsPlace } from "../pictures/ends-cache.ts";
+import type { ArchiveConnection } from "./connection.ts";
 
 interface StoredBlock {
   readonly idx: number;
@@ -51,7 +57,7 @@ const sparseFrom = 32;
 export class TaskReads {
   readonly #statements: ReturnType<typeof prepareAll>;
 
-  constructor(connection: Connection) {
+  constructor(connection: ArchiveConnection) {
     this.#statements = prepareAll(connection);
   }
 
@@ -289,7 +295,7 @@ function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
 function page(found: readonly (OutcomeItem | undefined)[], query: ResultsQuery): ResultsPage {
   const bytesMax = query.bytesMax ?? archiveLimits.resultsBytesDefault;
   const items: OutcomeItem[] = [];
-  const missing: TaskRange[] = [];
+  const missing: TaskSpan[] = [];
   let bytes = 0;
   for (const [place, item] of found.entries()) {
     const task = query.from + place;
@@ -334,7 +340,7 @@ function toAttempt(row: StoredAttempt): AttemptRecord {
   };
 }
 
-function prepareAll({ db }: Connection) {
+function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
   const block = "SELECT at >> 20 AS idx, at & 1048575 AS n, wall, worker, block FROM blocks";
   const down = "SELECT at >> 20 AS idx, at & 1048575 AS n, job, wall, worker, block FROM blocks";

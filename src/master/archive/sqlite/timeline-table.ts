@@ -4,7 +4,7 @@ import type { Term } from "../../../protocol/filter.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { isJobEvent } from "../../../protocol/event.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import { single, type Connection } from "./connection.ts";
+import { single, type ArchiveConnection } from "./connection.ts";
 import { blockAt } from "./task-reads.ts";
 import type { TimelinePage, TimelineQuery, TimelineRow, TimelineSpan } from "../archive.ts";
 import { afterIndex, higher } from "../timeline/timeline-order.ts";
@@ -15,14 +15,14 @@ const columns =
 type StoredRow = Omit<TimelineRow, "index"> & { readonly idx: number };
 
 export class TimelineTable {
-  readonly #connection: Connection;
+  readonly #connection: ArchiveConnection;
   readonly #statements: ReturnType<typeof prepareAll>;
   /** The TimelineMaker's state as of the last commit. */
   memory = "[]";
   #floor: Position = { index: 0, n: 0 };
   #floorMoved = false;
 
-  constructor(connection: Connection) {
+  constructor(connection: ArchiveConnection) {
     this.#connection = connection;
     this.#statements = prepareAll(connection);
     this.drop();
@@ -138,7 +138,7 @@ function whereOf(terms: readonly Term[]): { sql: string; values: (string | numbe
   return { sql: ["1", ...parts].join(" AND "), values };
 }
 
-function prepareAll({ db }: Connection) {
+function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),

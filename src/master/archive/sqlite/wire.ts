@@ -4,15 +4,16 @@
 //   batch   varints for index, wall and event count, then the events
 //   event   a kind byte, then its fields: varints, and length-prefixed strings and bytes
 
+import type { EndState, Labels } from "../../../protocol/model.ts";
+import { endStates } from "../../../protocol/model.ts";
 import { ByteReader, type ByteWriter } from "../../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../../protocol/event.ts";
 import type {
+  AddedBatch,
   Archive,
   ArchiveEvent,
   ArchiveReads,
-  FinalState,
   IndexRange,
-  Labels,
   Noted,
   ResultsPage,
   ResultsQuery,
@@ -39,23 +40,16 @@ export type ArchiveNotice =
   | { readonly kind: "committed"; readonly watermark: number; readonly bytes: number }
   | { readonly kind: "trouble"; readonly trouble: PlainTrouble | undefined };
 
-export interface Added {
-  readonly index: number;
-  readonly wall: number;
-  readonly events: readonly ArchiveEvent[];
-}
-
 const kinds = ["job", "inputs", "outcomes", "attempt", "jobEnded", "retired", "note"] as const;
-export const finalStates = ["succeeded", "failed", "cancelled"] as const;
 
-export function writeAdded(writer: ByteWriter, added: Added): void {
+export function writeAdded(writer: ByteWriter, added: AddedBatch): void {
   writer.varint(added.index);
   writer.varint(Math.max(0, Math.round(added.wall)));
   writer.varint(added.events.length);
   for (const event of added.events) writeEvent(writer, event);
 }
 
-export function* readAll(bytes: Uint8Array): Iterable<Added> {
+export function* readAll(bytes: Uint8Array): Iterable<AddedBatch> {
   const reader = new ByteReader(bytes);
   while (reader.left > 0) {
     const index = reader.varint();
@@ -95,7 +89,7 @@ function writeEvent(writer: ByteWriter, event: ArchiveEvent): void {
       writer.byte(event.error ? 1 : 0);
       return event.error ? writeBytes(writer, event.error) : undefined;
     case "jobEnded":
-      writer.byte(finalStates.indexOf(event.state));
+      writer.byte(endStates.indexOf(event.state));
       return writeText(writer, event.json);
     case "retired":
       return undefined;
@@ -136,7 +130,7 @@ function readEvent(reader: ByteReader): ArchiveEvent {
         error: reader.byte() === 1 ? readBytes(reader) : null,
       };
     case "jobEnded":
-      return { kind, job, state: finalState(reader.byte()), json: readText(reader) };
+      return { kind, job, state: endStateAt(reader.byte()), json: readText(reader) };
     case "retired":
       return { kind, job };
     default:
@@ -173,8 +167,8 @@ function readJob(reader: ByteReader, number: number): ArchiveEvent {
   return { kind: "job", number, id, queue, labels, task, by, json, created: reader.varint() };
 }
 
-export function finalState(place: number): FinalState {
-  const state = finalStates[place];
+export function endStateAt(place: number): EndState {
+  const state = endStates[place];
   if (!state) throw new RangeError(`unknown final state ${place}`);
   return state;
 }

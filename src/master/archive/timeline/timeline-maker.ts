@@ -5,11 +5,16 @@ import { eventKinds, isEventKind } from "../../../protocol/event.ts";
 import type { EventKind } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
-import type { Added } from "../sqlite/wire.ts";
-import type { ArchiveEvent, AttemptEnded, OutcomesRecorded, TimelineRow } from "../archive.ts";
+import type {
+  AddedBatch,
+  ArchiveEvent,
+  AttemptEnded,
+  OutcomesRecorded,
+  TimelineEvent,
+  TimelineRow,
+} from "../archive.ts";
 import { bitOf, scanBlock, stateBit } from "../block-scan.ts";
 import { createdWords, endedWords, failedWords, leftWords, manyWords } from "./timeline-words.ts";
-import type { Said } from "./timeline-words.ts";
 
 /** The fields of a job that timeline rows need. */
 export interface KnownJob {
@@ -49,23 +54,23 @@ export class TimelineMaker {
     return this.#rows;
   }
 
-  begin({ index, wall }: Pick<Added, "index" | "wall">): void {
+  begin({ index, wall }: Pick<AddedBatch, "index" | "wall">): void {
     this.#rows = [];
     this.#at = { index, wall };
-    if (this.#full > 0) this.#turn();
+    if (this.#full > 0) this.#closeWindows();
   }
 
   /** Call this after the event is stored, so that its job can be looked up. */
   event(event: ArchiveEvent): void {
     switch (event.kind) {
       case "note": {
-        const { kind: _, about, ...said } = event;
-        return this.#say(about, () => ({ ...said, kind: about }));
+        const { kind: _, about, ...row } = event;
+        return this.#addRow(about, () => ({ ...row, kind: about }));
       }
       case "job":
-        return this.#say("job.created", () => createdWords(event.id, event.queue, event.json));
+        return this.#addRow("job.created", () => createdWords(event.id, event.queue, event.json));
       case "jobEnded":
-        return this.#say("job.ended", () => {
+        return this.#addRow("job.ended", () => {
           const job = this.#jobs.job(event.job);
           return job && endedWords(job.id, job.queue, event.state, event.json);
         });
@@ -81,7 +86,7 @@ export class TimelineMaker {
   #attempt(event: AttemptEnded): void {
     if (!event.charged) return;
     const { job: number } = event;
-    this.#say("attempt.failed", () => {
+    this.#addRow("attempt.failed", () => {
       if (this.#jobs.failedBefore(number) >= retriesShown) return undefined;
       const job = this.#jobs.job(number);
       return job && failedWords(job.id, job.queue, { ...event, last: false });
@@ -94,7 +99,7 @@ export class TimelineMaker {
     const columns = decodeOutcomes(block);
     for (let i = 0; i < columns.count; i++) {
       if (bitOf(columns.codes[i] ?? 0) !== failed) continue;
-      this.#say("attempt.failed", () => {
+      this.#addRow("attempt.failed", () => {
         const job = this.#jobs.job(number);
         const { task, attempt, code, value } = outcomeItem(columns, i);
         const plain = code & ~storedBit;
@@ -109,7 +114,7 @@ export class TimelineMaker {
   }
 
   /** Adds a row unless its kind is over the rate limit. `words` is called lazily and may decline the row. */
-  #say(kind: EventKind, words: () => Said | undefined): void {
+  #addRow(kind: EventKind, words: () => TimelineEvent | undefined): void {
     const window = this.#windowOf(kind);
     if (window.rows >= limits.timelineRowsMax) {
       if (window.left++ > 0) return;
@@ -117,15 +122,15 @@ export class TimelineMaker {
       this.#push(manyWords(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000));
       return;
     }
-    const said = words();
-    if (!said) return;
-    this.#push(said);
+    const row = words();
+    if (!row) return;
+    this.#push(row);
     window.rows++;
   }
 
-  #push(said: Said): void {
+  #push(row: TimelineEvent): void {
     const { index, wall } = this.#at;
-    this.#rows.push({ ...said, index, n: this.#rows.length + 1, wall });
+    this.#rows.push({ ...row, index, n: this.#rows.length + 1, wall });
   }
 
   #windowOf(kind: EventKind): Window {
@@ -138,7 +143,7 @@ export class TimelineMaker {
   }
 
   /** Reports how many rows each expired window dropped. */
-  #turn(): void {
+  #closeWindows(): void {
     const now = Math.floor(this.#at.wall / limits.timelineWindowMs);
     for (const kind of eventKinds) {
       const window = this.#windows.get(kind);

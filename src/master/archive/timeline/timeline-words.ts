@@ -4,27 +4,20 @@ import type { Note, QueueFacts } from "../../../core/note.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason } from "../../../protocol/model.ts";
+import type { EndState } from "../../../protocol/model.ts";
+import type { TimelineEvent } from "../archive.ts";
 import { decodeJob } from "../job-json.ts";
 import type { JobRecord } from "../job-json.ts";
-
-/** A timeline row without its position and time. */
-export interface Said {
-  readonly kind: EventKind;
-  readonly level: EventLevel;
-  readonly text: string;
-  /** This id and the next three are empty where they do not apply. */
-  readonly job: string;
-  readonly worker: string;
-  readonly queue: string;
-  readonly master: string;
-}
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
 // ── notes ────────────────────────────────────────────────────────────────────────────────
 
 /** `job` is the job that the note is about. Its fields are empty if there is none. */
-export function noteWords(note: Note, job: { readonly id: string; readonly queue: string }): Said {
+export function noteWords(
+  note: Note,
+  job: { readonly id: string; readonly queue: string },
+): TimelineEvent {
   const kind = note.about;
   switch (note.about) {
     case "worker.joined":
@@ -76,11 +69,11 @@ export function noteWords(note: Note, job: { readonly id: string; readonly queue
   }
 }
 
-function ofWorker(worker: string, kind: EventKind, level: EventLevel, text: string): Said {
+function ofWorker(worker: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
   return { ...nobody, kind, level, text: `Worker ${worker} ${text}`, worker };
 }
 
-function ofMaster(master: string, kind: EventKind, level: EventLevel, text: string): Said {
+function ofMaster(master: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
   return { ...nobody, kind, level, text: `Master ${master} ${text}`, master };
 }
 
@@ -88,7 +81,7 @@ function held(tasks: number): string {
   return tasks === 0 ? "" : `; it held ${counted(tasks, "task")}`;
 }
 
-function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): Said {
+function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
     before === null
       ? ["is there now", ...changesOf({ ...after, paused: false }, after)]
@@ -116,7 +109,7 @@ function atMost(limit: number): string {
 
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
 
-export function createdWords(id: string, queue: string, json: string): Said {
+export function createdWords(id: string, queue: string, json: string): TimelineEvent {
   const record: Partial<JobRecord> = decodeJob(json);
   const many = record.open ? "open for more tasks" : counted(record.tasks ?? 0, "task");
   const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
@@ -127,9 +120,9 @@ export function createdWords(id: string, queue: string, json: string): Said {
 export function endedWords(
   id: string,
   queue: string,
-  state: "succeeded" | "failed" | "cancelled",
+  state: EndState,
   json: string,
-): Said {
+): TimelineEvent {
   const { counts, tasks = 0 }: Partial<JobRecord> = decodeJob(json);
   const parts = [
     counts && counts.failed > 0 ? `${counts.failed} failed` : "",
@@ -152,7 +145,7 @@ export interface FailedAttempt {
   readonly last: boolean;
 }
 
-export function failedWords(id: string, queue: string, failed: FailedAttempt): Said {
+export function failedWords(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
   const { task, attempt, code, worker, error, last } = failed;
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
@@ -186,13 +179,13 @@ const names: Partial<Record<EventKind, string>> = {
   "attempt.failed": "attempts failed",
 };
 
-export function manyWords(kind: EventKind, most: number, seconds: number): Said {
+export function manyWords(kind: EventKind, most: number, seconds: number): TimelineEvent {
   const what = names[kind] ?? `events "${kind}" came`;
   const text = `More than ${most} ${what} within ${seconds} s: the rest of them is left out`;
   return { ...nobody, kind, level: "info", text };
 }
 
-export function leftWords(kind: EventKind, left: number): Said {
+export function leftWords(kind: EventKind, left: number): TimelineEvent {
   const what = names[kind] ?? `events "${kind}" came`;
   const text = `${left.toLocaleString("en-US")} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
   return { ...nobody, kind, level: "info", text };
