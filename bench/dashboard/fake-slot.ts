@@ -3,8 +3,7 @@
  * batches, like no-ops. A job's `pace` label makes them take about that many milliseconds, which keeps the
  * cluster busy without using CPU.
  */
-import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
-import type { ReusableSlot } from "../../src/worker/agent/lane.ts";
+import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
@@ -27,7 +26,7 @@ interface Parts {
   readonly handlers: SlotHandlers;
 }
 
-class FakeSlot implements ReusableSlot {
+class FakeSlot implements Slot {
   readonly id: number;
   readonly pid = undefined;
   readonly #seed: number;

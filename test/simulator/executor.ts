@@ -4,8 +4,7 @@
 import { endReasons } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import type { Executor, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
-import type { ReusableSlot } from "../../src/worker/agent/lane.ts";
+import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
 import type { Process } from "./process.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
@@ -78,7 +77,7 @@ interface Running extends SlotAttempt {
   cancelCode?: number;
 }
 
-export class SimSlot implements ReusableSlot {
+export class SimSlot implements Slot {
   readonly id: number;
   readonly pid = undefined;
   job: JobDescriptor;

@@ -14,8 +14,7 @@ import type {
 import type { Amounts, WorkerInfo } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
-import type { Executor, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
-import type { ReusableSlot } from "./lane.ts";
+import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { Spool } from "../reports/reports.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -25,7 +24,7 @@ interface Queued extends SlotAttempt {
 }
 
 /** A slot that the test drives step by step. Like a real process, it responds to requests asynchronously. */
-export class FakeSlot implements ReusableSlot {
+export class FakeSlot implements Slot {
   readonly pid = undefined;
   readonly id: number;
   job: JobDescriptor;

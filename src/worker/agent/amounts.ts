@@ -75,10 +75,6 @@ export class WorkerResources {
   get used(): ReadonlyMap<string, number> {
     return this.#used;
   }
-
-  get capacity(): ReadonlyMap<string, number> {
-    return this.#capacity;
-  }
 }
 
 function add(counters: Map<string, number>, needs: NeedList, sign: 1 | -1): void {

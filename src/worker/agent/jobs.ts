@@ -23,10 +23,6 @@ export class KnownAttempts {
   readonly #byAttempt = new Map<number, Set<number>>();
   #count = 0;
 
-  has(attempt: number, task: number): boolean {
-    return this.#byAttempt.get(attempt)?.has(task) ?? false;
-  }
-
   /** Returns false if the attempt was already known. */
   add(attempt: number, task: number): boolean {
     let tasks = this.#byAttempt.get(attempt);

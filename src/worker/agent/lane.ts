@@ -11,17 +11,11 @@ import type { WorkerJob } from "./jobs.ts";
 
 export type LaneState = "starting" | "ready" | "stopping" | "gone";
 
-/** A slot with `serve` can switch to another job with the same code. Other slots serve one job. */
-export interface ReusableSlot extends Slot {
-  /** Switches the slot to this job. Called only while the slot is idle. */
-  serve?(job: WorkerJob["descriptor"]): void;
-}
-
 export class Lane {
   readonly id: number;
   job: WorkerJob;
   state: LaneState = "starting";
-  slot: ReusableSlot | undefined;
+  slot: Slot | undefined;
   waiting: AssignedAttempt[] = [];
   /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;

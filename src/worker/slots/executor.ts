@@ -36,6 +36,8 @@ export interface SlotHandlers {
 export interface Slot {
   readonly id: number;
   readonly pid: number | undefined;
+  /** Switches an idle slot to another job with the same code. Without this, a slot serves one job. */
+  serve?(job: JobDescriptor): void;
   /** Queues attempts behind those already given. */
   give(attempts: readonly SlotAttempt[]): void;
   /** Drops up to `count` unstarted attempts, newest first. The response comes through `onDropped`. */
