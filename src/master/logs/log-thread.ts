@@ -2,7 +2,8 @@
 
 import { join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
-import { isNoSpace, isSqliteNoSpace } from "../../lib/files/no-space.ts";
+import { isNoSpace } from "../../lib/files/no-space.ts";
+import { isSqliteNoSpace } from "../../lib/sqlite-code.ts";
 import { serveCalls } from "../../lib/thread-calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { givenLines, jobLines } from "./job-lines.ts";

@@ -6,8 +6,12 @@
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { checkJournalId } from "../../../journal/batch.ts";
-import { isSqliteNoSpace } from "../../../lib/files/no-space.ts";
-import { sqliteCode, sqliteCodes, sqliteExtendedCode } from "../../../lib/sqlite-code.ts";
+import {
+  isSqliteNoSpace,
+  sqliteCode,
+  sqliteCodes,
+  sqliteExtendedCode,
+} from "../../../lib/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
 import { layouts } from "./layouts.ts";
 import { describeCause, StoreTrouble } from "../trouble.ts";
