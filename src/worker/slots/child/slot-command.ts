@@ -142,8 +142,9 @@ class CommandRun {
     child.on("exit", (exitCode, signal) => {
       this.#killRest(pid);
       const closed = () => this.#closed(exitCode, signal);
-      const told = signal === "SIGTERM" && !this.#attempt.abort;
-      onceAllRead([stdout, stderr], () => (told ? setTimeout(closed, signalMs) : closed()));
+      // A command may trap the signal and exit with any code, so every failure waits for the slot's signal.
+      const waits = exitCode !== 0 && !this.#attempt.abort;
+      onceAllRead([stdout, stderr], () => (waits ? setTimeout(closed, signalMs) : closed()));
     });
   }
 
