@@ -54,7 +54,7 @@ test("a file that is no backup is none, also when it is named", async () => {
   writeFileSync(file, "backups are made at night");
   expect(await newestBackup(dir, now)).toBe("none");
   expect(await newestBackup(file, now)).toMatchObject({
-    trouble: expect.stringMatching(/it is no backup/),
+    trouble: expect.stringMatching(/it is not a backup/),
   });
   expect(await newestBackup(join(dir, "missing"), now)).toBe("none");
 });

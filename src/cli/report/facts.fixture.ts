@@ -133,7 +133,7 @@ export function largeFacts(workers = 500): Facts {
       total: 984_112,
       bars: null,
       cells,
-      verdict: "24 % idle, measured by each worker's own most.",
+      verdict: "24 % idle, relative to each worker's peak.",
     },
     grid: { tasks: 1_000_000, perCell: 200, states: states.toString("base64") },
   };

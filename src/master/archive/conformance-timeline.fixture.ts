@@ -68,7 +68,7 @@ export const timelineCases: readonly ArchiveCase[] = [
             1_000,
             "attempt.failed",
             "warn",
-            "0000000000000001/0 failed in attempt 1 on w1: its code threw an error: no light; it tries again",
+            "0000000000000001/0 failed in attempt 1 on w1: its code threw an error: no light; it will be retried",
           ],
           [
             "3.1",
@@ -125,7 +125,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       if (again.added < 3) again.add(3, 3_000, [noteEvent("z")]);
       const words = (rows: readonly TimelineRow[]) =>
         rows.filter(({ index }) => index > 1).map((row) => `${idOf(row)} ${row.kind} ${row.text}`);
-      const full = `2.1 worker.joined More than ${most} events "worker.joined" came within 10 s: the rest of them is left out`;
+      const full = `2.1 worker.joined More than ${most} "worker.joined" events occurred within 10 s: the rest are left out`;
       const seen = words(await all(again));
       equal(seen[0], full);
       ok(seen[1]?.startsWith("2.2 job.created"));
@@ -134,7 +134,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       again.add(5, limits.timelineWindowMs, []);
       again.add(6, limits.timelineWindowMs, [noteEvent("later")]);
       deepEqual(words(await all(again)).slice(2), [
-        '5.1 worker.joined 3 more events "worker.joined" came and are left out here',
+        '5.1 worker.joined 3 more "worker.joined" events occurred and are left out here',
         "6.1 worker.joined Worker later has joined",
       ]);
     },

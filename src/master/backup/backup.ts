@@ -69,13 +69,13 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   }
   const [first] = failures;
   if (failures.length === 1 && first) throw first;
-  const message = `No master gives its files: ${failures.map(({ message }) => message).join("; ")}`;
+  const message = `No master could supply its files: ${failures.map(({ message }) => message).join("; ")}`;
   throw new SkeinError("unreachable", message, { hint: lookAtMasters });
 }
 
 /** The errors after which another master is tried. */
 const another: ReadonlySet<ErrorCode> = new Set(["unreachable", "stalled"]);
-const lookAtMasters = "`skein master list` shows which masters live.";
+const lookAtMasters = "`skein master list` shows which masters are running.";
 
 interface Source extends BackupOptions {
   /** The address of the master that supplies the files. */
@@ -209,7 +209,7 @@ async function fetchTo(
       bytes += piece.length;
     }
     if (bytes === Number(headers["content-length"] ?? bytes)) return true;
-    throw new SkeinError("unreachable", `${path} was cut after ${bytes} bytes.`);
+    throw new SkeinError("unreachable", `${path} was cut off after ${bytes} bytes.`);
   } finally {
     await handle.close();
   }

@@ -35,7 +35,8 @@ export async function foldAll(options: FoldOptions): Promise<Folded> {
     options.snapshot === undefined
       ? createState(journalId)
       : decodeSnapshot(await readSnapshot(options.snapshot));
-  if (state.journalId !== journalId) throw unusable(`its snapshot is of ${state.journalId}`);
+  if (state.journalId !== journalId)
+    throw unusable(`its snapshot belongs to journal ${state.journalId}`);
   const witness = new DigestWitness();
   let last: StoredBatch | undefined;
   for await (const batch of batchesIn(options.history, journalId)) {
@@ -70,7 +71,7 @@ async function* batchesIn(folder: string, journalId: string): AsyncGenerator<Sto
 }
 
 function unusable(why: string): SkeinError {
-  return new SkeinError("data_unusable", `This backup holds no sound state: ${why}.`, {
+  return new SkeinError("data_unusable", `This backup does not contain a valid state: ${why}.`, {
     hint: "Make a new one, or use an older one.",
   });
 }

@@ -88,7 +88,8 @@ async function readPack(
   const handle = await open(file, "r");
   try {
     const reader = new Reader(file, handle, (await handle.stat()).size);
-    if (!(await reader.take(magic.length)).equals(magic)) throw reader.damaged("it is no backup");
+    if (!(await reader.take(magic.length)).equals(magic))
+      throw reader.damaged("it is not a backup");
     const all = createHash("sha256");
     for (;;) {
       const { raw, header } = await reader.header();
@@ -99,7 +100,7 @@ async function readPack(
             .digest()
             .equals(await reader.take(hashBytes))
         ) {
-          throw reader.damaged("the hash at its end is not that of its files");
+          throw reader.damaged("the hash at its end does not match its files");
         }
         return header.end;
       }
@@ -139,7 +140,7 @@ async function readPart(
   }
   const digest = hash.digest();
   if (digest.equals(await reader.take(hashBytes))) return digest;
-  throw reader.damaged(`the hash of ${part.name} is not that of its bytes`);
+  throw reader.damaged(`the hash of ${part.name} does not match its bytes`);
 }
 
 /** Rejects names that could escape the target folder. */

@@ -50,7 +50,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const { dataDir, id } = options;
   if (existsSync(dataDir) && readdirSync(dataDir).length > 0) {
     throw new SkeinError("conflict", `${dataDir} is not empty.`, {
-      hint: "Name a directory that does not exist: nothing is ever restored over anything.",
+      hint: "Name a new or empty directory. A restore never overwrites existing data.",
     });
   }
   makeDir(dataDir, 0o700);
@@ -102,13 +102,17 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 function checkEnd(end: unknown, file: string): BackupEnd {
   const { format } = (end ?? {}) as Partial<BackupEnd>;
   if (format === 1) return end as BackupEnd; // The hash matched, so backup.ts wrote this.
-  throw new SkeinError("data_unusable", `The backup ${file} is of format ${String(format)}.`, {
-    hint: "Use the version of Skein that made it, or a newer one.",
-  });
+  throw new SkeinError(
+    "data_unusable",
+    `The backup ${file} has the unknown format ${String(format)}.`,
+    {
+      hint: "Use the version of Skein that made it, or a newer one.",
+    },
+  );
 }
 
 function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
-  const message = `The backup is of batch ${index}, what it holds ends at ${last.index}.`;
+  const message = `The backup should end at batch ${index}, but its data ends at ${last.index}.`;
   return new SkeinError("data_unusable", message, { hint: "Use another backup." });
 }
 
@@ -159,8 +163,8 @@ async function verified(dataDir: string, own: string): Promise<number> {
   });
   if (doubts > 0) {
     throw new JournalHalt("corrupt", {
-      what: `the digest in batch ${doubts} of the backup is of another state`,
-      why: "whoever wrote it had a corrupt memory, or the backup is damaged",
+      what: `the digest in batch ${doubts} of the backup does not match the state`,
+      why: "the master that wrote it had corrupt memory, or the backup is damaged",
       todo: "restore an older backup, and keep this one to report it",
     });
   }

@@ -63,14 +63,14 @@ async function checkOwner(dir: string, journalId: string): Promise<void> {
   const found = JSON.parse(text) as { version?: unknown; journalId?: unknown };
   if (found.journalId !== journalId) {
     throw new StoreTrouble("foreign", {
-      what: `The history in ${dir} is not opened`,
-      why: `it is of journal ${String(found.journalId)}, not of ${journalId}`,
+      what: `The history in ${dir} cannot be opened`,
+      why: `it belongs to journal ${String(found.journalId)}, not to ${journalId}`,
       todo: "Give this master its own data directory, or move the old history away",
     });
   }
   if (found.version === version) return;
   throw new StoreTrouble("version", {
-    what: `The history in ${dir} is not opened`,
+    what: `The history in ${dir} cannot be opened`,
     why: `its layout ${String(found.version)} is not ${version}`,
     todo: "Run the version of Skein that wrote it, or a newer one",
   });
@@ -85,7 +85,7 @@ async function openPlain(file: string, log: Log): Promise<Segment[]> {
     return [];
   }
   if (length < raw.length) {
-    log.warn("history: cut off what a crash left half written", {
+    log.warn("history: truncated an incomplete record after a crash", {
       file,
       after: span.last,
       bytes: raw.length - length,

@@ -151,7 +151,7 @@ class DiskHistory implements History {
   #dropQueue(): void {
     const [first] = this.#queue;
     const last = this.#queue.at(-1);
-    this.#log.error("history: the disk does not keep up; batches are left out", {
+    this.#log.error("history: the disk cannot keep up; dropping batches", {
       first: first?.index,
       last: last?.index,
     });
@@ -287,7 +287,7 @@ class DiskHistory implements History {
 
   #setTrouble(trouble: StoreTrouble | undefined): void {
     if (trouble && trouble.message !== this.trouble?.message) {
-      this.#log.error("history: the disk does not take what is added", { cause: trouble.message });
+      this.#log.error("history: writing to the disk failed", { cause: trouble.message });
     }
     this.trouble = trouble;
   }
@@ -305,7 +305,7 @@ class DiskHistory implements History {
         await this.prune();
       } catch (cause) {
         // The segment stays plain and readable. The next open seals it.
-        this.#setTrouble(diskTrouble(cause, `A segment of history cannot be sealed`));
+        this.#setTrouble(diskTrouble(cause, `A history segment cannot be sealed`));
       }
     });
   }

@@ -176,7 +176,7 @@ export async function writeAt(handle: FileHandle, bytes: Buffer, position: numbe
 
 function damaged({ file }: Segment, why: string, cause?: unknown): StoreTrouble {
   return new StoreTrouble("corrupt", {
-    what: `The segment of history ${file} is damaged`,
+    what: `The history segment ${file} is damaged`,
     why,
     todo: "Check the disk; copy this segment from another master, or remove it",
     cause,

@@ -115,7 +115,7 @@ describe("the timeline in pages", () => {
     ]);
     expect(rows[3]).toMatchObject({ job, queue: "default" });
     expect(rows[4]).toMatchObject({ job, worker: "w1" });
-    expect(rows[4]?.text).toContain("no such file; it tries again");
+    expect(rows[4]?.text).toContain("no such file; it will be retried");
     const { json } = await world.get("/v1/events?limit=2");
     expect(json).toMatchObject({ total: 5, items: [rows[4], rows[3]] });
     const next = await world.get(`/v1/events?limit=9&cursor=${String(json["nextCursor"])}`);
@@ -142,15 +142,15 @@ describe("the timeline in pages", () => {
     const texts = (await allRows()).slice(1).map(({ kind, text }) => `${kind}: ${text}`);
     expect(texts).toEqual([
       "worker.joined: Worker w1 has joined",
-      "worker.draining: Worker w1 finishes and takes nothing new: new disk",
-      "worker.draining: Worker w1 is drained: it holds no task any more",
+      "worker.draining: Worker w1 is draining: new disk",
+      "worker.draining: Worker w1 is drained and has no tasks left",
       "worker.back: Worker w1 is back and takes work",
-      "worker.suspect: Worker w1 has fallen silent: it gets no new work",
+      "worker.suspect: Worker w1 is not responding and gets no new work",
       "worker.back: Worker w1 is back and takes work",
       "worker.lost: Worker w1 is lost: it was silent for 15 s",
-      "queue.changed: Queue film is there now, is paused (<b>)",
-      "queue.changed: Queue film goes on, has weight 7",
-      "queue.changed: Queue default is there now",
+      "queue.changed: Queue film was created, is paused (<b>)",
+      "queue.changed: Queue film is resumed, has weight 7",
+      "queue.changed: Queue default was created",
       `job.created: Job ${job} "echo" was submitted: 1 task`,
       `job.cancelled: Job ${job} is stopped: somebody cancelled it`,
       `job.ended: Job ${job} is cancelled: 1 task, 1 cancelled`,

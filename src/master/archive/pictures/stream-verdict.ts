@@ -94,7 +94,7 @@ export function verdictOfCells(
   const could = most.reduce((sum, one) => sum + Math.max(1, Math.ceil(one - 0.05)), 0);
   return could === 0
     ? "Nothing ran in this time."
-    : `${percent(1 - (did * ms) / (could * span))} idle, measured by each worker's own most.`;
+    : `${percent(1 - (did * ms) / (could * span))} idle, relative to each worker's peak.`;
 }
 
 function percent(share: number): string {

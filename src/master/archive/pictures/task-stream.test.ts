@@ -35,7 +35,7 @@ test("a picture of many workers has wider cells, and loses neither run time nor 
   ]);
   expect(cells?.running.every((running) => running === 1)).toBe(true);
   expect(statesOf(cells?.state).filter((state) => state === "failed").length).toBe(1_000);
-  expect(verdict).toBe("0 % idle, measured by each worker's own most.");
+  expect(verdict).toBe("0 % idle, relative to each worker's peak.");
   expect(look(crowded(2, 40)).cells?.ms).toBe(100);
 });
 

@@ -54,15 +54,15 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   const tables = Number(single(db, "SELECT count(*) FROM sqlite_schema"));
   if (owner !== applicationId && tables > 0) {
     throw new StoreTrouble("foreign", {
-      what: `${path} is not opened as an archive`,
-      why: "it is a database of something else",
-      todo: "Choose another place; nothing was changed",
+      what: `${path} cannot be opened as an archive`,
+      why: "it is a different kind of database",
+      todo: "Choose another path; nothing was changed",
     });
   }
   const version = Number(single(db, "PRAGMA user_version"));
   if (version > layouts.length) {
     throw new StoreTrouble("version", {
-      what: `The archive ${path} is not opened`,
+      what: `The archive ${path} cannot be opened`,
       why: `its layout ${version} is newer than ${layouts.length}`,
       todo: "Run the version of Skein that wrote it, or a newer one",
     });
@@ -84,7 +84,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
   if (settings.join() !== "wal,2") {
     throw new StoreTrouble("failed", {
-      what: "The archive cannot keep what it says is durable",
+      what: "The archive cannot guarantee durable writes",
       why: `journal_mode and synchronous are ${settings.join()} instead of wal,2`,
       todo: "Put it on a local disk, and use the packaged SQLite",
     });
@@ -111,7 +111,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
   const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
   if (owner === journalId) return;
   throw new StoreTrouble("foreign", {
-    what: `The archive ${path} is not opened`,
+    what: `The archive ${path} cannot be opened`,
     why: `it belongs to journal ${owner}, not to ${journalId}`,
     todo: "Give this master its own data directory, or move the old archive away",
   });
@@ -162,7 +162,7 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
       return new StoreTrouble("failed", {
         what,
         why: code === 0 ? why : `${why}, code ${code}`,
-        todo: "Check this master's disk, then restart it: what is missing is in the journal",
+        todo: "Check this master's disk, then restart it: the missing data is in the journal",
         cause,
       });
   }

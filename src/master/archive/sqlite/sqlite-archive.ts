@@ -198,7 +198,7 @@ function threadGone(cause: Error): StoreTrouble {
   return new StoreTrouble("failed", {
     what: "The archive stopped",
     why: cause.message,
-    todo: "Restart this master: what is missing is in the journal",
+    todo: "Restart this master: the missing data is in the journal",
     cause,
   });
 }

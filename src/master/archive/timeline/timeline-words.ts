@@ -25,12 +25,10 @@ export function noteWords(
     case "worker.back":
       return ofWorker(note.worker, kind, "info", "is back and takes work");
     case "worker.suspect":
-      return ofWorker(note.worker, kind, "warn", "has fallen silent: it gets no new work");
+      return ofWorker(note.worker, kind, "warn", "is not responding and gets no new work");
     case "worker.draining": {
       const why = note.reason === "" ? "" : `: ${note.reason}`;
-      const text = note.done
-        ? "is drained: it holds no task any more"
-        : `finishes and takes nothing new${why}`;
+      const text = note.done ? "is drained and has no tasks left" : `is draining${why}`;
       return ofWorker(note.worker, kind, "info", text);
     }
     case "worker.gone":
@@ -52,18 +50,23 @@ export function noteWords(
         note.master,
         kind,
         "warn",
-        "has long been away: nothing waits for it any more",
+        "has been away so long that the cluster no longer waits for it",
       );
     case "master.resigned": {
-      const to = note.to === null ? "whoever stands first" : note.to;
-      return ofMaster(note.master, kind, "info", `gives the lead to ${to}`);
+      const to = note.to === null ? "any standby" : note.to;
+      return ofMaster(note.master, kind, "info", `hands over leadership to ${to}`);
     }
     case "cluster.braked": {
       const text = `${note.silent} workers fell silent at once: their work waits, at most a minute`;
       return { ...nobody, kind, level: "bad", text };
     }
     case "snapshot.taken":
-      return { ...nobody, kind, level: "info", text: `There is a snapshot at batch ${note.index}` };
+      return {
+        ...nobody,
+        kind,
+        level: "info",
+        text: `A snapshot was taken at batch ${note.index}`,
+      };
     default:
       return note satisfies never;
   }
@@ -84,9 +87,9 @@ function held(tasks: number): string {
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
     before === null
-      ? ["is there now", ...changesOf({ ...after, paused: false }, after)]
+      ? ["was created", ...changesOf({ ...after, paused: false }, after)]
       : changesOf(before, after);
-  const text = `Queue ${queue} ${changes.length === 0 ? "is as it was" : changes.join(", ")}`;
+  const text = `Queue ${queue} ${changes.length === 0 ? "is unchanged" : changes.join(", ")}`;
   const pausedNow = after.paused && !before?.paused;
   return { ...nobody, kind: "queue.changed", level: pausedNow ? "warn" : "info", text, queue };
 }
@@ -96,7 +99,7 @@ function changesOf(before: QueueFacts, after: QueueFacts): string[] {
   if (after.paused && !before.paused) {
     changes.push(after.pausedReason === "" ? "is paused" : `is paused (${after.pausedReason})`);
   }
-  if (before.paused && !after.paused) changes.push("goes on");
+  if (before.paused && !after.paused) changes.push("is resumed");
   if (after.weight !== before.weight) changes.push(`has weight ${after.weight}`);
   if (after.runningMax !== before.runningMax) changes.push(`runs ${atMost(after.runningMax)}`);
   if (after.queuedMax !== before.queuedMax) changes.push(`holds ${atMost(after.queuedMax)}`);
@@ -150,7 +153,7 @@ export function failedWords(id: string, queue: string, failed: FailedAttempt): T
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
   const why = `${endReason(code).text}${what === "" ? "" : `: ${what}`}`;
-  const then = last ? "" : "; it tries again";
+  const then = last ? "" : "; it will be retried";
   const text = `${id}/${task} failed in attempt ${attempt}${where}: ${why}${then}`;
   const level = last ? "bad" : "warn";
   return { ...nobody, kind: "attempt.failed", level, text, job: id, worker, queue };
@@ -180,13 +183,13 @@ const names: Partial<Record<EventKind, string>> = {
 };
 
 export function manyWords(kind: EventKind, most: number, seconds: number): TimelineEvent {
-  const what = names[kind] ?? `events "${kind}" came`;
-  const text = `More than ${most} ${what} within ${seconds} s: the rest of them is left out`;
+  const what = names[kind] ?? `"${kind}" events occurred`;
+  const text = `More than ${most} ${what} within ${seconds} s: the rest are left out`;
   return { ...nobody, kind, level: "info", text };
 }
 
 export function leftWords(kind: EventKind, left: number): TimelineEvent {
-  const what = names[kind] ?? `events "${kind}" came`;
+  const what = names[kind] ?? `"${kind}" events occurred`;
   const text = `${left.toLocaleString("en-US")} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
   return { ...nobody, kind, level: "info", text };
 }
