@@ -3,7 +3,7 @@
  * submits and outcomes are fsynced: SQLite, WAL, synchronous=FULL.
  */
 import { look, startBenchCluster } from "./cluster.ts";
-import { percentile, median } from "./peers/statistics.ts";
+import { percentile, median } from "./statistics.ts";
 import { noop } from "./tasks.ts";
 
 export interface Figures {

@@ -13,7 +13,7 @@ import { arch, cpus, loadavg, release } from "node:os";
 import { parseArgs } from "node:util";
 import { cli, ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { writeSection } from "../document.ts";
-import { median, percentile } from "../peers/statistics.ts";
+import { median, percentile } from "../statistics.ts";
 import { noop } from "../tasks.ts";
 
 const targets = { helpMs: 120, readMs: 200 } as const;

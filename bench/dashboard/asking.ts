@@ -1,8 +1,8 @@
 /** Measures the latency and size of responses. Requests take turns, so noise affects them equally. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { Pool } from "undici";
-import { percentile } from "../peers/statistics.ts";
-import type { Random } from "../failover/random.ts";
+import { percentile } from "../statistics.ts";
+import type { Random } from "../random.ts";
 import type { Request } from "./requests.ts";
 
 export interface Answered {

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { chromium } from "playwright-core";
 import type { Page as Tab } from "playwright-core";
-import { median } from "../peers/statistics.ts";
+import { median } from "../statistics.ts";
 import type { World } from "./world.ts";
 
 export interface Painted {

@@ -12,7 +12,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { randomFrom } from "../failover/random.ts";
+import { randomFrom } from "../random.ts";
 import { askAll } from "./asking.ts";
 import { browse } from "./browser.ts";
 import { formatReport, makeReport, writeDocument } from "./report.ts";

@@ -4,8 +4,8 @@
  */
 import { routes } from "../../src/protocol/routes.ts";
 import type { RouteName } from "../../src/protocol/routes.ts";
-import { between } from "../failover/random.ts";
-import type { Random } from "../failover/random.ts";
+import { between } from "../random.ts";
+import type { Random } from "../random.ts";
 import { pausedQueue } from "./world.ts";
 import type { Jobs } from "./world.ts";
 

@@ -1,5 +1,5 @@
 /** Turns series of timings into percentiles, and compares them with their targets. */
-import { percentile } from "../peers/statistics.ts";
+import { percentile } from "../statistics.ts";
 
 export interface Figures {
   readonly n: number;

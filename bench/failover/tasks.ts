@@ -3,7 +3,7 @@ import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 import type { TaskContext } from "skein";
-import { monotonicMs } from "./clock.ts";
+import { monotonicMs } from "../clock.ts";
 
 export interface Work {
   readonly n: number;

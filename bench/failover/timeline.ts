@@ -1,5 +1,5 @@
 /** Reads from the masters' logs when each step of a failover happened, in milliseconds after the fault. */
-import { median } from "../peers/statistics.ts";
+import { median } from "../statistics.ts";
 import type { LogLine } from "./log-lines.ts";
 
 /** In the order in which they happen. */

@@ -7,12 +7,12 @@ import type { Skein } from "skein";
 import { ProcessCluster, until } from "../../test/processes/process-cluster.ts";
 import type { MasterProcess } from "../../test/processes/master-process.ts";
 import { EtcdCluster } from "../../test/tools/etcd.ts";
-import { monotonicMs } from "./clock.ts";
+import { monotonicMs } from "../clock.ts";
 import { Load } from "./load.ts";
 import { LogLines } from "./log-lines.ts";
 import { Notes } from "./notes.ts";
-import { between, randomFrom } from "./random.ts";
-import type { Random } from "./random.ts";
+import { between, randomFrom } from "../random.ts";
+import type { Random } from "../random.ts";
 
 export type Engine = "sqlite" | "etcd";
 

@@ -12,7 +12,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { monotonicMs } from "../failover/clock.ts";
+import { monotonicMs } from "../clock.ts";
 import { connectionTo, loadBullmq, readRedisFacts } from "./bullmq-api.ts";
 import { keepChild, stopChild } from "./cleanup.ts";
 import { ensurePeersInstalled, peerVersion } from "./install.ts";

@@ -5,7 +5,7 @@
  * - The measurement throws unless every task, including the warm-up, ran exactly once.
  */
 import type { WorkerGroup } from "./workers.ts";
-import { median, percentile } from "./statistics.ts";
+import { median, percentile } from "../statistics.ts";
 import { checkEachOnce } from "./tally.ts";
 
 /** A way to spread a peer's work over processes. */

@@ -1,6 +1,6 @@
 /** A child process with BullMQ workers whose jobs do not end. Its parent: bullmq-stalled.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { monotonicMs } from "../failover/clock.ts";
+import { monotonicMs } from "../clock.ts";
 import { loadBullmq } from "./bullmq-api.ts";
 import type { BullmqConnection } from "./bullmq-api.ts";
 
