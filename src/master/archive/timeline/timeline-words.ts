@@ -126,7 +126,8 @@ export function endedWords(
   state: EndState,
   json: string,
 ): TimelineEvent {
-  const { counts, tasks = 0 }: Partial<JobRecord> = decodeJob(json);
+  const record: Partial<JobRecord> = decodeJob(json);
+  const { counts, tasks = 0 } = record;
   const parts = [
     counts && counts.failed > 0 ? `${counts.failed} failed` : "",
     counts && counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
