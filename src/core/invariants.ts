@@ -1,6 +1,6 @@
 // Assertions. They stay on in production: a failed one stops this master, and failover does the rest.
 
-export class InvariantBroken extends Error {
+class InvariantBroken extends Error {
   override readonly name = "InvariantBroken";
 }
 

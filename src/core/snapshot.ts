@@ -11,7 +11,7 @@ import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
-export const snapshotVersion = 1;
+const snapshotVersion = 1;
 
 /** Maps become arrays of pairs, and typed arrays are copied as bytes. */
 export type Plain =

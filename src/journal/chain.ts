@@ -56,7 +56,7 @@ export function trimmedAway(wanted: number, trimmed: number): JournalHalt {
   });
 }
 
-export function brokenChain(index: number): JournalHalt {
+function brokenChain(index: number): JournalHalt {
   return new JournalHalt("broken_chain", {
     what: `the batch at index ${index} does not continue index ${index - 1}`,
     why: "the hash it names is not the hash of the batch before it",

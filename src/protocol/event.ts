@@ -1,14 +1,9 @@
 // The kinds, levels, and topics of timeline events. See docs/events.md.
 
 /** Job events are frequent, whereas cluster events are rare. */
-export const jobEventKinds = [
-  "job.created",
-  "job.ended",
-  "job.cancelled",
-  "attempt.failed",
-] as const;
+const jobEventKinds = ["job.created", "job.ended", "job.cancelled", "attempt.failed"] as const;
 
-export const clusterEventKinds = [
+const clusterEventKinds = [
   "worker.joined",
   "worker.suspect",
   "worker.back",

@@ -18,7 +18,7 @@ const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
 
 /** `unfinished` is open, waiting or running. */
-export const jobStateWords = [...jobStates, "unfinished"] as const;
+const jobStateWords = [...jobStates, "unfinished"] as const;
 
 export const filterFields = {
   jobs: {

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
 
-export const needsSchema = z.strictObject({
+const needsSchema = z.strictObject({
   /** Thousandths: {cpu: 1000, memory: 512000 (MiB), gpu: 1000}. */
   amounts: z
     .record(
@@ -21,7 +21,7 @@ export const needsSchema = z.strictObject({
   preferred: labels.default({}),
 });
 
-export const codeSchema = z.discriminatedUnion("kind", [
+const codeSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("function"), bundle: hash }),
   z.strictObject({
     kind: z.literal("command"),

@@ -56,7 +56,7 @@ export const jobSchema = z.object({
 });
 export type JobView = z.infer<typeof jobSchema>;
 
-export const attemptSchema = z.object({
+const attemptSchema = z.object({
   attempt: z.int(),
   worker: z.string(),
   state: z.enum(attemptStates),

@@ -9,7 +9,7 @@ import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { Duration, Size } from "./units.ts";
 
 /** Marks a task definition; slots look for it. */
-export const taskMark: unique symbol = Symbol.for("skein.task");
+const taskMark: unique symbol = Symbol.for("skein.task");
 const moduleMark: unique symbol = Symbol.for("skein.task.module");
 
 /** The resources that one attempt uses, and the workers that may run it. */

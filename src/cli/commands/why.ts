@@ -57,7 +57,7 @@ export function defineWhy(why: Command, cli: Cli): void {
   });
 }
 
-export function whyPage(why: WhyView, cli: Cli): string {
+function whyPage(why: WhyView, cli: Cli): string {
   const style = cli.out;
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);

@@ -92,7 +92,7 @@ async function tellOthers(): Promise<void> {
 }
 
 /** Resolves when the stream ends or fails. */
-export async function drained(
+async function drained(
   stream: AsyncIterable<unknown>,
   onData: () => unknown = () => {},
 ): Promise<void> {

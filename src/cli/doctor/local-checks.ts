@@ -187,7 +187,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
   return ok("names", `${lookups.map(({ name }) => name).join(", ")} resolve`);
 }
 
-export function isLoopback(host: string): boolean {
+function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || host === "[::1]" || host.startsWith("127.");
 }
 

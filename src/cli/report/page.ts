@@ -23,7 +23,7 @@ const groupsShown = 20;
 const messageMax = 4_000;
 
 /** The display names of the states. */
-export const stateWords = pictureStates.map((state) =>
+const stateWords = pictureStates.map((state) =>
   state === "given_back"
     ? "given back unstarted"
     : state === "backoff"

@@ -39,7 +39,7 @@ export function sparkline(values: readonly number[], width: number, style: Style
   return " ".repeat(Math.max(0, width - marks.length)) + style.cyan(marks.join(""));
 }
 
-export function rateText(rate: number): string {
+function rateText(rate: number): string {
   return rate > 0 && rate < 10 ? `${rate.toFixed(1)}/s` : `${count(Math.round(rate))}/s`;
 }
 

@@ -67,7 +67,7 @@ function dropKeyIfUnused(state: State, job: Job): void {
 }
 
 /** A finished job can be retired once it holds no amounts and no unfinished job depends on it. */
-export function isRetirable(job: Job): boolean {
+function isRetirable(job: Job): boolean {
   return job.ended !== "" && job.tasks.held === 0 && job.dependents.size === 0;
 }
 

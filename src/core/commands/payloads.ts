@@ -27,7 +27,7 @@ export function useStored(state: State, job: Job, hash: string, bundle = false):
   }
 }
 
-export function unuse(state: State, hash: string, uses: number): void {
+function unuse(state: State, hash: string, uses: number): void {
   const use = state.payloads.get(hash);
   if (!use) return;
   use.uses -= uses;

@@ -9,7 +9,7 @@ import type { Queue, State } from "../state.ts";
 import { emit } from "../turn.ts";
 import type { Turn } from "../turn.ts";
 
-export const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
+const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
 
 export interface SetQueueRequest {
   readonly kind: "setQueue";

@@ -303,7 +303,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
 }
 
 /** Nothing holds back the job's tasks: no dependency, no delay, no stop. */
-export function isFree(state: State, job: Job): boolean {
+function isFree(state: State, job: Job): boolean {
   return (
     job.waitsFor.size === 0 &&
     job.pairedWith.length === 0 &&

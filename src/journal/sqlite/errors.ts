@@ -1,7 +1,7 @@
 // Maps SQLite's result codes to journal outcomes, and decides which of them stop a master.
 
 import { asError } from "../../lib/as-error.ts";
-import { isSqliteNoSpace, sqliteCode, sqliteExtendedCode } from "../../lib/sqlite-code.ts";
+import { isSqliteNoSpace, sqliteCode, sqliteExtendedCode } from "../../lib/files/sqlite-code.ts";
 import { JournalHalt } from "../halt.ts";
 import type { AppendResult } from "../journal.ts";
 import { EngineUnavailable } from "../unavailable.ts";

@@ -10,7 +10,7 @@ import { accessSync, constants, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { delay } from "../abort.ts";
-import { sqliteCode, sqliteCodes } from "../sqlite-code.ts";
+import { sqliteCode, sqliteCodes } from "./sqlite-code.ts";
 import { writeWholeSync } from "./whole-file.ts";
 
 export interface FileLock {

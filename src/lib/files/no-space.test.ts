@@ -3,7 +3,7 @@ import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { isNoSpace } from "./no-space.ts";
-import { isSqliteNoSpace } from "../sqlite-code.ts";
+import { isSqliteNoSpace } from "./sqlite-code.ts";
 
 const system = (code: string) => Object.assign(new Error("failed"), { code });
 const sqlite = (errcode: number) => Object.assign(new Error("failed"), { errcode });

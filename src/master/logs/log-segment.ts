@@ -9,7 +9,7 @@
 import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { sqliteCode, sqliteCodes } from "../../lib/sqlite-code.ts";
+import { sqliteCode, sqliteCodes } from "../../lib/files/sqlite-code.ts";
 import type { LogPiece } from "../../protocol/log-push.ts";
 import { pieceFlags } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
-import { isSqliteNoSpace } from "../../lib/sqlite-code.ts";
+import { isSqliteNoSpace } from "../../lib/files/sqlite-code.ts";
 import { serveCalls } from "../../lib/thread-calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { givenLines, jobLines } from "./job-lines.ts";

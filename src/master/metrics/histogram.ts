@@ -8,7 +8,7 @@ export interface HistogramValue {
 }
 
 /** The buckets for one set of labels. Callers on the hot path keep a reference to them. */
-export class Buckets {
+class Buckets {
   readonly #bounds: readonly number[];
   /** One count per bound, plus one for larger values. The counts are not cumulative. */
   readonly counts: Float64Array;

@@ -259,7 +259,7 @@ function describe({ location, text }: Message, file: string): string {
 }
 
 /** Converts a module's URL or path to a path. Returns undefined if it is not a file. */
-export function fileOf(module: string): string | undefined {
+function fileOf(module: string): string | undefined {
   if (module.startsWith("file://")) return fileURLToPath(module);
   return module.startsWith("/") || /^[A-Za-z]:[\\/]/.test(module) ? module : undefined;
 }

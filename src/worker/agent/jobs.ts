@@ -19,7 +19,7 @@ const idleJobsMax = 20_000;
 const profilesMax = 4_096;
 
 /** The known attempts of one job. */
-export class KnownAttempts {
+class KnownAttempts {
   readonly #byAttempt = new Map<number, Set<number>>();
   #count = 0;
 

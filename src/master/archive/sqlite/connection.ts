@@ -11,7 +11,7 @@ import {
   sqliteCode,
   sqliteCodes,
   sqliteExtendedCode,
-} from "../../../lib/sqlite-code.ts";
+} from "../../../lib/files/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
 import { layouts } from "./layouts.ts";
 import { describeCause, StoreTrouble } from "../trouble.ts";

@@ -3,13 +3,13 @@
 
 import { pathToFileURL } from "node:url";
 
-export const taskMark = Symbol.for("skein.task");
+const taskMark = Symbol.for("skein.task");
 
 /**
  * Set on globalThis so that a bundled SDK can tell that it is in a slot. While a bundle's top level runs,
  * `loading` is true and connect() throws `inside_task`.
  */
-export const slotMark = Symbol.for("skein.slot");
+const slotMark = Symbol.for("skein.slot");
 
 export interface SlotMark {
   loading: boolean;

@@ -7,7 +7,7 @@
 // The worker ignores duplicates. Written rows do not change until `epoch` does, so a copy is consistent if
 // the epoch is the same afterward.
 
-export const rowHeaderBytes = 17;
+const rowHeaderBytes = 17;
 
 /** Indexes of the shared Int32Array in front of the rows. */
 export const cell = {
@@ -28,7 +28,7 @@ export const cell = {
 export const phase = { run: 0, load: 1, setup: 2 } as const;
 
 export const cellBytes = 64;
-export const rowBytesMax = 192 * 1024;
+const rowBytesMax = 192 * 1024;
 
 export interface Row {
   readonly seq: number;

@@ -1,7 +1,7 @@
 // Reads SQLite's result code from a thrown error (https://sqlite.org/rescode.html).
 
 import { closeSync, openSync, rmSync, statSync, writeSync } from "node:fs";
-import { isNoSpace } from "./files/no-space.ts";
+import { isNoSpace } from "./no-space.ts";
 
 /** The primary result codes that are handled outside the journal. */
 export const sqliteCodes = { busy: 5, corrupt: 11, full: 13, notADatabase: 26 } as const;
