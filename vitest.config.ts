@@ -1,8 +1,7 @@
 // Divides the tests into projects, and sets their order, parallelism and timeouts.
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
-import { BaseSequencer } from "vitest/node";
-import type { TestSpecification } from "vitest/node";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** These tests take minutes each. They run with `npm run test:long` and on every merge. */
 const long = [

@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, test } from "vitest";
 import { addresses } from "../src/client/paths.ts";
-import { routes } from "../src/protocol/routes.ts";
-import type { RouteName } from "../src/protocol/routes.ts";
+import { routes, type RouteName } from "../src/protocol/routes.ts";
 import { operationsByCall } from "./operations.ts";
 
 describe("CLI and SDK", () => {

@@ -8,8 +8,7 @@ import { describe, expect, test } from "vitest";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { Metrics } from "../src/master/metrics/metrics.ts";
 import type { MetricInfo } from "../src/master/metrics/registry.ts";
-import { addStateGauges } from "../src/master/api/cluster/state-gauges.ts";
-import type { GaugeSources } from "../src/master/api/cluster/state-gauges.ts";
+import { addStateGauges, type GaugeSources } from "../src/master/api/cluster/state-gauges.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
 const fileOf = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta.url));

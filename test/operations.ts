@@ -2,8 +2,7 @@
 
 import { createClient } from "../src/client/client.ts";
 import type { Client } from "../src/client/index.ts";
-import { routes } from "../src/protocol/routes.ts";
-import type { RouteName } from "../src/protocol/routes.ts";
+import { routes, type RouteName } from "../src/protocol/routes.ts";
 
 const patterns = Object.entries(routes).map(([name, { method, path }]) => {
   const pattern = path.replaceAll(/\/:[a-z]+/g, "/[^/]+");

@@ -7,8 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { chromium } from "playwright-core";
-import type { Page as Tab } from "playwright-core";
+import { chromium, type Page as Tab } from "playwright-core";
 import { median } from "../statistics.ts";
 import type { World } from "./world.ts";
 

@@ -6,8 +6,7 @@ import type { Answered } from "./asking.ts";
 import type { Page } from "./browser.ts";
 import { left } from "./requests.ts";
 import type { Viewing } from "./viewers.ts";
-import { longTasksOf, slotsPerWorker } from "./world.ts";
-import type { Size } from "./world.ts";
+import { longTasksOf, slotsPerWorker, type Size } from "./world.ts";
 
 /** The targets at which the dashboard feels fast. */
 export const targets = {

@@ -2,12 +2,9 @@
  * The requests to measure: every GET route, both as the dashboard uses it and in its slowest form. A skipped
  * route needs a reason, so that a new route cannot be forgotten.
  */
-import { routes } from "../../src/protocol/routes.ts";
-import type { RouteName } from "../../src/protocol/routes.ts";
-import { between } from "../random.ts";
-import type { Random } from "../random.ts";
-import { pausedQueue } from "./world.ts";
-import type { Jobs } from "./world.ts";
+import { routes, type RouteName } from "../../src/protocol/routes.ts";
+import { between, type Random } from "../random.ts";
+import { pausedQueue, type Jobs } from "./world.ts";
 
 export interface Request {
   readonly route: RouteName;

@@ -2,18 +2,15 @@
  * Builds the largest cluster that the dashboard must handle: one master on SQLite, simulated workers in
  * another process, and jobs in every state.
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { createClient } from "skein/client";
-import type { Client } from "skein/client";
+import { createClient, type Client } from "skein/client";
 import { ProcessCluster, endProcess, until } from "../../test/processes/process-cluster.ts";
-import { look } from "../cluster.ts";
-import type { Seen } from "../cluster.ts";
+import { look, type Seen } from "../cluster.ts";
 
 export interface Size {
   readonly jobs: number;

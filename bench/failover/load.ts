@@ -9,10 +9,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Skein } from "skein";
 import { monotonicMs } from "../clock.ts";
-import { between } from "../random.ts";
-import type { Random } from "../random.ts";
-import { resultOf, work } from "./tasks.ts";
-import type { Work } from "./tasks.ts";
+import { between, type Random } from "../random.ts";
+import { resultOf, work, type Work } from "./tasks.ts";
 
 export interface LoadOptions {
   readonly notes: string;

@@ -13,10 +13,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { benchStalled } from "../peers/bullmq-stalled.ts";
-import { formatReport, makeReport, writeDocument } from "./report.ts";
-import type { Report } from "./report.ts";
-import { runSeries } from "./series.ts";
-import type { Counts, Series } from "./series.ts";
+import { formatReport, makeReport, writeDocument, type Report } from "./report.ts";
+import { runSeries, type Counts, type Series } from "./series.ts";
 import type { Engine } from "./world.ts";
 
 const folder = new URL("../results/", import.meta.url);

@@ -2,8 +2,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
 import type { StalledResult } from "../peers/bullmq-stalled.ts";
-import { row, shortfallsOf } from "./figures.ts";
-import type { Row } from "./figures.ts";
+import { row, shortfallsOf, type Row } from "./figures.ts";
 import type { Series } from "./series.ts";
 import { steps } from "./timeline.ts";
 import { jobTasks } from "./load.ts";

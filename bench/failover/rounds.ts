@@ -6,8 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../test/processes/process-cluster.ts";
 import type { MasterProcess } from "../../test/processes/master-process.ts";
 import type { LogLine } from "./log-lines.ts";
-import { timelineOf } from "./timeline.ts";
-import type { Timeline } from "./timeline.ts";
+import { timelineOf, type Timeline } from "./timeline.ts";
 import type { World } from "./world.ts";
 
 export type Blow = "killed" | "stopped" | "handed over";

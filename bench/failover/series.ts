@@ -1,16 +1,11 @@
 /** Runs all rounds on one engine and turns them into rows. */
-import { audit } from "./audit.ts";
-import type { Audit } from "./audit.ts";
-import { row } from "./figures.ts";
-import type { Row } from "./figures.ts";
+import { audit, type Audit } from "./audit.ts";
+import { row, type Row } from "./figures.ts";
 import type { Load } from "./load.ts";
-import { handOver, killLeader, stopLeader } from "./rounds.ts";
-import type { Blow, Round } from "./rounds.ts";
-import { typicalTimeline } from "./timeline.ts";
-import type { Timeline } from "./timeline.ts";
+import { handOver, killLeader, stopLeader, type Blow, type Round } from "./rounds.ts";
+import { typicalTimeline, type Timeline } from "./timeline.ts";
 import { killWorker } from "./worker-rounds.ts";
-import { World } from "./world.ts";
-import type { Engine } from "./world.ts";
+import { World, type Engine } from "./world.ts";
 
 export interface Counts {
   readonly kills: number;

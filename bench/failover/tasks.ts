@@ -1,8 +1,7 @@
 /** The task that runs while masters and workers die. It appends each start and end to a file. */
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineTask } from "skein";
-import type { TaskContext } from "skein";
+import { defineTask, type TaskContext } from "skein";
 import { monotonicMs } from "../clock.ts";
 
 export interface Work {

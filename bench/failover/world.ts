@@ -11,8 +11,7 @@ import { monotonicMs } from "../clock.ts";
 import { Load } from "./load.ts";
 import { LogLines } from "./log-lines.ts";
 import { Notes } from "./notes.ts";
-import { between, randomFrom } from "../random.ts";
-import type { Random } from "../random.ts";
+import { between, randomFrom, type Random } from "../random.ts";
 
 export type Engine = "sqlite" | "etcd";
 

@@ -6,8 +6,7 @@
  * - The replacement worker is ready and idle before the kill.
  * - Kills are spread over the check interval, so that they do not all have the same phase.
  */
-import { fork } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { fork, type ChildProcess } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -7,14 +7,11 @@
 import { connectionTo, loadBullmq, readRedisFacts, startBullmqWorker } from "./bullmq-api.ts";
 import type { BullmqConnection, BullmqQueue, BullmqWorkerSettings } from "./bullmq-api.ts";
 import { peerVersion } from "./install.ts";
-import { measureRoundTrips } from "./measure.ts";
-import type { Arrangement, Session } from "./measure.ts";
+import { measureRoundTrips, type Arrangement, type Session } from "./measure.ts";
 import type { PeerOptions, PeerRow, PeerSubject } from "./model.ts";
 import { bestThroughput, roundTripLimits } from "./rows.ts";
-import { describeStorage, startRedis } from "./servers.ts";
-import type { RedisFsync } from "./servers.ts";
-import { startInChildren, startInThisProcess } from "./workers.ts";
-import type { WorkerGroup } from "./workers.ts";
+import { describeStorage, startRedis, type RedisFsync } from "./servers.ts";
+import { startInChildren, startInThisProcess, type WorkerGroup } from "./workers.ts";
 
 /** Jobs per addBulk call. Larger batches block Redis, and so the workers, for longer. */
 const BATCH = 500;

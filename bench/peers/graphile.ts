@@ -12,15 +12,12 @@ import type { GraphileUtils, GraphileWorkerSettings } from "./graphile-api.ts";
 import type { SqlClient } from "./graphile-api.ts";
 import { peerVersion } from "./install.ts";
 import type { PrivateServer } from "./launch.ts";
-import { measureRoundTrips } from "./measure.ts";
-import type { Arrangement, Session } from "./measure.ts";
+import { measureRoundTrips, type Arrangement, type Session } from "./measure.ts";
 import type { PeerOptions, PeerRow, PeerSubject } from "./model.ts";
-import { VARIANTS } from "./graphile-variants.ts";
-import type { Variant } from "./graphile-variants.ts";
+import { VARIANTS, type Variant } from "./graphile-variants.ts";
 import { bestThroughput, roundTripLimits } from "./rows.ts";
 import { describeStorage, startPostgres } from "./servers.ts";
-import { startInChildren, startInThisProcess } from "./workers.ts";
-import type { WorkerGroup } from "./workers.ts";
+import { startInChildren, startInThisProcess, type WorkerGroup } from "./workers.ts";
 
 /** Jobs per addJobs call. */
 const BATCH = 500;

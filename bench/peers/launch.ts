@@ -5,8 +5,7 @@
  * - The server is ready when its log says so. An earlier exit is an error that includes the end of the log.
  * - Disposal stops the process, waits for it, and removes the directory.
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { accessSync, constants, readFileSync, readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { delimiter, join } from "node:path";

@@ -1,8 +1,6 @@
 /** Starts one worker of a peer in the current process. */
-import { startBullmqWorker } from "./bullmq-api.ts";
-import type { BullmqWorkerSettings } from "./bullmq-api.ts";
-import { startGraphileWorker } from "./graphile-api.ts";
-import type { GraphileWorkerSettings } from "./graphile-api.ts";
+import { startBullmqWorker, type BullmqWorkerSettings } from "./bullmq-api.ts";
+import { startGraphileWorker, type GraphileWorkerSettings } from "./graphile-api.ts";
 
 /** Plain data: it crosses to child processes. */
 export type WorkerSettings = BullmqWorkerSettings | GraphileWorkerSettings;

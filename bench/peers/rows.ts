@@ -1,6 +1,5 @@
 /** Turns measurements into result rows. */
-import { measureThroughput } from "./measure.ts";
-import type { Arrangement, Rates } from "./measure.ts";
+import { measureThroughput, type Arrangement, type Rates } from "./measure.ts";
 import type { PeerOptions, PeerSubject, ThroughputRow } from "./model.ts";
 
 const ROUND_TRIPS = 5_000;

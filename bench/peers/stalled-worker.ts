@@ -1,8 +1,7 @@
 /** A child process with BullMQ workers whose jobs do not end. Its parent: bullmq-stalled.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { monotonicMs } from "../clock.ts";
-import { loadBullmq } from "./bullmq-api.ts";
-import type { BullmqConnection } from "./bullmq-api.ts";
+import { loadBullmq, type BullmqConnection } from "./bullmq-api.ts";
 
 export interface StalledSettings {
   readonly connection: BullmqConnection;

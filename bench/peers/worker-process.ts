@@ -1,6 +1,5 @@
 /** A child process that runs one peer worker. Its parent: workers.ts. */
-import { startPeerWorker } from "./peer-worker.ts";
-import type { PeerWorker } from "./peer-worker.ts";
+import { startPeerWorker, type PeerWorker } from "./peer-worker.ts";
 import { Tally } from "./tally.ts";
 import type { FromChild, ToChild } from "./workers.ts";
 

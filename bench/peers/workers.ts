@@ -4,15 +4,13 @@
  * - Workers report their counts as they go, so the clock can stop without polling the peer's server.
  * - A child exits when its IPC channel closes.
  */
-import { fork } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { fork, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { keepChild, stopChild } from "./cleanup.ts";
-import { startPeerWorker } from "./peer-worker.ts";
-import type { WorkerSettings } from "./peer-worker.ts";
+import { startPeerWorker, type WorkerSettings } from "./peer-worker.ts";
 import { Tally } from "./tally.ts";
 
 /** How long a peer may make no progress at all before that is an error. */

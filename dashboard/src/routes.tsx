@@ -2,8 +2,7 @@
 
 import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
 import { Events } from "./screens/events.tsx";
-import { Job, jobTabs } from "./screens/job/job.tsx";
-import type { JobTab } from "./screens/job/job.tsx";
+import { Job, jobTabs, type JobTab } from "./screens/job/job.tsx";
 import { Jobs } from "./screens/jobs/jobs.tsx";
 import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";

@@ -8,14 +8,10 @@
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { connect } from "skein";
-import type { JobHandle, JobView, Skein } from "skein";
-import { killLeader, killWorker, plural } from "./blows.ts";
-import type { Blow } from "./blows.ts";
-import { gapOf } from "./gap.ts";
-import type { Gap } from "./gap.ts";
-import { parseOptions, usage } from "./options.ts";
-import type { DemoOptions } from "./options.ts";
+import { connect, type JobHandle, type JobView, type Skein } from "skein";
+import { killLeader, killWorker, plural, type Blow } from "./blows.ts";
+import { gapOf, type Gap } from "./gap.ts";
+import { parseOptions, usage, type DemoOptions } from "./options.ts";
 import { ProgressLine } from "./progress-line.ts";
 import { assembleFilm, renderTileTask } from "./tasks.ts";
 import { tilesOf } from "./tasks-core.ts";

@@ -1,8 +1,7 @@
 /** The demo's command-line options. */
 import { parseArgs } from "node:util";
 import { REFERENCE_FRAMES_MAX, REFERENCE_SIZE } from "./reference.ts";
-import { DEFAULT_FILM } from "./tasks-core.ts";
-import type { FilmSettings } from "./tasks-core.ts";
+import { DEFAULT_FILM, type FilmSettings } from "./tasks-core.ts";
 
 export interface DemoOptions {
   readonly film: FilmSettings;

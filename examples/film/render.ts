@@ -1,10 +1,8 @@
 /** Renders one tile, which is a band of whole rows of one frame. */
 import { aim, createRay } from "./intersect.ts";
 import { createSampler, drawPair, hash } from "./sampler.ts";
-import { stageOf } from "./scene.ts";
-import type { Scene, Stage } from "./scene.ts";
-import { addLight } from "./trace.ts";
-import type { Light } from "./trace.ts";
+import { stageOf, type Scene, type Stage } from "./scene.ts";
+import { addLight, type Light } from "./trace.ts";
 
 export interface Picture {
   readonly frame: number;

@@ -2,8 +2,7 @@
  * The scene: a bunny on a turntable, a soft light, a sky, and a camera that circles once during the film. The
  * light and camera move around a fixed bunny, so that all frames can share one tree of triangles.
  */
-import { buildBvh } from "./bvh.ts";
-import type { Bvh } from "./bvh.ts";
+import { buildBvh, type Bvh } from "./bvh.ts";
 import { loadBunny } from "./mesh.ts";
 
 export interface Vector {

@@ -1,7 +1,6 @@
 /** Finds the point, normal and color of the surface that a ray hits. */
 import { TRIANGLE_SIZE } from "./bvh.ts";
-import { closestTriangle, read } from "./intersect.ts";
-import type { Ray, TriangleHit } from "./intersect.ts";
+import { closestTriangle, read, type Ray, type TriangleHit } from "./intersect.ts";
 import * as scene from "./scene.ts";
 import type { Colour, Stage } from "./scene.ts";
 

@@ -1,8 +1,7 @@
 /** The film's computations as plain functions from JSON to JSON. tasks.ts wraps them as tasks. */
 import { encodeFilm } from "./film-format.ts";
 import { packPixels, unpackPixels } from "./pixels.ts";
-import { renderTile, rowsOf } from "./render.ts";
-import type { Tile } from "./render.ts";
+import { renderTile, rowsOf, type Tile } from "./render.ts";
 import type { Scene } from "./scene.ts";
 
 /** The size of the whole film; every tile carries it. */

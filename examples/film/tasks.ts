@@ -4,8 +4,7 @@
  */
 import { defineTask } from "skein";
 import { prepareScene } from "./scene.ts";
-import { assembleTask, renderTask } from "./tasks-core.ts";
-import type { AssembledFilm, RenderedTile } from "./tasks-core.ts";
+import { assembleTask, renderTask, type AssembledFilm, type RenderedTile } from "./tasks-core.ts";
 import type { Tile } from "./render.ts";
 
 /** One tile of one frame. The scene is built once per slot. */

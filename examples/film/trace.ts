@@ -2,14 +2,11 @@
  * The path tracer. At each surface it samples one point of the light and follows one diffuse bounce. After
  * the last bounce it approximates the remaining light with the sky.
  */
-import { aim, createRay, isBlocked } from "./intersect.ts";
-import type { Ray, TriangleHit } from "./intersect.ts";
-import { drawPair } from "./sampler.ts";
-import type { Sampler } from "./sampler.ts";
+import { aim, createRay, isBlocked, type Ray, type TriangleHit } from "./intersect.ts";
+import { drawPair, type Sampler } from "./sampler.ts";
 import * as scene from "./scene.ts";
 import type { Colour, Stage } from "./scene.ts";
-import { createSurface, findSurface } from "./surface.ts";
-import type { Surface } from "./surface.ts";
+import { createSurface, findSurface, type Surface } from "./surface.ts";
 
 const BOUNCES = 2;
 /** After the last bounce this much of the sky is taken to be in sight. */

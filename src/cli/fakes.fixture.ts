@@ -2,8 +2,7 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { errorKinds, isErrorCode } from "../protocol/errors.ts";
-import type { ErrorCode } from "../protocol/errors.ts";
+import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
 import type { Io, Sink } from "./process/io.ts";
 import { runCli } from "./program.ts";

@@ -1,10 +1,8 @@
 // The command tree. It holds only names and summaries. Each command's module is imported on use, to keep
 // startup fast. To add a command, write its `define` function in commands/ and list it in `tree`.
 
-import { Command, CommanderError } from "commander";
-import type { Argument } from "commander";
-import { Cli } from "./invocation/cli.ts";
-import type { CliFlags } from "./invocation/cli.ts";
+import { Command, CommanderError, type Argument } from "commander";
+import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";

@@ -3,8 +3,7 @@
 import type { z } from "zod";
 import type { routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
-import { addresses, pathOf } from "./paths.ts";
-import type { Values } from "./paths.ts";
+import { addresses, pathOf, type Values } from "./paths.ts";
 
 export type Query<Name extends keyof typeof routes> = (typeof routes)[Name] extends {
   readonly query: infer Schema extends z.ZodType;

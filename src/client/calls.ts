@@ -21,8 +21,7 @@ import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
-import { LivenessMonitor } from "./liveness.ts";
-import type { LivenessWatch } from "./liveness.ts";
+import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
 import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
 
 export interface CallOptions {

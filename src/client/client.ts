@@ -22,21 +22,15 @@ import type {
   WorkerDetailView,
   WorkerView,
 } from "../protocol/views.ts";
-import { makeAsk } from "./ask.ts";
-import type { AskRoute, AskRequest, RouteBody, Query } from "./ask.ts";
-import { Caller } from "./calls.ts";
-import type { CallOptions } from "./calls.ts";
+import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
+import { Caller, type CallOptions } from "./calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
-import { clusterEvents } from "./events.ts";
-import type { ClusterEvent, EventsOptions } from "./events.ts";
+import { clusterEvents, type ClusterEvent, type EventsOptions } from "./events.ts";
 import { eventsType, outcomesType, pathOf, queryValues } from "./paths.ts";
-import { lines, logRecords, outcomeEvents } from "./streams.ts";
-import type { OutcomeEvent } from "./streams.ts";
+import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
 import { fetchTransport } from "./transport.ts";
-import { payloadCalls } from "./payload-calls.ts";
-import type { PayloadClient } from "./payload-calls.ts";
-import { pictureCalls } from "./picture-calls.ts";
-import type { PictureClient } from "./picture-calls.ts";
+import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
+import { pictureCalls, type PictureClient } from "./picture-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
 

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { clusterEvents } from "./events.ts";
-import type { ClusterEvent, EventsPlace } from "./events.ts";
+import { clusterEvents, type ClusterEvent, type EventsPlace } from "./events.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const row = (n: number) =>

@@ -3,8 +3,7 @@
 
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
-import { resume } from "./streams.ts";
-import type { ResumeOptions } from "./streams.ts";
+import { resume, type ResumeOptions } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
 /** The data of each kind of event. */

@@ -5,8 +5,7 @@ import { createServer } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
-import { encodeOutcomes } from "../protocol/outcome-block.ts";
-import type { OutcomeItem } from "../protocol/outcome-block.ts";
+import { encodeOutcomes, type OutcomeItem } from "../protocol/outcome-block.ts";
 import { encodeRecord } from "../protocol/outcome-stream.ts";
 
 export interface Seen {

@@ -1,8 +1,7 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { SkeinError } from "../protocol/errors.ts";
 import { FakeMaster } from "./fake-master.fixture.ts";
-import { createClient } from "./index.ts";
-import type { Client } from "./index.ts";
+import { createClient, type Client } from "./index.ts";
 
 let master: FakeMaster;
 let client: Client;

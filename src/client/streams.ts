@@ -5,10 +5,8 @@
 //   gives up after more than ten connections in a row that close immediately without data.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { LogRecordReader } from "../protocol/log-record.ts";
-import type { FoundRecord } from "../protocol/log-record.ts";
-import { formatPosition, RecordReader } from "../protocol/outcome-stream.ts";
-import type { OutcomeRecord } from "../protocol/outcome-stream.ts";
+import { LogRecordReader, type FoundRecord } from "../protocol/log-record.ts";
+import { formatPosition, RecordReader, type OutcomeRecord } from "../protocol/outcome-stream.ts";
 import type { TransportResponse } from "./transport.ts";
 import { retryDelayMs, pause, abortReason } from "./wait.ts";
 

@@ -1,7 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import { createClient } from "./index.ts";
-import type { Transport } from "./index.ts";
+import { createClient, type Transport } from "./index.ts";
 
 /** A transport that never responds and rejects on abort. */
 const silence: Transport = ({ signal }) =>

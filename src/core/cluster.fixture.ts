@@ -7,13 +7,11 @@ import type { StartedAttempt } from "./commands/worker.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
-import { decide, openTurn } from "./machine.ts";
-import type { AnswerOf, Request } from "./machine.ts";
+import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
 import { present } from "./invariants.ts";
-import { createState } from "./state.ts";
-import type { Job, State, Worker } from "./state.ts";
+import { createState, type Job, type State, type Worker } from "./state.ts";
 import { expire } from "./timeouts.ts";
 
 export interface Ended {

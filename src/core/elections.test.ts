@@ -4,8 +4,7 @@ import { digestOf } from "../../test/simulator/check-state.ts";
 import { Cluster } from "./cluster.fixture.ts";
 import { containsPosition, positionOf } from "./elections.ts";
 import { openTurn } from "./machine.ts";
-import { decodeState, encodeState } from "./snapshot.ts";
-import type { Plain } from "./snapshot.ts";
+import { decodeState, encodeState, type Plain } from "./snapshot.ts";
 import { emit } from "./turn.ts";
 
 /** Starts a new term with a new incarnation, as a restarted master does. */

@@ -1,8 +1,7 @@
 // Decides one request against the state: `decide` either emits entries or refuses the request.
 
 import { apply } from "./apply.ts";
-import { forgetWorker } from "./commands/forget-worker.ts";
-import type { ForgetWorkerRequest } from "./commands/forget-worker.ts";
+import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
 import { forgetMaster, joinMaster, noteSnapshot, trim } from "./commands/lead.ts";
 import type {
   ForgetMasterRequest,
@@ -10,24 +9,17 @@ import type {
   NoteSnapshotRequest,
   TrimRequest,
 } from "./commands/lead.ts";
-import { lose } from "./commands/lose-worker.ts";
-import type { LoseWorkerRequest } from "./commands/lose-worker.ts";
-import { freePayloads } from "./commands/payloads.ts";
-import type { FreePayloadsRequest } from "./commands/payloads.ts";
-import { setQueue } from "./commands/queue.ts";
-import type { SetQueueRequest } from "./commands/queue.ts";
-import { settleHeld } from "./commands/reconcile.ts";
-import type { SettleHeldRequest } from "./commands/reconcile.ts";
-import { register } from "./commands/register.ts";
-import type { RegisterRequest } from "./commands/register.ts";
-import { report } from "./commands/report.ts";
-import type { ReportRequest } from "./commands/report.ts";
+import { lose, type LoseWorkerRequest } from "./commands/lose-worker.ts";
+import { freePayloads, type FreePayloadsRequest } from "./commands/payloads.ts";
+import { setQueue, type SetQueueRequest } from "./commands/queue.ts";
+import { settleHeld, type SettleHeldRequest } from "./commands/reconcile.ts";
+import { register, type RegisterRequest } from "./commands/register.ts";
+import { report, type ReportRequest } from "./commands/report.ts";
 import { cancelJob, cancelTask } from "./commands/stop.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./commands/stop.ts";
 import { close, part, submit } from "./commands/submit.ts";
 import type { CloseRequest, PartRequest, SubmitRequest } from "./commands/submit.ts";
-import { drain, workerNews } from "./commands/worker.ts";
-import type { DrainRequest, WorkerNewsRequest } from "./commands/worker.ts";
+import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
 import type { State } from "./state.ts";

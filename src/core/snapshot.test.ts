@@ -3,8 +3,7 @@ import { describe, expect, it } from "vitest";
 import { assertState, digestOf } from "../../test/simulator/check-state.ts";
 import { Cluster, lines } from "./cluster.fixture.ts";
 import { createDigestMemory, digest, digestAhead, renewDigestMemory } from "./digest.ts";
-import { decodeState, encodeState } from "./snapshot.ts";
-import type { Plain } from "./snapshot.ts";
+import { decodeState, encodeState, type Plain } from "./snapshot.ts";
 
 function busy(): Cluster {
   const cluster = new Cluster();

@@ -4,8 +4,7 @@
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
 import type { ProcessId } from "./entry.ts";
-import { createTimers } from "./timers.ts";
-import type { Timers } from "./timers.ts";
+import { createTimers, type Timers } from "./timers.ts";
 
 export interface State {
   readonly journalId: string;

@@ -11,10 +11,8 @@ import { freePayloads } from "./commands/payloads.ts";
 import { stateOf } from "./columns.ts";
 import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
-import { addTimer, nextTimerAt, takeTimer } from "./timers.ts";
-import type { QueuedTimer, Timer } from "./timers.ts";
-import { emit } from "./turn.ts";
-import type { Turn } from "./turn.ts";
+import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
+import { emit, type Turn } from "./turn.ts";
 
 const timersPerTurn = 5_000;
 

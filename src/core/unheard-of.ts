@@ -3,8 +3,7 @@
 // is recognized by a job, attempt, or recorded report that does not exist here.
 
 import { decodeOutcomes } from "../protocol/outcome-block.ts";
-import { taskState } from "../protocol/model.ts";
-import type { WorkerInfo } from "../protocol/model.ts";
+import { taskState, type WorkerInfo } from "../protocol/model.ts";
 import { attemptOf, stateOf, workerOf } from "./columns.ts";
 import type { ReportedBlock } from "./commands/report.ts";
 import type { HeldRange } from "./commands/reconcile.ts";

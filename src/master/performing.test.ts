@@ -2,8 +2,7 @@ import { expect, it } from "vitest";
 import { createState } from "../core/state.ts";
 import { createLog } from "../lib/log.ts";
 import { noBatch } from "./loop/loop-ports.ts";
-import { perform } from "./performing.ts";
-import type { PerformingParts } from "./performing.ts";
+import { perform, type PerformingParts } from "./performing.ts";
 
 it("logs what the journal's engine says anew after a trim, once", async () => {
   const lines: string[] = [];

@@ -4,8 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../lib/log.ts";
-import { startMaster } from "./master.ts";
-import type { RunningMaster } from "./master.ts";
+import { startMaster, type RunningMaster } from "./master.ts";
 
 const bytes = Buffer.alloc(100_000, "payload");
 const hash = createHash("sha256").update(bytes).digest("hex");

@@ -2,8 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { errorCauses } from "./error-causes.ts";
-import { errorKinds } from "./errors.ts";
-import type { ErrorCode } from "./errors.ts";
+import { errorKinds, type ErrorCode } from "./errors.ts";
 
 const document = fileURLToPath(new URL("../../docs/errors.md", import.meta.url));
 const codes = Object.keys(errorKinds) as ErrorCode[]; // the table's own keys

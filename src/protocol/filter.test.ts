@@ -1,10 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SkeinError } from "./errors.ts";
-import { filterFields } from "./filter-fields.ts";
-import type { FieldKind, FilterResource } from "./filter-fields.ts";
-import { filterText, holds, isTerm, nearest, parseFilter } from "./filter.ts";
-import type { Term } from "./filter.ts";
+import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
+import { filterText, holds, isTerm, nearest, parseFilter, type Term } from "./filter.ts";
 import { limits } from "./limits.ts";
 
 const now = Date.parse("2026-11-21T12:00:00Z");

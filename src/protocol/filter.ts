@@ -14,8 +14,7 @@
 // - Parsing is pure. The current time is passed in.
 
 import { SkeinError } from "./errors.ts";
-import { filterFields } from "./filter-fields.ts";
-import type { FieldKind, FilterResource } from "./filter-fields.ts";
+import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
 
 export type Term = IsTerm | MomentTerm;

@@ -1,10 +1,8 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
-import { createClient } from "../client/index.ts";
-import type { Transport } from "../client/index.ts";
+import { createClient, type Transport } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { startLaptop } from "./laptop.ts";
-import type { Laptop } from "./laptop.ts";
+import { startLaptop, type Laptop } from "./laptop.ts";
 import { findToken, parseMasters } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { Skein } from "./skein.ts";

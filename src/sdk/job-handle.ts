@@ -5,14 +5,11 @@ import type { Client, JobView, LogRecord, OutcomeEvent, WhyView } from "../clien
 import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
-import { allOutputs, oneOutput } from "./refs.ts";
-import type { OutputsRef, Ref } from "./refs.ts";
+import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
-import { DecodedBlock, taskFailed } from "./results/outcomes.ts";
-import type { Outcome } from "./results/outcomes.ts";
+import { DecodedBlock, taskFailed, type Outcome } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
-import { parseDuration } from "./units.ts";
-import type { Duration } from "./units.ts";
+import { parseDuration, type Duration } from "./units.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;

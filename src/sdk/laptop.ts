@@ -1,8 +1,7 @@
 // Starts a laptop cluster: `skein up` as a child process, by default in a temporary directory. `close` stops
 // it with a signal. If this process dies instead, the cluster exits because its stdin closes.
 
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { Socket } from "node:net";

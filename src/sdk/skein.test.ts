@@ -8,8 +8,7 @@ import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
 import { bundleFile } from "./bundling/bundle.ts";
 import { withoutClassNames } from "./bundling/class-names.ts";
-import { connect, defineCommand, defineTask, SkeinError } from "./index.ts";
-import type { Skein, Task } from "./index.ts";
+import { connect, defineCommand, defineTask, SkeinError, type Skein, type Task } from "./index.ts";
 
 const open: AsyncDisposable[] = [];
 afterEach(async () => {

@@ -7,19 +7,15 @@ import { RecordReader } from "../protocol/outcome-stream.ts";
 import { bundleTask } from "./bundling/bundle.ts";
 import type { Task } from "./define-task.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
-import { isOutputs, oneOutput } from "./refs.ts";
-import type { OutputsRef, WithRefs } from "./refs.ts";
+import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, taskFailed } from "./results/outcomes.ts";
-import { toSpec } from "./spec.ts";
-import type { SubmitOptions } from "./spec.ts";
+import { toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
-import { JobWriter, whenThereIsRoom } from "./submit/job-writer.ts";
-import type { JobPlan } from "./submit/job-writer.ts";
+import { JobWriter, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
-import { Uploads } from "./submit/uploads.ts";
-import type { Payloads } from "./submit/uploads.ts";
+import { Uploads, type Payloads } from "./submit/uploads.ts";
 
 /** The inputs of a map, one per task. With a job's `outputs`, input i is that job's result i. */
 export type MapInputs<Input> =

@@ -4,8 +4,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency } from "../protocol/model.ts";
 import type { Task, TaskNeeds, TaskPolicy } from "./define-task.ts";
-import { parseDuration, parseMemoryMiB } from "./units.ts";
-import type { Duration } from "./units.ts";
+import { parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions extends TaskPolicy {

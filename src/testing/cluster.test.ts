@@ -2,8 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, test, expect } from "vitest";
-import { loadTasks } from "../sdk/index.ts";
-import type { Task } from "../sdk/index.ts";
+import { loadTasks, type Task } from "../sdk/index.ts";
 import { startTestCluster } from "./cluster.ts";
 
 /** Tasks are modules of their own: what a slot loads is bundled from a file. */

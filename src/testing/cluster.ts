@@ -4,13 +4,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Closer } from "../lib/closer.ts";
-import { silentLog } from "../lib/log.ts";
-import type { Log } from "../lib/log.ts";
+import { silentLog, type Log } from "../lib/log.ts";
 import { version } from "../lib/version.ts";
-import { startMaster } from "../master/master.ts";
-import type { RunningMaster } from "../master/master.ts";
-import { connect } from "../sdk/index.ts";
-import type { Skein } from "../sdk/index.ts";
+import { startMaster, type RunningMaster } from "../master/master.ts";
+import { connect, type Skein } from "../sdk/index.ts";
 import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
 

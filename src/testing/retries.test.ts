@@ -2,10 +2,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { loadTasks } from "../sdk/index.ts";
-import type { Task } from "../sdk/index.ts";
-import { startTestCluster } from "./cluster.ts";
-import type { TestCluster } from "./cluster.ts";
+import { loadTasks, type Task } from "../sdk/index.ts";
+import { startTestCluster, type TestCluster } from "./cluster.ts";
 
 let cluster: TestCluster;
 let dir: string;

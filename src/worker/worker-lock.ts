@@ -2,8 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { waitForFileLock } from "../lib/files/file-lock.ts";
-import type { LockWaitOptions } from "../lib/files/file-lock.ts";
+import { waitForFileLock, type LockWaitOptions } from "../lib/files/file-lock.ts";
 import { foreignFiles } from "../lib/files/foreign-files.ts";
 import { makePrivateDir } from "../lib/files/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";

@@ -2,12 +2,10 @@
 
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { chromium } from "playwright-core";
-import type { Browser, BrowserContext, Page } from "playwright-core";
+import { chromium, type Browser, type BrowserContext, type Page } from "playwright-core";
 import type { Client, JobSpecInput } from "skein/client";
 import { createClient } from "skein/client";
-import { ProcessCluster } from "../processes/process-cluster.ts";
-import type { ProcessClusterOptions } from "../processes/process-cluster.ts";
+import { ProcessCluster, type ProcessClusterOptions } from "../processes/process-cluster.ts";
 import { findChromium, howToGetChromium } from "../tools/find-chromium.ts";
 
 export const chromiumFound = findChromium();

@@ -6,10 +6,8 @@ import { mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
-import { Dashboard } from "./dashboard.fixture.ts";
-import type { Look } from "./dashboard.fixture.ts";
-import { openStudio } from "./studio.ts";
-import type { Studio } from "./studio.ts";
+import { Dashboard, type Look } from "./dashboard.fixture.ts";
+import { openStudio, type Studio } from "./studio.ts";
 
 const folder = fileURLToPath(new URL("../../docs/screens/", import.meta.url));
 

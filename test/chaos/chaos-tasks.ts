@@ -1,8 +1,7 @@
 /** The tasks of a round. They log each start and end, and derive their result from job, task number and input. */
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineTask } from "skein";
-import type { TaskContext } from "skein";
+import { defineTask, type TaskContext } from "skein";
 import { filler, sumOf } from "./payloads.ts";
 
 // Not imported from history.ts, which would end up in the bundle with its file access.

@@ -1,8 +1,6 @@
 /** Checks that no stored payload is lost, changed or given to the wrong task (P1). */
-import { storedValue } from "./history.ts";
-import type { BatchRecord, Fact, History, Input } from "./history.ts";
-import { nameOf, pairRuns } from "./check-workers.ts";
-import type { Runs } from "./check-workers.ts";
+import { storedValue, type BatchRecord, type Fact, type History, type Input } from "./history.ts";
+import { nameOf, pairRuns, type Runs } from "./check-workers.ts";
 import { sumOf } from "./payloads.ts";
 import type { Replay, ReplayedJob } from "./replay.ts";
 

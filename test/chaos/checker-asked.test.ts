@@ -3,8 +3,7 @@ import { describe, expect, test } from "vitest";
 import { check } from "./checker.ts";
 import { aFact, anAttempt, anOperation, dropFact, factsOf, forge, found } from "./falsify.ts";
 import type { AttemptAt, Forged } from "./falsify.ts";
-import { loadHistory } from "./history.ts";
-import type { Harm } from "./history.ts";
+import { loadHistory, type Harm } from "./history.ts";
 
 // A recorded round with cancels and stored payloads. Its two masters are killed, terminated and asked to step
 // down. One of its three workers is killed and one is terminated.

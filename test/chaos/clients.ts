@@ -1,14 +1,11 @@
 /** Clients that keep sending different kinds of requests during faults, and record the responses. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { SkeinError } from "skein";
-import type { JobHandle, JobView, Skein } from "skein";
+import { SkeinError, type JobHandle, type JobView, type Skein } from "skein";
 import { errorKinds } from "../../src/protocol/errors.ts";
 import type { Random } from "../simulator/random.ts";
-import { chaosPayload, chaosWork } from "./chaos-tasks.ts";
-import type { PayloadWork, Work } from "./chaos-tasks.ts";
+import { chaosPayload, chaosWork, type PayloadWork, type Work } from "./chaos-tasks.ts";
 import { outcomesOf } from "./facts.ts";
-import { always, now, storedValue } from "./history.ts";
-import type { Cancel, Input, SeenOutcome } from "./history.ts";
+import { always, now, storedValue, type Cancel, type Input, type SeenOutcome } from "./history.ts";
 import { filler, sumOf } from "./payloads.ts";
 import type { Recorder } from "./recorder.ts";
 import { stateOfReason } from "./replay.ts";

@@ -13,8 +13,7 @@ import {
 } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 import { clientKeyText } from "../../src/protocol/headers/request-key.ts";
-import { now, storedValue } from "./history.ts";
-import type { BatchRecord, Fact, Input } from "./history.ts";
+import { now, storedValue, type BatchRecord, type Fact, type Input } from "./history.ts";
 
 /** Tails the journal during the round, so that trimming cannot remove batches from the history. */
 export class JournalWatch implements AsyncDisposable {

@@ -1,7 +1,6 @@
 /** Helpers that forge a history to test the checker. A failed lookup throws, so that no forgery is a no-op. */
 import type { BatchRecord, Fact, History, Operation, RunLine } from "./history.ts";
-import { replay } from "./replay.ts";
-import type { Attempt, ReplayedJob, ReplayedTask } from "./replay.ts";
+import { replay, type Attempt, type ReplayedJob, type ReplayedTask } from "./replay.ts";
 
 /** A deeply mutable version of T. */
 type Open<T> = T extends string | number | boolean | null | undefined

@@ -1,10 +1,8 @@
-import { connect, createServer } from "node:net";
-import type { AddressInfo, Socket } from "node:net";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { once } from "node:events";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { until } from "../processes/tools.ts";
-import { Links } from "./links.ts";
-import type { Gate } from "./links.ts";
+import { Links, type Gate } from "./links.ts";
 
 // An echo server behind a gate. This process is "me".
 let links: Links;

@@ -5,8 +5,7 @@
 
 import { parseArgs } from "node:util";
 import { Random } from "../simulator/random.ts";
-import { nemeses } from "./nemeses.ts";
-import type { NemesisName } from "./nemeses.ts";
+import { nemeses, type NemesisName } from "./nemeses.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { runRound } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";

@@ -10,14 +10,11 @@ import { until } from "../processes/process-cluster.ts";
 import { Random } from "../simulator/random.ts";
 import { check } from "./checker.ts";
 import { Clients } from "./clients.ts";
-import { now, saveHistory } from "./history.ts";
-import type { History } from "./history.ts";
-import { nemeses } from "./nemeses.ts";
-import type { NemesisName } from "./nemeses.ts";
+import { now, saveHistory, type History } from "./history.ts";
+import { nemeses, type NemesisName } from "./nemeses.ts";
 import type { Nemesis } from "./nemesis.ts";
 import { readRuns, Recorder } from "./recorder.ts";
-import { World } from "./world.ts";
-import type { Engine } from "./world.ts";
+import { World, type Engine } from "./world.ts";
 
 export interface RoundOptions {
   readonly seed: number;

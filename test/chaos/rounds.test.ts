@@ -4,8 +4,7 @@ import { findEtcd } from "../tools/find-etcd.ts";
 import { engineNemeses } from "./engine-nemeses.ts";
 import { linkNemeses } from "./link-nemeses.ts";
 import type { NemesisName } from "./nemeses.ts";
-import { runRound } from "./round.ts";
-import type { RoundOptions } from "./round.ts";
+import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
 
 const names = <Name extends NemesisName>(of: Readonly<Record<Name, unknown>>) =>

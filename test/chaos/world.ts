@@ -2,8 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "skein";
-import type { Skein } from "skein";
+import { connect, type Skein } from "skein";
 import type { MasterProcess } from "../processes/master-process.ts";
 import {
   descendantsOf,
@@ -16,12 +15,9 @@ import {
 } from "../processes/process-cluster.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { JournalWatch } from "./facts.ts";
-import { now } from "./history.ts";
-import type { Harm } from "./history.ts";
-import { Links } from "./links.ts";
-import type { Gate, Rule } from "./links.ts";
-import { setWhims, whimsEnv } from "./whims.ts";
-import type { Whims } from "./whims.ts";
+import { now, type Harm } from "./history.ts";
+import { Links, type Gate, type Rule } from "./links.ts";
+import { setWhims, whimsEnv, type Whims } from "./whims.ts";
 
 export type Engine = "sqlite" | "etcd";
 

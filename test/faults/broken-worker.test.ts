@@ -4,8 +4,7 @@
 import { decode, encode } from "@msgpack/msgpack";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { startTestCluster } from "skein/testing";
-import type { TestCluster } from "skein/testing";
+import { startTestCluster, type TestCluster } from "skein/testing";
 import { square } from "./fault-tasks.ts";
 
 let cluster: TestCluster;

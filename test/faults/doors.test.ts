@@ -2,8 +2,7 @@
 // effect, and does not hang.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startTestCluster } from "skein/testing";
-import type { TestCluster } from "skein/testing";
+import { startTestCluster, type TestCluster } from "skein/testing";
 import { square } from "./fault-tasks.ts";
 import { raw } from "./tools.ts";
 

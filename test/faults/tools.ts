@@ -1,6 +1,5 @@
 /** Helpers for the fault tests: CLI processes, raw TCP requests and small disks. */
-import { execFileSync, spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";

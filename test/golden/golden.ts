@@ -3,8 +3,7 @@
 
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { checkNext, headOf } from "../../src/journal/chain.ts";
-import { emptyHead } from "../../src/journal/journal.ts";
-import type { StoredBatch } from "../../src/journal/journal.ts";
+import { emptyHead, type StoredBatch } from "../../src/journal/journal.ts";
 import type { EntryKind } from "../../src/core/entry.ts";
 import { createState } from "../../src/core/state.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";

@@ -7,8 +7,7 @@
  */
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "skein";
-import type { Skein } from "skein";
+import { connect, type Skein } from "skein";
 import { drawn } from "./power-tasks.ts";
 
 interface Note {

@@ -1,8 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test } from "vitest";
-import { connect, defineCommand } from "skein";
-import type { Skein } from "skein";
+import { connect, defineCommand, type Skein } from "skein";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";

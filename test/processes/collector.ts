@@ -1,6 +1,5 @@
 /** A trace collector that accepts OTLP JSON over HTTP and keeps the spans in memory. */
-import { createServer } from "node:http";
-import type { Server } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 

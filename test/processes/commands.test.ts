@@ -2,10 +2,8 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runCli } from "../../src/cli/program.ts";
-import { fakeIo } from "../../src/cli/fakes.fixture.ts";
-import type { FakeOptions } from "../../src/cli/fakes.fixture.ts";
-import { startTestCluster } from "../../src/testing/cluster.ts";
-import type { TestCluster } from "../../src/testing/cluster.ts";
+import { fakeIo, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
+import { startTestCluster, type TestCluster } from "../../src/testing/cluster.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => {

@@ -1,8 +1,7 @@
 /** Tasks for the process tests. They record their starts in a ledger file and return predictable results. */
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineCommand, defineTask } from "skein";
-import type { TaskContext } from "skein";
+import { defineCommand, defineTask, type TaskContext } from "skein";
 
 export interface Work {
   readonly n: number;

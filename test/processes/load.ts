@@ -1,8 +1,7 @@
 /** Clients that submit continuously, record the acknowledged jobs, and check the results. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobHandle, Skein } from "skein";
-import { resultOf, work } from "./ledger-tasks.ts";
-import type { Work } from "./ledger-tasks.ts";
+import { resultOf, work, type Work } from "./ledger-tasks.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
 
 export interface LoadOptions {

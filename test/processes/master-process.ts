@@ -2,8 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { createClient } from "skein/client";
-import type { StatusView } from "skein/client";
+import { createClient, type StatusView } from "skein/client";
 import { endProcess, hasEnded, until } from "./tools.ts";
 
 export interface MasterOwner {

@@ -1,7 +1,6 @@
 /** Checks a job's recorded outcomes against its inputs. */
 import type { Outcome, Skein } from "skein";
-import { resultOf } from "./ledger-tasks.ts";
-import type { Work } from "./ledger-tasks.ts";
+import { resultOf, type Work } from "./ledger-tasks.ts";
 import type { Load } from "./load.ts";
 
 /**

@@ -2,16 +2,14 @@
  * A cluster of real master and worker processes, run from the built CLI in a private directory on free
  * loopback ports. It kills by pid, and only processes that it started.
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { connect } from "skein";
-import type { Skein } from "skein";
+import { connect, type Skein } from "skein";
 import { MasterProcess } from "./master-process.ts";
 import { describeProcess, endProcess, processesIn, tryKill, until } from "./tools.ts";
 

@@ -5,8 +5,7 @@ import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
 import { OwnHistory } from "../../src/master/recovery/own-history.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
-import { resultOf, work } from "./ledger-tasks.ts";
-import type { Work } from "./ledger-tasks.ts";
+import { resultOf, work, type Work } from "./ledger-tasks.ts";
 import { wrongInAny } from "./outcomes.ts";
 import { hasEnded, ProcessCluster, until } from "./process-cluster.ts";
 

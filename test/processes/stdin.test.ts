@@ -8,8 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startTestCluster } from "../../src/testing/cluster.ts";
-import type { TestCluster } from "../../src/testing/cluster.ts";
+import { startTestCluster, type TestCluster } from "../../src/testing/cluster.ts";
 
 const main = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 let cluster: TestCluster;

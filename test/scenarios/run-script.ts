@@ -1,7 +1,6 @@
 // Runs a script on a fresh cluster, replacing each block's expected output with the actual output.
 
-import { parseCommand, parseScript } from "./script.ts";
-import type { Script } from "./script.ts";
+import { parseCommand, parseScript, type Script } from "./script.ts";
 import { controls, requests } from "./verbs.ts";
 import { World } from "./world.ts";
 

@@ -1,8 +1,7 @@
 // Job specs and worker offers as scripts write them, with the defaults of the API.
 
 import type { JobSpec } from "../../src/protocol/model.ts";
-import { parseDuration } from "./script.ts";
-import type { Command } from "./script.ts";
+import { parseDuration, type Command } from "./script.ts";
 
 /** Whole units to thousandths: cpu=1.5 is 1500. */
 export function amountsIn(given: Readonly<Record<string, string>>): Record<string, number> {

@@ -3,24 +3,20 @@
 
 import { crc32 } from "node:zlib";
 import type { RequestKey } from "../../src/core/entry.ts";
-import { reconcile } from "../../src/core/commands/reconcile.ts";
-import type { HeldRange } from "../../src/core/commands/reconcile.ts";
+import { reconcile, type HeldRange } from "../../src/core/commands/reconcile.ts";
 import type { Answer } from "../../src/core/refusal.ts";
 import type { StartedAttempt } from "../../src/core/commands/worker.ts";
 import type { PartInput } from "../../src/core/commands/submit.ts";
 import type { Request, AnswerOf } from "../../src/core/machine.ts";
 import { attemptOf } from "../../src/core/columns.ts";
-import { endReasons } from "../../src/protocol/model.ts";
-import type { QueueSettings } from "../../src/protocol/model.ts";
+import { endReasons, type QueueSettings } from "../../src/protocol/model.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
-import { parseDuration, parseTasks } from "./script.ts";
-import type { Command } from "./script.ts";
+import { parseDuration, parseTasks, type Command } from "./script.ts";
 import { showExplanation, showRange, showState } from "./show.ts";
 import { amountsIn, labelsIn, specIn } from "./spec.ts";
 import type { JournalFault } from "./machine.ts";
-import { newWorker } from "./world.ts";
-import type { ScriptWorker, World } from "./world.ts";
+import { newWorker, type ScriptWorker, type World } from "./world.ts";
 
 type Verb = (world: World, command: Command) => void;
 

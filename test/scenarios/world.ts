@@ -3,16 +3,14 @@
 // waiting task must have a reason (P6).
 
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
-import { createState } from "../../src/core/state.ts";
-import type { Job, State } from "../../src/core/state.ts";
+import { createState, type Job, type State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
 import { zeroHash } from "../../src/journal/journal.ts";
 import { silentLog } from "../../src/lib/log.ts";
 import type { Durable } from "../../src/master/loop/loop-ports.ts";
 import { Loop } from "../../src/master/loop/loop.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";
-import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts";
-import type { DigestCheck } from "../../src/master/replica/replay.ts";
+import { createDigestCheck, foldBatch, type DigestCheck } from "../../src/master/replica/replay.ts";
 import type { LoadedState } from "../../src/master/replica/replica.ts";
 import type { Amounts, Labels, WorkerInfo } from "../../src/protocol/model.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";

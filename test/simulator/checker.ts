@@ -13,8 +13,7 @@ import type { Assigned, AttemptFailed, Entry, RequestKey } from "../../src/core/
 import { explain } from "../../src/core/explain/explain.ts";
 import { runningOf } from "../../src/core/placement/filters.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
-import { createState } from "../../src/core/state.ts";
-import type { Job, State } from "../../src/core/state.ts";
+import { createState, type Job, type State } from "../../src/core/state.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
@@ -22,8 +21,7 @@ import { endReason, endReasons, taskState } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { SlotAttempt } from "../../src/worker/slots/executor.ts";
 import { assertState } from "./check-state.ts";
-import { resultOf } from "./executor.ts";
-import type { SimInput } from "./executor.ts";
+import { resultOf, type SimInput } from "./executor.ts";
 import { backTo } from "./replicas.ts";
 import type { World } from "./world.ts";
 

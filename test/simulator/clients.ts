@@ -4,11 +4,9 @@
 import { crc32 } from "node:zlib";
 import type { PartInput, SubmitRequest } from "../../src/core/commands/submit.ts";
 import type { RequestKey } from "../../src/core/entry.ts";
-import { SimApi } from "./api.ts";
-import type { Taker } from "./api.ts";
+import { SimApi, type Taker } from "./api.ts";
 import { keyText } from "./checker.ts";
-import { drawPlan, partBytes } from "./plans.ts";
-import type { JobPlan } from "./plans.ts";
+import { drawPlan, partBytes, type JobPlan } from "./plans.ts";
 import { SimReader } from "./readers.ts";
 import type { SimInput } from "./executor.ts";
 import type { World } from "./world.ts";

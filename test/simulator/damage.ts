@@ -3,8 +3,7 @@
 
 import { decodeBatch, encodeBatch } from "../../src/journal/batch.ts";
 import { checkExtends, headOf } from "../../src/journal/chain.ts";
-import { JournalHalt } from "../../src/journal/halt.ts";
-import type { HaltKind } from "../../src/journal/halt.ts";
+import { JournalHalt, type HaltKind } from "../../src/journal/halt.ts";
 import type { AppendResult, EncodedBatch, Head } from "../../src/journal/journal.ts";
 import type { SimMaster } from "./master.ts";
 import type { View } from "./store.ts";

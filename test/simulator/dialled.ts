@@ -6,8 +6,7 @@ import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages
 import type { MasterMessage, WorkerHello, WorkerMessage } from "../../src/protocol/messages.ts";
 import { decodeFrame, encodeFrame } from "../../src/worker/sessions/frames.ts";
 import type { SimMaster } from "./master.ts";
-import { checkMs, dial, dialMs, pingMs } from "./network.ts";
-import type { Link, Place } from "./network.ts";
+import { checkMs, dial, dialMs, pingMs, type Link, type Place } from "./network.ts";
 import type { Process } from "./process.ts";
 import type { World } from "./world.ts";
 

@@ -1,10 +1,8 @@
 // One master's disk: its archive and its snapshots. It stands in for snapshot-keeper.ts, but takes snapshots
 // at any index up to the archive's watermark.
 
-import { createState } from "../../src/core/state.ts";
-import type { State } from "../../src/core/state.ts";
-import { DigestWitness, foldBatch } from "../../src/master/replica/replay.ts";
-import type { DigestCheck } from "../../src/master/replica/replay.ts";
+import { createState, type State } from "../../src/core/state.ts";
+import { DigestWitness, foldBatch, type DigestCheck } from "../../src/master/replica/replay.ts";
 import type { Refolded } from "../../src/master/leading/disputes.ts";
 import {
   decodeSnapshot,

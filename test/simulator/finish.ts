@@ -3,8 +3,7 @@
 import { attemptOf, isHeld, stateOf, unended, workerOf } from "../../src/core/columns.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import { taskState } from "../../src/protocol/model.ts";
-import { stateOfCode } from "./archive.ts";
-import type { SimArchive } from "./archive.ts";
+import { stateOfCode, type SimArchive } from "./archive.ts";
 import type { AckedJob } from "./clients.ts";
 import { resultOf } from "./executor.ts";
 import { mastersText } from "./liveness.ts";

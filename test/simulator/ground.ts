@@ -1,12 +1,10 @@
 // Loads a state as the real master does: the newest snapshot that fits the archive, then every batch after
 // it. This version works step by step over a faulty connection.
 
-import { createState } from "../../src/core/state.ts";
-import type { State } from "../../src/core/state.ts";
+import { createState, type State } from "../../src/core/state.ts";
 import { headWentBack } from "../../src/journal/chain.ts";
 import { JournalHalt } from "../../src/journal/halt.ts";
-import { zeroHash } from "../../src/journal/journal.ts";
-import type { StoredBatch } from "../../src/journal/journal.ts";
+import { zeroHash, type StoredBatch } from "../../src/journal/journal.ts";
 import { feedArchive } from "../../src/master/feed.ts";
 import { DigestWitness, foldBatch } from "../../src/master/replica/replay.ts";
 import type { LoadedState } from "../../src/master/replica/replica.ts";

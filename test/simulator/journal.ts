@@ -11,8 +11,7 @@ import { JournalHalt } from "../../src/journal/halt.ts";
 import type { AppendResult, EncodedBatch, Head, StoredBatch } from "../../src/journal/journal.ts";
 import { EngineUnavailable } from "../../src/journal/unavailable.ts";
 import type { Process } from "./process.ts";
-import { batchAt, batchesAfter } from "./store.ts";
-import type { SimStore, View } from "./store.ts";
+import { batchAt, batchesAfter, type SimStore, type View } from "./store.ts";
 import type { World } from "./world.ts";
 
 /** The link between a master's machine and the engine. It outlives the master's process. */

@@ -6,8 +6,7 @@ import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.t
 import { Ground } from "./ground.ts";
 import { SimJournal } from "./journal.ts";
 import type { MasterMachine, Parts } from "./master-parts.ts";
-import { Framed, pingMs } from "./network.ts";
-import type { Link, Side } from "./network.ts";
+import { Framed, pingMs, type Link, type Side } from "./network.ts";
 import { acceptPeer } from "./peer-links.ts";
 import { Process } from "./process.ts";
 import type { World } from "./world.ts";

@@ -1,7 +1,6 @@
 // Hand-written bugs in elections, hand-over, following, trims and reads. See mutants.ts.
 
-import { one } from "./mutants.ts";
-import type { Mutant } from "./mutants.ts";
+import { one, type Mutant } from "./mutants.ts";
 
 export const masterMutants: readonly Mutant[] = [
   one(

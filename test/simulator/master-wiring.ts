@@ -1,8 +1,7 @@
 // The parts of a master, wired as wiring.ts does it, but synchronously and over the simulated journal and network:
 // the real loop, tail, leadership, peers, sessions and client watch.
 
-import { silentLog } from "../../src/lib/log.ts";
-import type { Log } from "../../src/lib/log.ts";
+import { silentLog, type Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import { handOverIfCutOff } from "../../src/master/hand-over.ts";
 import { Hub } from "../../src/master/hub.ts";

@@ -4,8 +4,7 @@
 import type { Process } from "./process.ts";
 import { trimLimit } from "../../src/master/snapshots/trim-limit.ts";
 import { encodeSnapshot } from "../../src/master/snapshots/snapshot-state.ts";
-import { SimDisk } from "./disk.ts";
-import type { SnapshotFile } from "./disk.ts";
+import { SimDisk, type SnapshotFile } from "./disk.ts";
 import { EngineLink } from "./journal.ts";
 import { MasterLife } from "./master-life.ts";
 import type { MasterMachine } from "./master-parts.ts";

@@ -1,8 +1,7 @@
 // Builds the simulator with a mutant's patches and runs seeds until one fails. It uses a worker thread,
 // because a mutant may loop forever.
 
-import { build as bundleWith } from "esbuild";
-import type { Plugin } from "esbuild";
+import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";

@@ -1,8 +1,7 @@
 // Draws the specs and inputs of the clients' jobs from the seed.
 
 import type { JobSpec } from "../../src/protocol/model.ts";
-import { inputLine } from "./executor.ts";
-import type { SimInput } from "./executor.ts";
+import { inputLine, type SimInput } from "./executor.ts";
 import type { Knobs } from "./knobs.ts";
 import type { Random } from "./random.ts";
 

@@ -1,8 +1,7 @@
 // Virtual time: one heap of events, ordered by time, with ties broken by the seed. The trace keeps a rolling
 // hash for comparing runs, and its last lines for debugging.
 
-import { hashText } from "./random.ts";
-import type { Random } from "./random.ts";
+import { hashText, type Random } from "./random.ts";
 
 interface Event {
   readonly at: number;

@@ -2,8 +2,7 @@
 // those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
 // the browser's few connections to a host.
 
-import { useQueryClient } from "@tanstack/react-query";
-import type { Query, QueryClient } from "@tanstack/react-query";
+import { useQueryClient, type Query, type QueryClient } from "@tanstack/react-query";
 import { useEffect } from "react";
 import type { ClusterEvent } from "../../../src/client/index.ts";
 import { eventTopics } from "../../../src/protocol/event.ts";

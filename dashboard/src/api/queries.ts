@@ -1,8 +1,7 @@
 // A hook for each query of the screens. Data stays visible during a refetch. Events trigger refetches
 // (live.ts), with slow polling as a fallback.
 
-import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import type { Query } from "@tanstack/react-query";
+import { keepPreviousData, useInfiniteQuery, useQuery, type Query } from "@tanstack/react-query";
 import type { EventView, GridView, JobView, Page, TaskView } from "../../../src/client/index.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";

@@ -10,8 +10,7 @@ import { useEvents } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime, shortId } from "../ui/format.ts";
 import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
-import { Table } from "../ui/table.tsx";
-import type { Column } from "../ui/table.tsx";
+import { Table, type Column } from "../ui/table.tsx";
 
 const kindsOf = (...prefixes: string[]) =>
   eventKinds.filter((kind) => prefixes.some((prefix) => kind.startsWith(prefix)));

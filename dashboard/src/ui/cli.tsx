@@ -1,7 +1,6 @@
 // The dialog that shows the current screen as CLI commands. Each screen registers its own with `useCli`.
 
-import { createContext, useContext, useEffect, useState } from "react";
-import type { ReactNode } from "react";
+import { createContext, useContext, useEffect, useState, type ReactNode } from "react";
 import { Dialog } from "./dialog.tsx";
 import { Command } from "./parts.tsx";
 

@@ -1,7 +1,6 @@
 // Wraps the native modal dialog, which traps the focus, closes on Escape, and restores the focus.
 
-import { useEffect, useRef } from "react";
-import type { ReactNode } from "react";
+import { useEffect, useRef, type ReactNode } from "react";
 import { Icon } from "./icons.tsx";
 
 export function Dialog(props: {

@@ -1,7 +1,6 @@
 // Small components that many screens share.
 
-import { useEffect, useState } from "react";
-import type { ReactNode } from "react";
+import { useEffect, useState, type ReactNode } from "react";
 import { SkeinError } from "../../../src/client/index.ts";
 import { sinceMs } from "../api/clock.ts";
 import { count, exactTime, roughly, shortId } from "./format.ts";

@@ -1,7 +1,6 @@
 // An SVG sparkline that shows the value under the pointer.
 
-import { useId, useState } from "react";
-import type { PointerEvent } from "react";
+import { useId, useState, type PointerEvent } from "react";
 import { clockTime } from "./format.ts";
 
 export interface SparkProps {

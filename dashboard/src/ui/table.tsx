@@ -2,8 +2,7 @@
 // button, so nothing moves under the pointer or the focus.
 
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { useEffect, useMemo, useReducer, useRef } from "react";
-import type { KeyboardEvent, ReactNode } from "react";
+import { useEffect, useMemo, useReducer, useRef, type KeyboardEvent, type ReactNode } from "react";
 import { useWidth } from "./canvas.ts";
 import { fitting } from "./columns.ts";
 import { count } from "./format.ts";

@@ -4,8 +4,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { findCluster } from "../connection/connection.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { bytes, count, homePath, plural } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
 

@@ -1,14 +1,11 @@
 // skein completion SHELL, and what its scripts call: skein __complete -- WORDS…
 
-import { Argument } from "commander";
-import type { Command } from "commander";
-import { createClient } from "../../client/index.ts";
-import type { Client } from "../../client/index.ts";
+import { Argument, type Command } from "commander";
+import { createClient, type Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
-import { filesMark, scripts, shells } from "../completion/scripts.ts";
-import type { Shell } from "../completion/scripts.ts";
+import { filesMark, scripts, shells, type Shell } from "../completion/scripts.ts";
 import { findCluster } from "../connection/connection.ts";
 import { plural, shortId } from "../text/format.ts";
 import { described, showOptions } from "../invocation/options.ts";

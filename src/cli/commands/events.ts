@@ -2,8 +2,7 @@
 
 import type { Command } from "commander";
 import type { Client, EventView } from "../../client/index.ts";
-import { holds, isTerm, parseFilter } from "../../protocol/filter.ts";
-import type { Term } from "../../protocol/filter.ts";
+import { holds, isTerm, parseFilter, type Term } from "../../protocol/filter.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { filterOption, printPage, sayPart, take } from "../invocation/lists.ts";

@@ -2,14 +2,11 @@
 
 import type { Command } from "commander";
 import { errorCauses } from "../../protocol/error-causes.ts";
-import { errorKinds, isErrorCode } from "../../protocol/errors.ts";
-import type { ErrorCode } from "../../protocol/errors.ts";
-import { endReasons } from "../../protocol/model.ts";
-import type { EndReason } from "../../protocol/model.ts";
+import { errorKinds, isErrorCode, type ErrorCode } from "../../protocol/errors.ts";
+import { endReasons, type EndReason } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { described, jsonOption, showOptions } from "../invocation/options.ts";
-import type { WordParser } from "../invocation/options.ts";
+import { described, jsonOption, showOptions, type WordParser } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 

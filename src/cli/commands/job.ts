@@ -43,8 +43,7 @@ import {
 } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
-import { stepsText } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, type Step } from "../text/wrap.ts";
 
 const waitMsMax = 25_000;
 

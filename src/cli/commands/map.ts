@@ -12,11 +12,9 @@ import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
 import { plural } from "../text/format.ts";
-import { allOf, readInputs, readRowFiles } from "../inputs/inputs.ts";
-import type { MapInputs } from "../inputs/inputs.ts";
+import { allOf, readInputs, readRowFiles, type MapInputs } from "../inputs/inputs.ts";
 import { jobOptions } from "../submit/job-options.ts";
-import { MapRun } from "../submit/map-run.ts";
-import type { MapRunOptions } from "../submit/map-run.ts";
+import { MapRun, type MapRunOptions } from "../submit/map-run.ts";
 import { clusterOptions, collected, described, jsonOption } from "../invocation/options.ts";
 import { fillCommand } from "../inputs/placeholders.ts";
 

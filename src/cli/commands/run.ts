@@ -16,15 +16,13 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
 import { duration, shortId } from "../text/format.ts";
 import { onInterrupts } from "../process/interrupts.ts";
-import { jobOptions, toSubmitOptions } from "../submit/job-options.ts";
-import type { JobOptions } from "../submit/job-options.ts";
+import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
 import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "../submit/warn-stuck.ts";
-import { stepsText } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, type Step } from "../text/wrap.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
 

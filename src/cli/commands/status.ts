@@ -9,8 +9,7 @@ import { fromLeader } from "../invocation/from-leader.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { countsText } from "../text/job-text.ts";
-import { stepsText, wrapped } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 export function defineStatus(status: Command, cli: Cli): void {
   described(status, "Show a summary of the cluster.", ["skein status", "skein status --json"]);

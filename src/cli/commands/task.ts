@@ -21,8 +21,7 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 import { hasEnded } from "../text/job-text.ts";
-import { stepsText } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, type Step } from "../text/wrap.ts";
 
 const valueCharsMax = 2_000;
 

@@ -2,11 +2,9 @@
 
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
-import { Option } from "commander";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { ChildFailed } from "../daemon/children.ts";
-import type { Child, Exit } from "../daemon/children.ts";
+import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts";
 import type { ShutdownRequests } from "../daemon/daemon.ts";
@@ -15,8 +13,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { duration, homePath, plural } from "../text/format.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
-import { failuresMax, Supervisor } from "../daemon/supervisor.ts";
-import type { Service } from "../daemon/supervisor.ts";
+import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
 interface UpOptions {

@@ -1,20 +1,17 @@
 // skein watch [JOB]: shows the cluster or a job live, until Ctrl-C or the end of the job.
 
 import type { Command } from "commander";
-import { createClient, SkeinError } from "../../client/index.ts";
-import type { Client, JobView } from "../../client/index.ts";
+import { createClient, SkeinError, type Client, type JobView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { findCluster } from "../connection/connection.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../text/format.ts";
 import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
 import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
-import { Screen, sizeOf } from "../watch/screen.ts";
-import type { ScreenSize } from "../watch/screen.ts";
+import { Screen, sizeOf, type ScreenSize } from "../watch/screen.ts";
 import { httpTransport } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {

@@ -8,11 +8,9 @@ import { count, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { widthOf } from "../text/style.ts";
-import type { Style } from "../text/style.ts";
+import { widthOf, type Style } from "../text/style.ts";
 import { countsText } from "../text/job-text.ts";
-import { stepsText, wrapped } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
 

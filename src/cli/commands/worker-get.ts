@@ -7,8 +7,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import { stepsText } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, type Step } from "../text/wrap.ts";
 
 export function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a worker and its latest attempts.", ["skein worker get w4"]);

@@ -12,8 +12,7 @@ import { version } from "../../lib/version.ts";
 import { workerStates } from "../../protocol/model.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { findCluster } from "../connection/connection.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import {
   logsAsText,
   logOptions,

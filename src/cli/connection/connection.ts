@@ -3,8 +3,7 @@
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { createClient } from "../../client/index.ts";
-import type { Client, Transport } from "../../client/index.ts";
+import { createClient, type Client, type Transport } from "../../client/index.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { defaultDataDir, findToken, parseMasters } from "../../sdk/locate.ts";

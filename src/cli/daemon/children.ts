@@ -4,8 +4,7 @@
 //   dies.
 // - A child reports that it is ready with one line of JSON on stdout.
 
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { defer } from "../../sdk/deferred.ts";

@@ -2,8 +2,7 @@
 
 import type { Command } from "commander";
 import { Option } from "commander";
-import { createLog } from "../../lib/log.ts";
-import type { Log, LogLevel } from "../../lib/log.ts";
+import { createLog, type Log, type LogLevel } from "../../lib/log.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { defer } from "../../sdk/deferred.ts";
 import { watchNpx } from "./npx-parent.ts";

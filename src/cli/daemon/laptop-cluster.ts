@@ -2,12 +2,10 @@
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { createClient } from "../../client/index.ts";
-import type { Client } from "../../client/index.ts";
+import { createClient, type Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { usable } from "../../lib/capacity.ts";
-import { startChild } from "./children.ts";
-import type { Child, Ready } from "./children.ts";
+import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
 import type { Service } from "./supervisor.ts";

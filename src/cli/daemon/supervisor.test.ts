@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit, Ready } from "./children.ts";
-import { failuresMax, Supervisor } from "./supervisor.ts";
-import type { Service } from "./supervisor.ts";
+import { failuresMax, Supervisor, type Service } from "./supervisor.ts";
 
 const killed: Exit = { code: 1, how: "killed by SIGKILL" };
 const refused: Exit = { code: 5, how: "exit code 5" };

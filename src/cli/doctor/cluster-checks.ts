@@ -3,8 +3,7 @@
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { count, duration, plural } from "../text/format.ts";
 import type { FoundBackup } from "./backups.ts";
-import { bad, ok, unknown, warn } from "./finding.ts";
-import type { Finding } from "./finding.ts";
+import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
 export interface Reached {
   readonly address: string;

@@ -1,17 +1,14 @@
 import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
-import type { AddressInfo } from "node:net";
+import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { counts, fakeCluster, fakeWorker, run } from "../fakes.fixture.ts";
-import type { FakeRoutes } from "../fakes.fixture.ts";
+import { counts, fakeCluster, fakeWorker, run, type FakeRoutes } from "../fakes.fixture.ts";
 import { plainText } from "../text/style.ts";
 import * as cluster from "./cluster-checks.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixture.ts";
 import { newestBackup } from "./backups.ts";
-import { worstOf } from "./finding.ts";
-import type { Finding, Level } from "./finding.ts";
+import { worstOf, type Finding, type Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as machine from "./machine.ts";
 

@@ -1,20 +1,17 @@
 // Runs the local checks and, if a cluster is configured, the cluster checks.
 
-import { addresses, createClient } from "../../client/index.ts";
-import type { Client, WorkerView } from "../../client/index.ts";
+import { addresses, createClient, type Client, type WorkerView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { findCluster } from "../connection/connection.ts";
-import type { Cluster, ClusterOptions } from "../connection/connection.ts";
+import { findCluster, type Cluster, type ClusterOptions } from "../connection/connection.ts";
 import type { Io } from "../process/io.ts";
 import { networkReason } from "../connection/network-reason.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
-import { bad } from "./finding.ts";
-import type { Finding } from "./finding.ts";
+import { bad, type Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";

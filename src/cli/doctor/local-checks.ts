@@ -3,8 +3,7 @@
 import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/files/file-systems.ts";
 import { bytes, duration, plural } from "../text/format.ts";
-import { bad, ok, unknown, warn } from "./finding.ts";
-import type { Finding } from "./finding.ts";
+import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
 const nodeMin = [20, 19] as const;
 

@@ -3,8 +3,7 @@
 import { lookup } from "node:dns/promises";
 import { constants as fsConstants } from "node:fs";
 import { access, open, readFile, rm, stat, statfs } from "node:fs/promises";
-import { createConnection, createServer } from "node:net";
-import type { AddressInfo } from "node:net";
+import { createConnection, createServer, type AddressInfo } from "node:net";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { capacity } from "../../lib/capacity.ts";

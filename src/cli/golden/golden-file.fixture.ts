@@ -4,8 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
 import { version } from "../../lib/version.ts";
-import { jsonOf, transcriptOf } from "./transcript.fixture.ts";
-import type { Case, Run } from "./transcript.fixture.ts";
+import { jsonOf, transcriptOf, type Case, type Run } from "./transcript.fixture.ts";
 
 export const goldenFolder = fileURLToPath(new URL(".", import.meta.url));
 

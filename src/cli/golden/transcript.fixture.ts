@@ -5,8 +5,7 @@
 // - Every look except "a pipe" is a terminal of 80 columns.
 
 import { expect } from "vitest";
-import { fakeIo, wordsOf } from "../fakes.fixture.ts";
-import type { FakeIo, FakeOptions, Piece } from "../fakes.fixture.ts";
+import { fakeIo, wordsOf, type FakeIo, type FakeOptions, type Piece } from "../fakes.fixture.ts";
 import type { Io } from "../process/io.ts";
 import { plainText, widthOf } from "../text/style.ts";
 

@@ -3,8 +3,7 @@
 
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { decoded } from "./decoded.ts";
-import type { TextSource } from "./decoded.ts";
+import { decoded, type TextSource } from "./decoded.ts";
 import { usageError } from "../text/errors.ts";
 import { glob, isPattern } from "./glob.ts";
 import type { Io } from "../process/io.ts";

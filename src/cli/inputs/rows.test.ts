@@ -3,8 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
-import { readRowFiles } from "./inputs.ts";
-import type { RowOptions } from "./inputs.ts";
+import { readRowFiles, type RowOptions } from "./inputs.ts";
 
 let cwd = "";
 beforeAll(async () => {

@@ -2,12 +2,10 @@
 // a .json file may hold lines and a .txt file may hold a table.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { decoded } from "./decoded.ts";
-import type { TextSource } from "./decoded.ts";
+import { decoded, type TextSource } from "./decoded.ts";
 import { usageError } from "../text/errors.ts";
 import { jsonLines, jsonProblem, parses } from "./json-lines.ts";
-import { joined, tableRows } from "./table-text.ts";
-import type { TableOptions } from "./table-text.ts";
+import { joined, tableRows, type TableOptions } from "./table-text.ts";
 
 /** How much text is read to detect the format. */
 const headChars = 64 * 1_024;

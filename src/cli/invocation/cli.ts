@@ -7,11 +7,9 @@ import type { Client } from "../../client/index.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Io, Sink } from "../process/io.ts";
-import { plainText, styleFor, widthOf } from "../text/style.ts";
-import type { Style, StyleFlags } from "../text/style.ts";
+import { plainText, styleFor, widthOf, type Style, type StyleFlags } from "../text/style.ts";
 import { terminalText, TerminalText } from "../text/terminal-text.ts";
-import { stepLines, wrapped } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepLines, wrapped, type Step } from "../text/wrap.ts";
 
 export interface CliFlags extends StyleFlags {
   readonly debug: boolean;

@@ -1,7 +1,6 @@
 // Options that many commands share, and the parsers of their values.
 
-import { InvalidArgumentError, Option } from "commander";
-import type { Command } from "commander";
+import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseTaskName } from "../../protocol/ids.ts";
 import { usageError } from "../text/errors.ts";
 

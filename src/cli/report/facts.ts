@@ -1,8 +1,7 @@
 // Fetches the data for a job report and computes its statistics.
 
 import type { Client, ErrorGroupsView, GridView, JobView, StreamView } from "../../client/index.ts";
-import { pictureStates } from "../../protocol/picture-states.ts";
-import type { PictureState } from "../../protocol/picture-states.ts";
+import { pictureStates, type PictureState } from "../../protocol/picture-states.ts";
 import { count, plural } from "../text/format.ts";
 
 export interface Facts {

@@ -4,8 +4,7 @@ import type { GridView } from "../../client/index.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { stateName } from "./facts.ts";
 import { markup } from "./html.ts";
-import { tenth } from "./stream-picture.ts";
-import type { SvgPicture } from "./stream-picture.ts";
+import { tenth, type SvgPicture } from "./stream-picture.ts";
 
 const width = 1_120;
 const areaMax = width * 200;

@@ -7,8 +7,7 @@
 import type { StreamView } from "../../client/index.ts";
 import { duration } from "../text/format.ts";
 import { stateName } from "./facts.ts";
-import { markup, visible } from "./html.ts";
-import type { Html } from "./html.ts";
+import { markup, visible, type Html } from "./html.ts";
 
 const edge = { wide: 1_120, right: 20, top: 6, axis: 26 } as const;
 const heightMax = 640;

@@ -5,8 +5,7 @@ import type { Command } from "commander";
 import { programName } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandCode, CommandResult } from "../../protocol/model.ts";
-import { defineCommand } from "../../sdk/define-task.ts";
-import type { Task } from "../../sdk/define-task.ts";
+import { defineCommand, type Task } from "../../sdk/define-task.ts";
 import { variable } from "../invocation/options.ts";
 
 export interface CommandFlags {

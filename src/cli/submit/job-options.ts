@@ -1,7 +1,6 @@
 // The scheduling, retry and timeout options that `run` and `map` share.
 
-import { Option } from "commander";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import type { TaskNeeds } from "../../sdk/define-task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { usageError } from "../text/errors.ts";

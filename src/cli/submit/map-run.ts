@@ -14,13 +14,11 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
-import { toSubmitOptions } from "./job-options.ts";
-import type { JobOptions } from "./job-options.ts";
+import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
-import { stepsText } from "../text/wrap.ts";
-import type { Step } from "../text/wrap.ts";
+import { stepsText, type Step } from "../text/wrap.ts";
 
 export interface MapRunOptions extends JobOptions {
   readonly detach?: boolean;

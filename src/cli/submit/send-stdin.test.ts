@@ -3,8 +3,7 @@ import { expect, test } from "vitest";
 import type { Client } from "../../client/index.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Cli } from "../invocation/cli.ts";
-import { fakeIo } from "../fakes.fixture.ts";
-import type { FakeOptions } from "../fakes.fixture.ts";
+import { fakeIo, type FakeOptions } from "../fakes.fixture.ts";
 import { sendStdin } from "./send-stdin.ts";
 import type { StdinSource } from "../process/stdin-source.ts";
 

@@ -1,8 +1,7 @@
 // Turns an error into a message (what happened, why, and how to fix it) and an exit code.
 
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
-import { SkeinError } from "../../protocol/errors.ts";
-import type { ErrorCode } from "../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { PipeClosed } from "../process/io.ts";
 import type { Style } from "./style.ts";

@@ -1,7 +1,6 @@
 // Renders tables, field lists and states for the terminal. --json output does not pass through here.
 
-import { widthOf } from "./style.ts";
-import type { Style } from "./style.ts";
+import { widthOf, type Style } from "./style.ts";
 import { wrapped } from "./wrap.ts";
 
 export interface Column<Row> {

@@ -1,7 +1,6 @@
 // Wraps messages and suggested commands at spaces, but never inside a command that the user may copy.
 
-import { widthOf } from "./style.ts";
-import type { Style } from "./style.ts";
+import { widthOf, type Style } from "./style.ts";
 
 /**
  * Wraps text to `width` columns, keeping its indentation. Text in backticks and overlong words are not

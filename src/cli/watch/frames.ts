@@ -11,8 +11,7 @@ import { jobTitle } from "../../protocol/command-line.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
-import { widthOf } from "../text/style.ts";
-import type { Style } from "../text/style.ts";
+import { widthOf, type Style } from "../text/style.ts";
 import { countsText, doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
 

@@ -6,8 +6,7 @@
 import type { Sink } from "../process/io.ts";
 import { truncate } from "../text/render.ts";
 import { terminalText } from "../text/terminal-text.ts";
-import { plainText, widthOf } from "../text/style.ts";
-import type { Style } from "../text/style.ts";
+import { plainText, widthOf, type Style } from "../text/style.ts";
 
 const enter = "\u001b[?1049h\u001b[?25l\u001b[2J";
 const leave = "\u001b[?25h\u001b[?1049l";

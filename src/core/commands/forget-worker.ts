@@ -4,11 +4,9 @@ import { limits } from "../../protocol/limits.ts";
 import type { WorkerForgotten } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { tasksOn } from "../on-worker.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { isAway } from "./worker.ts";
 
 const forgottenPerTurn = 256;

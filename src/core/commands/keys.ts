@@ -3,8 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { ClientKeys, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 

@@ -13,11 +13,9 @@ import type {
 } from "../entry.ts";
 import { noteElection } from "../elections.ts";
 import { unreachable } from "../invariants.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 
 type LeadingEntry =
   | Elected

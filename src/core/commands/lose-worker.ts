@@ -14,12 +14,10 @@ import { couldEverRun } from "../placement/filters.ts";
 import type { Answer } from "../refusal.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { release, touch, unassignRange } from "../tasks.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { dropIfUnused } from "./end-job.ts";
 import { sweep } from "./stop.ts";
-import { keepsOut } from "./worker.ts";
-import type { StartedAttempt } from "./worker.ts";
+import { keepsOut, type StartedAttempt } from "./worker.ts";
 
 type TaskPair = readonly [job: number, task: number];
 

@@ -8,8 +8,7 @@ import type { Answer } from "../refusal.ts";
 import type { Job, PayloadUse, State } from "../state.ts";
 import { sumPayload } from "../sums.ts";
 import { addTimer } from "../timers.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 
 export function useStored(state: State, job: Job, hash: string, bundle = false): void {
   const before = job.payloads.get(hash) ?? 0;

@@ -6,8 +6,7 @@ import type { QueueSet } from "../entry.ts";
 import type { QueueFacts } from "../note.ts";
 import type { Answer } from "../refusal.ts";
 import type { Queue, State } from "../state.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 
 const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
 

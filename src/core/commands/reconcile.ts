@@ -8,8 +8,7 @@ import { tasksOn } from "../on-worker.ts";
 import type { Answer } from "../refusal.ts";
 import { isCurrent } from "../tasks.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 
 export interface HeldRange {
   readonly job: number;

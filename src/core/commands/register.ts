@@ -5,14 +5,11 @@ import type { WorkerInfo } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { loseWorker } from "./lose-worker.ts";
-import { reportBlock } from "./report.ts";
-import type { ReportedBlock } from "./report.ts";
+import { reportBlock, type ReportedBlock } from "./report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
 

@@ -15,15 +15,13 @@ import {
   decodeStored,
 } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
-import { endReason, endReasons, taskState } from "../../protocol/model.ts";
-import type { EndReason } from "../../protocol/model.ts";
+import { endReason, endReasons, taskState, type EndReason } from "../../protocol/model.ts";
 import { unbook, unbookUnstarted } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
 import {
   chargeFailure,
@@ -35,8 +33,7 @@ import {
   unassign,
   unassignRange,
 } from "../tasks.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { useStored } from "./payloads.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";

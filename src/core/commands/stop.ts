@@ -4,19 +4,16 @@
 // reports that it is over.
 
 import { limits } from "../../protocol/limits.ts";
-import { encodeOutcomes } from "../../protocol/outcome-block.ts";
-import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { endReason, endReasons, taskState } from "../../protocol/model.ts";
 import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import type { JobStopping, Swept, Woken } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { endTask, noteReady, wake } from "../tasks.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { endJobIfDone } from "./end-job.ts";
 
 const noValue = new Uint8Array(0);

@@ -3,8 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
-import { taskState } from "../../protocol/model.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { classKeyOf, sortedAmounts } from "../classes.ts";
 import {
   bytesOfPart,
@@ -21,14 +20,12 @@ import type { Effect } from "../effect.ts";
 import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { keyChanged } from "../open-jobs.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer, Refusal } from "../refusal.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Part, State } from "../state.ts";
 import { sumDependent, sumPart } from "../sums.ts";
 import { wake } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
 import { findKey, rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";

@@ -4,12 +4,10 @@ import type { WorkerState } from "../../protocol/model.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerChanged } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { refuse } from "../refusal.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { addTimer } from "../timers.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 
 export type StartedAttempt = readonly [job: number, task: number, attempt: number];
 

@@ -1,8 +1,7 @@
 // Explains the state of a task. Every task that is not running gets at least one reason, taken from the same
 // filter or rule that holds it back (P6, S5). For forecasts, see outlook.ts.
 
-import { endReason, taskState, taskStates } from "../../protocol/model.ts";
-import type { TaskState } from "../../protocol/model.ts";
+import { endReason, taskState, taskStates, type TaskState } from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";

@@ -1,7 +1,6 @@
 // A job's state and task counts as users see them.
 
-import { taskState } from "../../protocol/model.ts";
-import type { JobState, TaskCounts } from "../../protocol/model.ts";
+import { taskState, type JobState, type TaskCounts } from "../../protocol/model.ts";
 import { unended } from "../columns.ts";
 import type { Job } from "../state.ts";
 

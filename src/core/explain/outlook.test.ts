@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { taskState } from "../../protocol/model.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { stateOf } from "../columns.ts";
 import type { Job } from "../state.ts";

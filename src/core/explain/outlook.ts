@@ -6,13 +6,10 @@ import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
-import { smallestChange } from "./change.ts";
-import type { Change } from "./change.ts";
+import { smallestChange, type Change } from "./change.ts";
 import { dueOf } from "./explain.ts";
-import { forecast, forecastAt } from "./forecast.ts";
-import type { Forecast } from "./forecast.ts";
-import { inLine } from "./in-line.ts";
-import type { InLine } from "./in-line.ts";
+import { forecast, forecastAt, type Forecast } from "./forecast.ts";
+import { inLine, type InLine } from "./in-line.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */

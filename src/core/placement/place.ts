@@ -18,15 +18,13 @@ import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import type { Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
-import { emit } from "../turn.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
 import type { Room } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
-import { recallsFor } from "./recall.ts";
-import type { Recall, Spared } from "./recall.ts";
+import { recallsFor, type Recall, type Spared } from "./recall.ts";
 
 export interface PlaceOptions extends Spared {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */

@@ -1,8 +1,7 @@
 // Finds files in a data directory that this process may not use, usually because Skein once ran there as
 // root. Checking at startup gives one clear error instead of repeated failures in every component.
 
-import { accessSync, constants, readdirSync, statSync } from "node:fs";
-import type { Stats } from "node:fs";
+import { accessSync, constants, readdirSync, statSync, type Stats } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 

@@ -7,11 +7,9 @@
 // - A response reports only durable state: handlers reach the state through `ask` and `look`.
 // - Every error is a problem document with the request's id. Unexpected errors are also logged.
 
-import { fastify } from "fastify";
-import type { FastifyInstance } from "fastify";
+import { fastify, type FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
-import { systemClock } from "../../lib/clock.ts";
-import type { Clock } from "../../lib/clock.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Master } from "../parts.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
@@ -22,14 +20,12 @@ import { createHandlers } from "./handlers.ts";
 import { bindRoutes } from "./http/bind.ts";
 import { addCompression } from "./http/compression.ts";
 import { Dashboard } from "./http/dashboard.ts";
-import { createDoor, createOuterDoor, handleCors, turnAway } from "./http/door.ts";
-import type { CheckDoor } from "./http/door.ts";
+import { createDoor, createOuterDoor, handleCors, turnAway, type CheckDoor } from "./http/door.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { Login } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
 import { PoisonedBodies } from "./http/poisoned-bodies.ts";
-import { createProbes } from "./http/probes.ts";
-import type { AnswerProbe } from "./http/probes.ts";
+import { createProbes, type AnswerProbe } from "./http/probes.ts";
 import { createErrorHandler, sendProblem } from "./http/problems.ts";
 import { Reads } from "./http/reads.ts";
 import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";

@@ -2,8 +2,7 @@
 // Probes, login, /metrics and the routes between masters are not in that table. api.ts adds them.
 
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
-import { handleOverview, handleSeries } from "./cluster/overview.ts";
-import type { Overview } from "./cluster/overview.ts";
+import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
 import { handleStatus, handleVersion } from "./cluster/status.ts";
 import {

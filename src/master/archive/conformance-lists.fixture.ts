@@ -2,8 +2,7 @@
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { parseFilter } from "../../protocol/filter.ts";
-import { encodeOutcomes } from "../../protocol/outcome-block.ts";
-import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobsQuery } from "./archive.ts";
 import { jobEvent, listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts";
 import type { AttemptsPlace, AttemptsQuery } from "./ended-attempts.ts";

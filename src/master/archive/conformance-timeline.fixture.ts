@@ -4,8 +4,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { endReasons } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive, ArchiveEvent, AttemptEnded, Noted, TimelineRow } from "./archive.ts";
-import { jobEvent, outcome, outcomesEvent } from "./conformance.fixture.ts";
-import type { ArchiveCase } from "./conformance.fixture.ts";
+import { jobEvent, outcome, outcomesEvent, type ArchiveCase } from "./conformance.fixture.ts";
 
 const start = { index: 0, n: 0 };
 const view = { id: "01", task: "render", queue: "film", tasks: 3, open: false };

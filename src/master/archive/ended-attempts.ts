@@ -2,10 +2,8 @@
 // are stored in blocks, and the others in rows. This file merges the two by the wall clock time of their
 // batches, and filters them. It does no I/O.
 
-import { holds } from "../../protocol/filter.ts";
-import type { Term } from "../../protocol/filter.ts";
-import { endReason, endReasons } from "../../protocol/model.ts";
-import type { EndState } from "../../protocol/model.ts";
+import { holds, type Term } from "../../protocol/filter.ts";
+import { endReason, endReasons, type EndState } from "../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 

@@ -36,12 +36,10 @@ import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts
 import { newestPlace, pageOfAttempts } from "./ended-attempts.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import { inOrder } from "./pictures/ended-in-order.ts";
-import { drawn, endsOf } from "./pictures/ends.ts";
-import type { EndRows } from "./pictures/ends.ts";
+import { drawn, endsOf, type EndRows } from "./pictures/ends.ts";
 import { codesPicture, errorsOf } from "./pictures/codes-and-errors.ts";
 import { taskStreamPicture } from "./pictures/task-stream.ts";
-import { ranTasksOf } from "./ran-tasks.ts";
-import type { RanTask } from "./ran-tasks.ts";
+import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];

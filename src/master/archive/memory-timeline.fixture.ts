@@ -11,8 +11,7 @@ import type {
   TimelineRow,
 } from "./archive.ts";
 import type { TimelineSpan } from "./archive.ts";
-import { TimelineMaker } from "./timeline/timeline-maker.ts";
-import type { KnownJob } from "./timeline/timeline-maker.ts";
+import { TimelineMaker, type KnownJob } from "./timeline/timeline-maker.ts";
 import { afterIndex, higher, isBefore } from "./timeline/timeline-order.ts";
 
 /** Rows are rebuilt from the added batches, so the disk only remembers which ones were pruned. */

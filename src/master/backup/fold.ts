@@ -1,7 +1,6 @@
 // Computes a backup's final state by applying its history to its snapshot.
 
-import { createState } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
+import { createState, type State } from "../../core/state.ts";
 import { decodeBatch } from "../../journal/batch.ts";
 import { checkNext, headOf } from "../../journal/chain.ts";
 import type { StoredBatch } from "../../journal/journal.ts";

@@ -7,15 +7,13 @@
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { waitForFileLock } from "../../lib/files/file-lock.ts";
-import type { FileLock, LockWaitOptions } from "../../lib/files/file-lock.ts";
+import { waitForFileLock, type FileLock, type LockWaitOptions } from "../../lib/files/file-lock.ts";
 import { foreignFiles } from "../../lib/files/foreign-files.ts";
 import { addressFile, leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { makeDatabasePrivate, makePrivateDir } from "../../lib/files/private-files.ts";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { ensureToken } from "./token.ts";
-import type { FoundToken } from "./token.ts";
+import { ensureToken, type FoundToken } from "./token.ts";
 
 export interface DataDirOptions extends LockWaitOptions {
   readonly root: string;

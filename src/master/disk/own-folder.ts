@@ -8,8 +8,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { takeFileLock } from "../../lib/files/file-lock.ts";
-import type { FileLock } from "../../lib/files/file-lock.ts";
+import { takeFileLock, type FileLock } from "../../lib/files/file-lock.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import type { Log } from "../../lib/log.ts";
 import { makePlaces } from "../../payloads/payload-files.ts";

@@ -5,8 +5,7 @@ import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
 import { writeWhole } from "../../lib/files/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
-import { isPlainName, scanRecords, sealedFromName, spanOf } from "./segment.ts";
-import type { Segment } from "./segment.ts";
+import { isPlainName, scanRecords, sealedFromName, spanOf, type Segment } from "./segment.ts";
 
 const marker = "history.json";
 const version = 1;

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { createLog } from "../../lib/log.ts";
-import { Disputes } from "./disputes.ts";
-import type { Refolded } from "./disputes.ts";
+import { Disputes, type Refolded } from "./disputes.ts";
 
 const electedAt = 10;
 

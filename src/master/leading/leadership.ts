@@ -20,8 +20,7 @@
 //   answer, or append something that it could not have known before this process started.
 
 import type { Effect } from "../../core/effect.ts";
-import { refuse } from "../../core/refusal.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { Leader, State } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";

@@ -3,11 +3,9 @@
 import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { decodePieces, pieceFlags } from "../../protocol/log-push.ts";
-import type { LogPiece } from "../../protocol/log-push.ts";
+import { decodePieces, pieceFlags, type LogPiece } from "../../protocol/log-push.ts";
 import type { LogAddress, LogBytes, LogExtent, LogRead, PruneAsk } from "./log-calls.ts";
-import { isDamage, LogSegment } from "./log-segment.ts";
-import type { PieceSpan, StoredPiece } from "./log-segment.ts";
+import { isDamage, LogSegment, type PieceSpan, type StoredPiece } from "./log-segment.ts";
 import { newParts } from "./new-parts.ts";
 
 const filePattern = /^(\d{8})\.db$/;

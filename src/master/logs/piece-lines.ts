@@ -5,8 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { pieceFlags } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import type { LogAddress } from "./log-calls.ts";
-import { LineCutter, lineEnd } from "./log-lines.ts";
-import type { RawLogLine, Stream } from "./log-lines.ts";
+import { LineCutter, lineEnd, type RawLogLine, type Stream } from "./log-lines.ts";
 import type { StoredPiece } from "./log-segment.ts";
 import type { LogSegments } from "./log-segments.ts";
 

@@ -2,8 +2,7 @@
 // before the decision, because a payload may have been freed since the API checked it.
 
 import type { Request } from "../../core/machine.ts";
-import { refuse } from "../../core/refusal.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { Turn } from "../../core/turn.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 

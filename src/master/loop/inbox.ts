@@ -1,8 +1,7 @@
 // Requests that wait for a turn of the loop, in order of arrival.
 
 import type { Request } from "../../core/machine.ts";
-import { refuse } from "../../core/refusal.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 

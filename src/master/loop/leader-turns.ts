@@ -9,22 +9,18 @@
 import { decide, openTurn } from "../../core/machine.ts";
 import { place } from "../../core/placement/place.ts";
 import type { Recall } from "../../core/placement/recall.ts";
-import { refuse } from "../../core/refusal.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { State } from "../../core/state.ts";
 import { expire } from "../../core/timeouts.ts";
 import { nextTimerAt } from "../../core/timers.ts";
-import { emit } from "../../core/turn.ts";
-import type { Turn } from "../../core/turn.ts";
+import { emit, type Turn } from "../../core/turn.ts";
 import type { EncodedBatch } from "../../journal/journal.ts";
 import { asError } from "../../lib/as-error.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Appender } from "./appender.ts";
-import { redirect } from "./inbox.ts";
-import type { Inbox, Waiting } from "./inbox.ts";
-import { noBatch } from "./loop-ports.ts";
-import type { LoopPorts } from "./loop-ports.ts";
+import { redirect, type Inbox, type Waiting } from "./inbox.ts";
+import { noBatch, type LoopPorts } from "./loop-ports.ts";
 import { TurnTimer } from "./turn-timer.ts";
 
 /** The loop, which decides what happens after a failure. */

@@ -15,18 +15,15 @@
 
 import type { Effect } from "../../core/effect.ts";
 import type { AnswerOf, Request } from "../../core/machine.ts";
-import { refuse } from "../../core/refusal.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { asError } from "../../lib/as-error.ts";
-import { Replica } from "../replica/replica.ts";
-import type { LoadedState, MasterIdentity } from "../replica/replica.ts";
+import { Replica, type LoadedState, type MasterIdentity } from "../replica/replica.ts";
 import { Candidacy } from "./candidacy.ts";
 import { Inbox, redirect } from "./inbox.ts";
 import { LeaderTurns } from "./leader-turns.ts";
-import { noBatch } from "./loop-ports.ts";
-import type { LoopPorts } from "./loop-ports.ts";
+import { noBatch, type LoopPorts } from "./loop-ports.ts";
 
 export class Loop {
   readonly #replica: Replica;

@@ -1,8 +1,7 @@
 // A master's metrics registry, and the only file that uses prom-client. The registry is not global, because
 // one process may run several masters.
 
-import { Counter, Gauge, Registry as Backend } from "prom-client";
-import type { Metric } from "prom-client";
+import { Counter, Gauge, Registry as Backend, type Metric } from "prom-client";
 import { Histogram } from "./histogram.ts";
 
 export interface MetricInfo {

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
-import { endReasons } from "../../protocol/model.ts";
-import type { EndReason } from "../../protocol/model.ts";
+import { endReasons, type EndReason } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import type { State } from "../../core/state.ts";
 import { WorkerEnds } from "./worker-ends.ts";

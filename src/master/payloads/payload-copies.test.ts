@@ -1,15 +1,13 @@
 import { createHash } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
-import { createServer } from "node:http";
-import type { Server } from "node:http";
+import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
-import { openPayloadStore } from "../../payloads/payload-store.ts";
-import type { PayloadStore } from "../../payloads/payload-store.ts";
+import { openPayloadStore, type PayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import { PayloadCopies } from "./payload-copies.ts";
 

@@ -1,8 +1,6 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
-import type { Server } from "node:http";
-import { createServer as createPlainServer } from "node:net";
-import type { AddressInfo } from "node:net";
+import { createServer, type Server } from "node:http";
+import { createServer as createPlainServer, type AddressInfo } from "node:net";
 import { encode } from "@msgpack/msgpack";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket } from "ws";

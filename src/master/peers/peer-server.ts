@@ -5,8 +5,7 @@ import type { FromStandby, ToStandby } from "../../protocol/peer-messages.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import { checkFromStandby } from "./peer-checks.ts";
 import type { Peers } from "./peers.ts";
-import { remoteOf } from "../sockets/upgrades.ts";
-import type { ServeSocket } from "../sockets/upgrades.ts";
+import { remoteOf, type ServeSocket } from "../sockets/upgrades.ts";
 import { listenTo, Wire } from "../sockets/wire.ts";
 
 export interface PeerServerOptions {

@@ -5,8 +5,7 @@ import { connect } from "node:net";
 import type { JournalPosition } from "../../protocol/model.ts";
 import type { StatusView } from "../../protocol/views.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
-import { openFromPeer, peerPositionPath } from "./peer-http.ts";
-import type { PeerGet } from "./peer-http.ts";
+import { openFromPeer, peerPositionPath, type PeerGet } from "./peer-http.ts";
 
 export interface Asks {
   readonly token: string;

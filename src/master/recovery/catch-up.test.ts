@@ -1,6 +1,5 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
-import type { AddressInfo, Server } from "node:net";
+import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
@@ -10,8 +9,7 @@ import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
 import { loadState } from "./load-state.ts";
 import { openHistory } from "../history/history.ts";
-import { startMaster } from "../master.ts";
-import type { RunningMaster } from "../master.ts";
+import { startMaster, type RunningMaster } from "../master.ts";
 import { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 import { listSnapshots, readSnapshot } from "../snapshots/snapshots.ts";
 

@@ -4,16 +4,14 @@ import { expect, test } from "vitest";
 import { apply } from "../../core/apply.ts";
 import { createDigestMemory, digest } from "../../core/digest.ts";
 import type { Entry } from "../../core/entry.ts";
-import { createState } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
+import { createState, type State } from "../../core/state.ts";
 import { openBatch } from "../../core/turn.ts";
 import { decodeBatch, encodeBatch } from "../../journal/batch.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { zeroHash } from "../../journal/journal.ts";
 import { silentLog } from "../../lib/log.ts";
 import { encodeEntries, entriesFormat } from "../replica/codec.ts";
-import { loadState } from "./load-state.ts";
-import type { LoadStateOptions } from "./load-state.ts";
+import { loadState, type LoadStateOptions } from "./load-state.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { Replica } from "../replica/replica.ts";
 

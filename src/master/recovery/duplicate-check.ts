@@ -14,8 +14,7 @@ import { delay } from "../../lib/abort.ts";
 import type { JournalPosition } from "../../protocol/model.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Loop } from "../loop/loop.ts";
-import { positionAt, whoAnswers } from "../peers/who-answers.ts";
-import type { Answering, Asks } from "../peers/who-answers.ts";
+import { positionAt, whoAnswers, type Answering, type Asks } from "../peers/who-answers.ts";
 
 export interface DuplicateCheckOptions extends Asks {
   readonly journal: Pick<Journal, "head">;

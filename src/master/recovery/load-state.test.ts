@@ -4,8 +4,7 @@ import { silentLog } from "../../lib/log.ts";
 import { ApiWorld } from "../api/api-world.fixture.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { ask } from "../loop/ask.ts";
-import { loadState } from "./load-state.ts";
-import type { LoadStateOptions } from "./load-state.ts";
+import { loadState, type LoadStateOptions } from "./load-state.ts";
 
 test("what was freed while a master was away leaves its disk when it starts; what is named again stays", async () => {
   await using world = await ApiWorld.open();

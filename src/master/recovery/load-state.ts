@@ -1,18 +1,15 @@
 // Loads the state at the journal's head from a snapshot and the batches after it. On the way, it adds missing
 // batches to the archive and the history.
 
-import { createState } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
+import { createState, type State } from "../../core/state.ts";
 import { JournalHalt } from "../../journal/halt.ts";
-import { zeroHash } from "../../journal/journal.ts";
-import type { Journal } from "../../journal/journal.ts";
+import { zeroHash, type Journal } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import type { Archive } from "../archive/archive.ts";
 import { feedArchive } from "../feed.ts";
 import type { History } from "../history/history.ts";
-import { DigestWitness, foldBatch } from "../replica/replay.ts";
-import type { Difference } from "../replica/replay.ts";
+import { DigestWitness, foldBatch, type Difference } from "../replica/replay.ts";
 import type { LoadedState } from "../replica/replica.ts";
 
 export interface LoadStateOptions {

@@ -1,11 +1,9 @@
 // Downloads files from other masters into a staging folder. An interrupted download resumes if the next
 // response is for the same file.
 
-import { mkdir, open, rm, stat } from "node:fs/promises";
-import type { FileHandle } from "node:fs/promises";
+import { mkdir, open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { fileNameHeader, getFromPeer } from "../peers/peer-http.ts";
-import type { PeerAnswer } from "../peers/peer-http.ts";
+import { fileNameHeader, getFromPeer, type PeerAnswer } from "../peers/peer-http.ts";
 
 export interface DownloadGet {
   readonly token: string;

@@ -12,8 +12,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { createState } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
+import { createState, type State } from "../../core/state.ts";
 import { headOf } from "../../journal/chain.ts";
 import { JournalHalt } from "../../journal/halt.ts";
 import type { EncodedBatch, Head, Journal, StoredBatch } from "../../journal/journal.ts";

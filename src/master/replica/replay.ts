@@ -3,11 +3,9 @@
 
 import { apply } from "../../core/apply.ts";
 import { openBatch } from "../../core/turn.ts";
-import { createDigestMemory, digest } from "../../core/digest.ts";
-import type { DigestMemory } from "../../core/digest.ts";
+import { createDigestMemory, digest, type DigestMemory } from "../../core/digest.ts";
 import type { Effect } from "../../core/effect.ts";
-import { canRead } from "../../core/entry.ts";
-import type { Entry } from "../../core/entry.ts";
+import { canRead, type Entry } from "../../core/entry.ts";
 import type { State } from "../../core/state.ts";
 import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";

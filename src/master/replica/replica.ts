@@ -2,8 +2,7 @@
 // clock. The leader and every standby each have one.
 
 import { dropStaleTimers } from "../../core/arm-timers.ts";
-import { digest, digestAhead, renewDigestMemory } from "../../core/digest.ts";
-import type { DigestMemory } from "../../core/digest.ts";
+import { digest, digestAhead, renewDigestMemory, type DigestMemory } from "../../core/digest.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Entry, ProcessId } from "../../core/entry.ts";
 import type { State } from "../../core/state.ts";
@@ -15,8 +14,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { encodeEntries, entriesFormat } from "./codec.ts";
-import { createDigestCheck, foldBatch } from "./replay.ts";
-import type { DigestCheck } from "./replay.ts";
+import { createDigestCheck, foldBatch, type DigestCheck } from "./replay.ts";
 
 export interface MasterIdentity {
   readonly id: string;

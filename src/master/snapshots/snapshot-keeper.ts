@@ -30,8 +30,7 @@ import type { Loop } from "../loop/loop.ts";
 import type { StandbyProgress } from "../peers/peer-ports.ts";
 import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
 import type { SnapshotCalls } from "./snapshot-thread.ts";
-import { latestUsable } from "./snapshots.ts";
-import type { SnapshotFile } from "./snapshots.ts";
+import { latestUsable, type SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
 import { shareOf } from "../disk/usage-watch.ts";
 

@@ -2,8 +2,7 @@
 
 import { decode, encode } from "@msgpack/msgpack";
 import { createDigestMemory, digest } from "../../core/digest.ts";
-import { decodeState, encodeState } from "../../core/snapshot.ts";
-import type { Plain } from "../../core/snapshot.ts";
+import { decodeState, encodeState, type Plain } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
 import type { Snapshot } from "./snapshots.ts";
 

@@ -2,8 +2,7 @@
 // after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
 
 import { createDigestMemory, digest } from "../../core/digest.ts";
-import { createState } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
+import { createState, type State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { serveCalls } from "../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../replica/replay.ts";

@@ -2,10 +2,8 @@
 
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
-import { WebSocketServer } from "ws";
-import type { WebSocket } from "ws";
-import { SkeinError, toProblem } from "../../protocol/errors.ts";
-import type { Problem } from "../../protocol/errors.ts";
+import { WebSocketServer, type WebSocket } from "ws";
+import { SkeinError, toProblem, type Problem } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 
 export type ServeSocket = (socket: WebSocket, request: IncomingMessage) => void;

@@ -11,8 +11,7 @@ import { storedHashes } from "../../protocol/outcome-block.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";
 import { PayloadGate } from "../payloads/payload-gate.ts";
-import { remoteOf } from "../sockets/upgrades.ts";
-import type { ServeSocket } from "../sockets/upgrades.ts";
+import { remoteOf, type ServeSocket } from "../sockets/upgrades.ts";
 import { keepAlive, listenTo, Wire } from "../sockets/wire.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 

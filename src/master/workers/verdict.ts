@@ -1,8 +1,7 @@
 // Pure functions that build the full answer to a registration (W2).
 
 import { positionOf } from "../../core/elections.ts";
-import { forgotten, reconcile } from "../../core/commands/reconcile.ts";
-import type { HeldRange } from "../../core/commands/reconcile.ts";
+import { forgotten, reconcile, type HeldRange } from "../../core/commands/reconcile.ts";
 import type { State, Worker } from "../../core/state.ts";
 import type {
   MasterCancel,

@@ -29,8 +29,7 @@ import {
   checkWhole,
   wrong,
 } from "../sockets/message-fields.ts";
-import { incarnationPattern, shown } from "../sockets/message-fields.ts";
-import type { Fields } from "../sockets/message-fields.ts";
+import { incarnationPattern, shown, type Fields } from "../sockets/message-fields.ts";
 
 interface Life {
   readonly id: WorkerId;

@@ -2,8 +2,7 @@
 
 import type { OutcomeEvent } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { DecodedBlock, taskFailed } from "./outcomes.ts";
-import type { Fetch, Outcome } from "./outcomes.ts";
+import { DecodedBlock, taskFailed, type Fetch, type Outcome } from "./outcomes.ts";
 
 /** Stored values fetched at once. */
 const fetchesMax = 8;

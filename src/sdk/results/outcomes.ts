@@ -1,8 +1,7 @@
 // Turns outcome blocks into outcomes. Each value is parsed on demand.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { endReason } from "../../protocol/model.ts";
-import type { TaskError } from "../../protocol/model.ts";
+import { endReason, type TaskError } from "../../protocol/model.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 

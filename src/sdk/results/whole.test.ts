@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
-import { connect, defineCommand } from "../index.ts";
-import type { JobHandle, Outcome } from "../index.ts";
+import { connect, defineCommand, type JobHandle, type Outcome } from "../index.ts";
 import { wholeOutcomes } from "./whole.ts";
 
 test("results of a job that the cluster has forgotten are said to be gone", async () => {

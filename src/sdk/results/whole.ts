@@ -4,8 +4,7 @@
 
 import type { CallOptions, Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { taskFailed } from "./outcomes.ts";
-import type { Outcome } from "./outcomes.ts";
+import { taskFailed, type Outcome } from "./outcomes.ts";
 
 /**
  * Yields the latest outcome of each task of the original job, under its original number.

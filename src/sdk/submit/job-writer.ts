@@ -11,15 +11,12 @@
 
 import { setTimeout } from "node:timers/promises";
 import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
-import { systemClock } from "../../lib/clock.ts";
-import type { Clock } from "../../lib/clock.ts";
-import { SkeinError } from "../../protocol/errors.ts";
-import type { ErrorCode } from "../../protocol/errors.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
+import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { packedBefore } from "../bundling/same-code.ts";
-import { allDependencies } from "../spec.ts";
-import type { SubmitOptions } from "../spec.ts";
+import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 

@@ -2,13 +2,10 @@
 // a million tasks fit on one screen.
 
 import { useNavigate } from "@tanstack/react-router";
-import { useCallback, useState } from "react";
-import type { PointerEvent } from "react";
+import { useCallback, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { useGrid } from "../../api/queries.ts";
-import type { TaskGrid } from "../../api/queries.ts";
-import { themeColour, useCanvas, useWidth } from "../../ui/canvas.ts";
-import type { Canvas } from "../../ui/canvas.ts";
+import { useGrid, type TaskGrid } from "../../api/queries.ts";
+import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { count, plural } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf, wordOf } from "../../ui/states.tsx";

@@ -10,8 +10,7 @@ import { useTasks } from "../../api/queries.ts";
 import { count, duration, percent } from "../../ui/format.ts";
 import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
-import { Table } from "../../ui/table.tsx";
-import type { Column } from "../../ui/table.tsx";
+import { Table, type Column } from "../../ui/table.tsx";
 
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });

@@ -6,8 +6,7 @@ import { isRefused } from "../../api/lists.ts";
 import { useJobLogs } from "../../api/queries.ts";
 import { runsOf } from "../../ui/ansi.ts";
 import { clockTime, plural } from "../../ui/format.ts";
-import { Lines, shortened } from "../../ui/log-view.tsx";
-import type { Line } from "../../ui/log-view.tsx";
+import { Lines, shortened, type Line } from "../../ui/log-view.tsx";
 import { Loading, Refused, Trouble } from "../../ui/parts.tsx";
 
 export function MergedLogs({ job }: { readonly job: JobView }) {

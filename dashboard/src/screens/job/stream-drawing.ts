@@ -2,8 +2,7 @@
 
 import type { StreamView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
-import { themeColour } from "../../ui/canvas.ts";
-import type { Canvas } from "../../ui/canvas.ts";
+import { themeColour, type Canvas } from "../../ui/canvas.ts";
 import { duration } from "../../ui/format.ts";
 import { lookOf } from "../../ui/states.tsx";
 

@@ -3,8 +3,7 @@
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { SkeinError } from "../../../../src/client/index.ts";
-import type { BulkView } from "../../../../src/client/index.ts";
+import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";

@@ -4,15 +4,13 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { taskStates } from "../../../../src/protocol/model.ts";
-import type { TaskCounts, TaskState } from "../../../../src/protocol/model.ts";
+import { taskStates, type TaskCounts, type TaskState } from "../../../../src/protocol/model.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
-import { ConfirmFilter, verbNames } from "./bulk-filter.tsx";
-import type { Verb } from "./bulk-filter.tsx";
+import { ConfirmFilter, verbNames, type Verb } from "./bulk-filter.tsx";
 
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: (job) => job.ended !== null && job.counts.failed + job.counts.cancelled > 0,

@@ -24,8 +24,7 @@ import {
   Trouble,
 } from "../../ui/parts.tsx";
 import { State, StateBar } from "../../ui/states.tsx";
-import { Table } from "../../ui/table.tsx";
-import type { Column } from "../../ui/table.tsx";
+import { Table, type Column } from "../../ui/table.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
 

@@ -6,8 +6,7 @@ import { useWorkerAttempts } from "../../api/queries.ts";
 import { count, duration, shortId } from "../../ui/format.ts";
 import { Ago, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
-import { Table } from "../../ui/table.tsx";
-import type { Column } from "../../ui/table.tsx";
+import { Table, type Column } from "../../ui/table.tsx";
 
 export function WorkerAttempts({ worker }: { readonly worker: string }) {
   const navigate = useNavigate();

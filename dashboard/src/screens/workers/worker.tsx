@@ -3,8 +3,7 @@
 import { Link, useNavigate, useParams } from "@tanstack/react-router";
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { SkeinError } from "../../../../src/client/index.ts";
-import type { WorkerDetailView } from "../../../../src/client/index.ts";
+import { SkeinError, type WorkerDetailView } from "../../../../src/client/index.ts";
 import { client } from "../../api/client.ts";
 import { useWorker } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";

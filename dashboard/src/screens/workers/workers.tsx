@@ -7,8 +7,7 @@ import { useCli } from "../../ui/cli.tsx";
 import { amount, count, percent, plural } from "../../ui/format.ts";
 import { Command, Empty, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
-import { Table } from "../../ui/table.tsx";
-import type { Column } from "../../ui/table.tsx";
+import { Table, type Column } from "../../ui/table.tsx";
 import { HeatMap } from "./heat-map.tsx";
 
 export function Workers() {

@@ -3,8 +3,7 @@
 // none.
 
 import { explain, listed } from "../../../core/explain/explain.ts";
-import { stuckTasks } from "../../../core/explain/stuck.ts";
-import type { StuckTasks } from "../../../core/explain/stuck.ts";
+import { stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";

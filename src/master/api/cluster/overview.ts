@@ -11,8 +11,7 @@ import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import { cpus, oldestWait } from "../../metrics/series.ts";
-import { JsonText } from "../http/handler.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { commandOf } from "../jobs/view.ts";
 import { inQueues, problemsOf } from "./attention.ts";
 import { healthVerdict, jobCounts } from "./status.ts";

@@ -11,8 +11,7 @@ import type { Master } from "../../parts.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { changed, chunkOf, message, tickOf } from "./messages.ts";
-import { Changes, listTopics } from "./topics.ts";
-import type { ListTopic, Wanted } from "./topics.ts";
+import { Changes, listTopics, type ListTopic, type Wanted } from "./topics.ts";
 import { Viewer } from "./viewer.ts";
 
 const pageRows = 500;

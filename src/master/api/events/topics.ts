@@ -4,8 +4,7 @@ import type { Effect } from "../../../core/effect.ts";
 import type { Note } from "../../../core/note.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { eventTopics } from "../../../protocol/event.ts";
-import type { EventTopic } from "../../../protocol/event.ts";
+import { eventTopics, type EventTopic } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ChangedView } from "../../../protocol/views.ts";
 

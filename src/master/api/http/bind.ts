@@ -2,12 +2,10 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { z } from "zod";
-import { SkeinError } from "../../../protocol/errors.ts";
-import type { ErrorCode } from "../../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Route } from "../../../protocol/route.ts";
-import { readQuery, routes } from "../../../protocol/routes.ts";
-import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
+import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";

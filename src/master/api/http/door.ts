@@ -15,10 +15,8 @@
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { Problem } from "../../../protocol/errors.ts";
-import { pageKeyHeader } from "./login.ts";
-import type { Login } from "./login.ts";
+import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
+import { pageKeyHeader, type Login } from "./login.ts";
 
 export interface DoorOptions {
   readonly token: string;

@@ -5,8 +5,7 @@
 import { hash } from "node:crypto";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { FilterResource } from "../../../protocol/filter-fields.ts";
-import { parseFilter } from "../../../protocol/filter.ts";
-import type { Term } from "../../../protocol/filter.ts";
+import { parseFilter, type Term } from "../../../protocol/filter.ts";
 
 export interface ListQuery {
   readonly limit: number;

@@ -4,10 +4,8 @@ import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
 import type { Route } from "../../../protocol/route.ts";
-import { readQuery, routes } from "../../../protocol/routes.ts";
-import type { RouteName } from "../../../protocol/routes.ts";
-import { JsonText } from "./handler.ts";
-import type { Handler } from "./handler.ts";
+import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
+import { JsonText, type Handler } from "./handler.ts";
 import { problemType } from "./problems.ts";
 
 type Json = Readonly<Record<string, unknown>>;

@@ -23,8 +23,7 @@ import type { ReadQuery } from "../../../protocol/routes.ts";
 import type { Master } from "../../parts.ts";
 import { notLeading } from "./not-leading.ts";
 import { headTerm } from "../../loop/journal-ports.ts";
-import { ReadGate } from "../../loop/read-gate.ts";
-import type { NotReady } from "../../loop/read-gate.ts";
+import { ReadGate, type NotReady } from "../../loop/read-gate.ts";
 
 export class Reads {
   readonly #master: Master;

@@ -3,16 +3,12 @@
 
 import { hash } from "node:crypto";
 import { errorCauses } from "../../../protocol/error-causes.ts";
-import { errorKinds } from "../../../protocol/errors.ts";
-import type { ErrorCode } from "../../../protocol/errors.ts";
-import { filterFields } from "../../../protocol/filter-fields.ts";
-import type { FieldKind } from "../../../protocol/filter-fields.ts";
+import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
+import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
 import { isUnchanged } from "./get-response.ts";
-import { answered } from "./handler.ts";
-import type { Handler } from "./handler.ts";
+import { answered, type Handler } from "./handler.ts";
 import { openApi } from "./openapi.ts";
-import { escape, schemaHtml, typeText } from "./reference-schema.ts";
-import type { JsonSchema } from "./reference-schema.ts";
+import { escape, schemaHtml, typeText, type JsonSchema } from "./reference-schema.ts";
 import { referenceStyle } from "./reference-style.ts";
 
 interface Operation {

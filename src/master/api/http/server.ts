@@ -1,7 +1,6 @@
 // The underlying HTTP server: its limits, its response to malformed requests, and its shutdown.
 
-import { createServer } from "node:http";
-import type { IncomingMessage, RequestListener, Server } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { problemType } from "./problems.ts";
 

@@ -5,8 +5,7 @@ import type { FastifyReply } from "fastify";
 import type { OutgoingHttpHeaders } from "node:http";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { BodyStream, ReaderGone } from "./body-stream.ts";
-import { answered } from "./handler.ts";
-import type { ApiContext } from "./handler.ts";
+import { answered, type ApiContext } from "./handler.ts";
 import { sendRawProblem } from "./problems.ts";
 
 export interface StreamResponseOptions {

@@ -1,8 +1,7 @@
 // Parses JSON bodies, and turns schema violations into sentences: "retry.attempts must be at least 1".
 
 import type { z } from "zod";
-import { SkeinError } from "../../../protocol/errors.ts";
-import type { ErrorCode } from "../../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 
 type Issue = z.core.$ZodIssue;
 

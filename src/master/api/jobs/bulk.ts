@@ -9,8 +9,7 @@ import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { listJobs, liveStates } from "./list.ts";
-import { retry } from "./retry.ts";
-import type { KeyOf } from "./retry.ts";
+import { retry, type KeyOf } from "./retry.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 64;

@@ -3,16 +3,14 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
-import type { Term } from "../../../protocol/filter.ts";
+import { holds, labelOf, labelPrefix, type Term } from "../../../protocol/filter.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../archive/archive.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { readListing } from "../http/list-query.ts";
-import type { ListPage, ListQuery } from "../http/list-query.ts";
+import { readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));

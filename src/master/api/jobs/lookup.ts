@@ -3,8 +3,7 @@
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { archiveLimits } from "../../archive/archive.ts";
-import type { Archive, JobRow } from "../../archive/archive.ts";
+import { archiveLimits, type Archive, type JobRow } from "../../archive/archive.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";

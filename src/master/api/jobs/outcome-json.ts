@@ -2,8 +2,7 @@
 
 import { endReason } from "../../../protocol/model.ts";
 import type { EndReason, StoredPayload, TaskError } from "../../../protocol/model.ts";
-import { decodeStored, storedBit } from "../../../protocol/outcome-block.ts";
-import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import { decodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 
 export function outcomeReason(code: number): EndReason {
   return endReason(code & ~storedBit);

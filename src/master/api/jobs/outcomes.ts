@@ -17,8 +17,7 @@ import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob } from "./lookup.ts";
-import { OutcomeFeed } from "./outcome-feed.ts";
-import type { FeedItem } from "./outcome-feed.ts";
+import { OutcomeFeed, type FeedItem } from "./outcome-feed.ts";
 import { outcomeLine } from "./outcome-json.ts";
 
 const pulseMs = 15_000;

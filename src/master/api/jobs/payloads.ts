@@ -7,8 +7,7 @@ import type { Master } from "../../parts.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { fromPeerHeader } from "../../peers/peer-http.ts";
 import { hasAlready } from "../http/get-response.ts";
-import { answered } from "../http/handler.ts";
-import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { answered, type ApiContext, type Call, type RouteResponse } from "../http/handler.ts";
 import { sendProblem } from "../http/problems.ts";
 import { streamResponse } from "../http/stream-response.ts";
 

@@ -11,8 +11,7 @@
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import { notLeading } from "../http/not-leading.ts";
-import { ReaderGone } from "../http/body-stream.ts";
-import type { BodyStream } from "../http/body-stream.ts";
+import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";

@@ -7,8 +7,7 @@ import type { PartInput, SubmitRequest } from "../../../core/commands/submit.ts"
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { isReferenceLine, splitLines } from "../../../protocol/lines.ts";
-import type { ReferenceLine } from "../../../protocol/lines.ts";
+import { isReferenceLine, splitLines, type ReferenceLine } from "../../../protocol/lines.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -19,8 +18,7 @@ import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { piecesOf } from "./submit-body.ts";
-import { traceSubmit } from "./submit-trace.ts";
-import type { TraceHeader } from "./submit-trace.ts";
+import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId, securePayloads } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 

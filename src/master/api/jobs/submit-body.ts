@@ -3,8 +3,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";
-import { commandsLabel } from "../../../protocol/model.ts";
-import type { Code, JobSpec } from "../../../protocol/model.ts";
+import { commandsLabel, type Code, type JobSpec } from "../../../protocol/model.ts";
 import { parseJson, schemaError } from "../http/validation.ts";
 
 export interface SubmitHead {

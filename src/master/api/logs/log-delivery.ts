@@ -11,8 +11,7 @@ import { encodeLogMissing, LogRecordReader } from "../../../protocol/log-record.
 import type { LogBytes } from "../../logs/log-calls.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { WorkerLog } from "./worker-log.ts";
-import type { LogBody, ResponseEvents } from "./worker-log.ts";
+import { WorkerLog, type LogBody, type ResponseEvents } from "./worker-log.ts";
 
 export interface LoggedAttempt {
   readonly job: string;

@@ -12,10 +12,8 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { noSuchTask } from "../tasks/view.ts";
-import { LogDelivery } from "./log-delivery.ts";
-import type { LoggedAttempt } from "./log-delivery.ts";
-import { isSearch, LogSearch } from "./log-search.ts";
-import type { LogFilter } from "./log-search.ts";
+import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
+import { isSearch, LogSearch, type LogFilter } from "./log-search.ts";
 
 export async function handleLogs(
   context: ApiContext,

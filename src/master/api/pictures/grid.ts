@@ -4,8 +4,7 @@
 import { stateOf } from "../../../core/columns.ts";
 import type { Job } from "../../../core/state.ts";
 import { taskState, taskStates } from "../../../protocol/model.ts";
-import { pictureStates } from "../../../protocol/picture-states.ts";
-import type { PictureState } from "../../../protocol/picture-states.ts";
+import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
 import type { GridView } from "../../../protocol/picture-views.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";
 import { noCode } from "../../archive/pictures/codes-and-errors.ts";

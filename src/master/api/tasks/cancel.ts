@@ -1,8 +1,7 @@
 // POST /v1/jobs/:job/tasks/:task/cancel: cancels one task. A task that has ended is returned unchanged.
 
 import { isEnded } from "../../../core/columns.ts";
-import { endReasons } from "../../../protocol/model.ts";
-import type { TaskError } from "../../../protocol/model.ts";
+import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

@@ -5,8 +5,7 @@
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { holds } from "../../../protocol/filter.ts";
-import type { Term } from "../../../protocol/filter.ts";
+import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Master } from "../../parts.ts";

@@ -8,8 +8,7 @@ import type { TaskView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { readListing } from "../http/list-query.ts";
-import type { Listing, ListPage } from "../http/list-query.ts";
+import { readListing, type Listing, type ListPage } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
 import { liveTaskView } from "./view.ts";
 

@@ -4,8 +4,7 @@ import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/column
 import type { Job, State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
-import { taskState } from "../../../protocol/model.ts";
-import type { Code } from "../../../protocol/model.ts";
+import { taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../archive/archive.ts";
 import { attemptStateOf } from "../../archive/ended-attempts.ts";

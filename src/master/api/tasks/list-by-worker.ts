@@ -8,8 +8,7 @@ import type { EndedInOrder, EndedRun } from "../../archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { Listing, ListPage } from "../http/list-query.ts";
 import { lackingPart, seeJob } from "../jobs/lookup.ts";
-import { liveTasks } from "./filter.ts";
-import type { LiveTasks } from "./filter.ts";
+import { liveTasks, type LiveTasks } from "./filter.ts";
 import { endedTaskView, ranOf } from "./view.ts";
 
 interface Seen extends LiveTasks {

@@ -2,20 +2,17 @@
 // The sentences are written here and in the core. The CLI and the dashboard show them unchanged.
 
 import type { Change } from "../../../core/explain/change.ts";
-import { explain } from "../../../core/explain/explain.ts";
-import type { Explanation, Reason } from "../../../core/explain/explain.ts";
+import { explain, type Explanation, type Reason } from "../../../core/explain/explain.ts";
 import { counted } from "../../../core/explain/forecast.ts";
 import type { InLine } from "../../../core/explain/in-line.ts";
-import { outlook } from "../../../core/explain/outlook.ts";
-import type { Outlook } from "../../../core/explain/outlook.ts";
+import { outlook, type Outlook } from "../../../core/explain/outlook.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { quantity, words } from "../../../core/placement/filters.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { endReasons } from "../../../protocol/model.ts";
-import type { Amounts, Labels } from "../../../protocol/model.ts";
+import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../archive/archive.ts";
 import { errorMessage, firstLine } from "../../archive/error-message.ts";

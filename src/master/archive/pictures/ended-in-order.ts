@@ -3,8 +3,7 @@
 import { holds } from "../../../protocol/filter.ts";
 import { outcomeCount } from "../../../protocol/outcome-block.ts";
 import type { EndedInOrder, EndedInOrderQuery, EndedRun } from "../archive.ts";
-import { drawn, endsOf } from "./ends.ts";
-import type { EndRows, PictureBuilder } from "./ends.ts";
+import { drawn, endsOf, type EndRows, type PictureBuilder } from "./ends.ts";
 
 /** This many matches may pile up beyond a page before they are sorted and cut. */
 const spare = 1_024;

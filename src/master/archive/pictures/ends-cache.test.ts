@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { EndsCache, rowsMax } from "./ends-cache.ts";
-import type { EndsPlace, EndsReader } from "./ends-cache.ts";
+import { EndsCache, rowsMax, type EndsPlace, type EndsReader } from "./ends-cache.ts";
 import type { Ends, PictureBuilder } from "./ends.ts";
 
 /** One job, whose tasks 0 … count - 1 have ended; `read` counts the rows that were taken. */

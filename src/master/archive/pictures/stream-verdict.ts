@@ -1,8 +1,7 @@
 // Summarizes the task stream in words: how idle the slots were, and which workers had stragglers.
 
 import type { NumberColumn } from "../../../lib/json-bytes.ts";
-import { pictureStates } from "../../../protocol/picture-states.ts";
-import type { PictureState } from "../../../protocol/picture-states.ts";
+import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
 
 /** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;

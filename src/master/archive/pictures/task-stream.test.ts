@@ -2,8 +2,7 @@ import { expect, test } from "vitest";
 import { pictureStates } from "../../../protocol/picture-states.ts";
 import type { StreamView } from "../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";
-import { drawn } from "./ends.ts";
-import type { Ends } from "./ends.ts";
+import { drawn, type Ends } from "./ends.ts";
 import { taskStreamPicture } from "./task-stream.ts";
 
 /** Each worker runs one-second attempts in sequence, and its eighth attempt fails. */

@@ -2,8 +2,7 @@
 // thread also serializes the response, because 50,000 bars take more than a megabyte. The main thread only
 // forwards the bytes.
 
-import { jsonBytes } from "../../../lib/json-bytes.ts";
-import type { InColumns } from "../../../lib/json-bytes.ts";
+import { jsonBytes, type InColumns } from "../../../lib/json-bytes.ts";
 import { pictureStates } from "../../../protocol/picture-states.ts";
 import type { StreamView } from "../../../protocol/picture-views.ts";
 import type { StreamQuery } from "../archive.ts";

@@ -7,15 +7,13 @@
 // - Pruning works in slices and handles other messages in between.
 
 import { setImmediate as pause } from "node:timers/promises";
-import { notifyParent, serveCalls } from "../../../lib/thread-calls.ts";
-import type { ThreadHandlers } from "../../../lib/thread-calls.ts";
+import { notifyParent, serveCalls, type ThreadHandlers } from "../../../lib/thread-calls.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { EndsCache } from "../pictures/ends-cache.ts";
 import { taskStreamPicture } from "../pictures/task-stream.ts";
 import type { PlainTrouble } from "../trouble.ts";
-import { archiveTrouble, openArchiveConnection } from "./connection.ts";
-import type { ArchiveOptions } from "./connection.ts";
+import { archiveTrouble, openArchiveConnection, type ArchiveOptions } from "./connection.ts";
 import { ArchiveStore } from "./store.ts";
 import { TaskReads } from "./task-reads.ts";
 import { readAll } from "./wire.ts";

@@ -8,8 +8,7 @@
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import type { EndState, Labels } from "../../../protocol/model.ts";
 import { endStates } from "../../../protocol/model.ts";
-import { decodeJob } from "../job-json.ts";
-import type { JobRecord } from "../job-json.ts";
+import { decodeJob, type JobRecord } from "../job-json.ts";
 import { single, type ArchiveConnection } from "./connection.ts";
 import type { JobAdded, JobRow, JobsPage, JobsQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";

@@ -4,18 +4,15 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Worker } from "node:worker_threads";
-import { ThreadCaller } from "../../../lib/thread-calls.ts";
-import type { ArgsOf, ResultOf } from "../../../lib/thread-calls.ts";
+import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../lib/thread-calls.ts";
 import { startThread } from "../../../lib/thread.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { isNewIndex } from "../archive.ts";
-import { fromPlain, StoreTrouble } from "../trouble.ts";
-import type { PlainTrouble } from "../trouble.ts";
+import { fromPlain, StoreTrouble, type PlainTrouble } from "../trouble.ts";
 import type { ArchiveOptions } from "./connection.ts";
-import { writeAdded } from "./wire.ts";
-import type { ArchiveCalls, ArchiveNotice } from "./wire.ts";
+import { writeAdded, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 
 export async function openArchive(options: ArchiveOptions): Promise<Archive> {
   const path = resolve(options.path);

@@ -1,7 +1,6 @@
 // The SQL that reads a job's blocks, results, inputs and attempts.
 
-import { ranTasksOf } from "../ran-tasks.ts";
-import type { RanTask } from "../ran-tasks.ts";
+import { ranTasksOf, type RanTask } from "../ran-tasks.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { decodeOutcomes, outcomeCount, outcomeItem } from "../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
@@ -26,8 +25,7 @@ import type {
 } from "../ended-attempts.ts";
 import { binsOver } from "./bins.ts";
 import { bitOf, stateBit } from "../block-scan.ts";
-import { endsOf } from "../pictures/ends.ts";
-import type { EndRows, Ends } from "../pictures/ends.ts";
+import { endsOf, type EndRows, type Ends } from "../pictures/ends.ts";
 import type { EndsPlace } from "../pictures/ends-cache.ts";
 import type { ArchiveConnection } from "./connection.ts";
 

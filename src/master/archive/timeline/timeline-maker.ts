@@ -1,8 +1,7 @@
 // Derives timeline rows from archive events (see docs/events.md). The only state is the number of recent rows
 // of each kind, which is committed with the watermark.
 
-import { eventKinds, isEventKind } from "../../../protocol/event.ts";
-import type { EventKind } from "../../../protocol/event.ts";
+import { eventKinds, isEventKind, type EventKind } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import type {

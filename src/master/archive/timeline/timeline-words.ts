@@ -3,11 +3,9 @@
 import type { Note, QueueFacts } from "../../../core/note.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
-import { endReason } from "../../../protocol/model.ts";
-import type { EndState } from "../../../protocol/model.ts";
+import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
-import { decodeJob } from "../job-json.ts";
-import type { JobRecord } from "../job-json.ts";
+import { decodeJob, type JobRecord } from "../job-json.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
