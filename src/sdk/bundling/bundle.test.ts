@@ -221,6 +221,13 @@ describe("loadTasks", () => {
     );
   });
 
+  it("names the real path of a broken module in a subfolder of its project", async () => {
+    await mkdir(join(folder, "app", "src"), { recursive: true });
+    await source("app/package.json", "{}");
+    const file = await source("app/src/broken.ts", "export const a = (1;");
+    await expect(bundleFile(file)).rejects.toThrow(`${file}:1:`);
+  });
+
   it("refuses two tasks of one name", async () => {
     const two = `${square} export const other = defineTask({ name: "square", run: () => 1 });`;
     const file = await source("twice.ts", two);

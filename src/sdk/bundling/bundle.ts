@@ -254,7 +254,7 @@ function hintFor(text: string): string | undefined {
 
 function describe({ location, text }: Message, file: string): string {
   if (!location) return `${file}: ${text}`;
-  return `${join(dirname(file), location.file)}:${location.line}:${location.column + 1}: ${text}`;
+  return `${join(projectOf(file), location.file)}:${location.line}:${location.column + 1}: ${text}`;
 }
 
 /** Converts a module's URL or path to a path. Returns undefined if it is not a file. */
