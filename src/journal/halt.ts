@@ -24,11 +24,11 @@ export type HaltKind =
   | "engine_failed";
 
 export interface HaltReason {
-  /** What happened, with the numbers. */
+  /** A description of the failure, including the relevant values. */
   readonly what: string;
   /** Why that is a reason to stop. */
   readonly why: string;
-  /** What the person who reads this should do. */
+  /** The action that the operator should take. */
   readonly todo: string;
   readonly cause?: unknown;
 }

@@ -60,7 +60,7 @@ async function uses(skein: Skein) {
     else expectTypeOf(outcome.error.message).toEqualTypeOf<string>();
   }
 
-  // @ts-expect-error a string is no number
+  // @ts-expect-error a string is not a number
   await skein.map(square, ["a"]);
   // @ts-expect-error the frame is missing
   await skein.submit(shade, {});

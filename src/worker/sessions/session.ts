@@ -3,7 +3,7 @@
 // - Both sides number their frames without gaps. An out-of-order frame closes the connection, so the stream
 //   has no losses or duplicates.
 // - A frame is sent at least once per second and acknowledges the last frame received (W4).
-// - The worker closes the connection after `suspectAfter` of silence, as the master does. Time during which
+// - The worker closes the connection after `suspectAfterMs` of silence, as the master does. Time during which
 //   this process was stalled does not count.
 // - `onEnd` is called exactly once, and no callback follows it.
 
@@ -35,7 +35,7 @@ export type ConnectionOutcome =
   /** The worker closed the connection on purpose. */
   | { readonly kind: "closed"; readonly reason: string };
 
-/** Who this worker is; `journalId` is learned with the first welcome. */
+/** This worker's identity. `journalId` comes from the first welcome. */
 export interface WorkerIdentity {
   readonly id: WorkerId;
   readonly incarnation: Incarnation;

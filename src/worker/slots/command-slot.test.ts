@@ -11,7 +11,7 @@ const shell = (script: string, more: Partial<TrialOptions["command"] & object> =
   ...more,
 });
 
-/** What is left of attempts in the slot's folder. */
+/** The files that attempts left in the slot's folder. */
 function folders(trial: Trial): string[] {
   const [slot = ""] = readdirSync(join(trial.dataDir, "slots"));
   return readdirSync(join(trial.dataDir, "slots", slot)).filter((name) => name.startsWith("a"));

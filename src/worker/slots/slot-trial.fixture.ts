@@ -52,7 +52,7 @@ export class Trial {
   readonly dropped: { task: number; attempt: number }[] = [];
   readonly started: number[] = [];
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
-  /** What happened, in order. */
+  /** The recorded events, in order. */
   readonly events: string[] = [];
   readonly payloads = new Map<string, Buffer>();
   exit: string | undefined;
