@@ -7,6 +7,7 @@ export function writeSection(document: URL, name: string, section: string): void
   const text = readFileSync(document, "utf8");
   const from = text.indexOf(begin);
   const to = text.indexOf(end);
-  if (from < 0 || to < from) throw new Error(`${document.pathname} lacks the marks of ${name}`);
+  if (from < 0 || to < from)
+    throw new Error(`${document.pathname} is missing the markers for ${name}`);
   writeFileSync(document, `${text.slice(0, from)}${begin}\n\n${section}\n\n${text.slice(to)}`);
 }

@@ -35,12 +35,12 @@ for (const size of sizes) {
 
 const killed = await etcd.leader();
 await etcd.kill(killed);
-console.log(`leader of etcd killed: next append after ${await untilAppended()} ms`);
+console.log(`etcd leader killed: next append after ${await untilAppended()} ms`);
 await etcd.restart(killed);
 const paused = await etcd.leader();
 await untilAppended();
 etcd.pause(paused);
-console.log(`leader of etcd silent: next append after ${await untilAppended()} ms`);
+console.log(`etcd leader silent: next append after ${await untilAppended()} ms`);
 etcd.resume(paused);
 
 async function measure(journal: Journal, size: number): Promise<number[]> {

@@ -2,11 +2,11 @@
  * `npm run bench [-- --quick] [--no-peers] [--only throughput,roundtrip,submits,queued]`
  *
  * Prints one table of Skein and its peers, with the durability of each column, and writes it to
- * bench/results/. What it does not measure: tasks that do something, a network between the processes, power loss.
+ * bench/results/. It does not measure real work, a network between the processes, or power loss.
  *
- * `npm run bench -- failover …`: what it costs when masters and workers die (failover/main.ts).
- * `npm run bench -- dashboard …`: answers, viewers and pages of a large cluster (dashboard/main.ts).
- * `npm run bench -- commands …`: how long commands take, beside a Node that does nothing (commands/main.ts).
+ * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
+ * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
+ * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
  */
 import { mkdir, writeFile } from "node:fs/promises";
 import { arch, cpus, release } from "node:os";
@@ -86,7 +86,7 @@ if (wanted("queued")) {
   results["queued"] = figures;
   lines.push(
     `${whole(tasks)} queued tasks      submit ${ms(figures.submitMs)}, ${figures.beyondPayloadMiB.toFixed(0)} MiB beyond ${figures.payloadMiB.toFixed(0)} MiB of payload (${figures.bytesPerTask.toFixed(0)} B/task)`,
-    `  event loop meanwhile       longest stall ${ms(figures.stallMaxMs)}, p99.9 ${ms(figures.stallP999Ms)}`,
+    `  event loop                 longest stall ${ms(figures.stallMaxMs)}, p99.9 ${ms(figures.stallP999Ms)}`,
     `  cold start with them       ${ms(figures.coldStartMs)}`,
   );
 }
@@ -107,7 +107,7 @@ const machine = `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${re
 console.log(`\nSkein (${durability})`);
 for (const line of lines) console.log(`  ${line}`);
 if (peers.length > 0) console.log(`\nPeers\n${formatPeers(peers)}`);
-console.log(`\nMachine: ${machine}. Shared and noisy: read ratios.`);
+console.log(`\nMachine: ${machine}. Timings vary with load, so compare them only within one run.`);
 
 const folder = new URL("./results/", import.meta.url);
 await mkdir(folder, { recursive: true });

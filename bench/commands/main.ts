@@ -112,17 +112,10 @@ function formatReport(commands: readonly Command[], times: readonly (readonly Sp
     return [name, ...[median(all), p95].map((ms) => ms.toFixed(0)), ratio, cpu.toFixed(0), target];
   });
   const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
-  const head = [
-    "command",
-    "median, ms",
-    "p95, ms",
-    "× node -e 0",
-    "processor, ms",
-    "target of p95",
-  ];
+  const head = ["command", "median, ms", "p95, ms", "× node -e 0", "CPU, ms", "p95 target"];
   return [
     `Measured by \`npm run bench -- commands\` on ${new Date().toISOString().slice(0, 10)}, ${times[0]?.length ?? 0} ` +
-      `rounds in turns. Machine: ${machine}, load average ${(loadavg()[0] ?? 0).toFixed(1)}.`,
+      `interleaved rounds. Machine: ${machine}, load average ${(loadavg()[0] ?? 0).toFixed(1)}.`,
     "",
     line(head),
     line(head.map(() => "---")),

@@ -43,10 +43,10 @@ const cellsFrom = 20_000;
 export async function browse(world: World, log: (line: string) => void): Promise<Page> {
   const skipped = whyNot();
   if (skipped !== undefined) {
-    log(`  !!! the page is NOT measured: ${skipped}`);
+    log(`  !!! the page was NOT measured: ${skipped}`);
     return { skipped };
   }
-  log("  the page …");
+  log("  measuring the page …");
   const args = ["--no-sandbox", "--disable-background-networking"];
   const browser = await chromium.launch({ executablePath: program, args });
   try {
@@ -66,7 +66,7 @@ export async function browse(world: World, log: (line: string) => void): Promise
 
 function whyNot(): string | undefined {
   if (!existsSync(built)) return "dist/dashboard is missing: there is no dashboard in this build";
-  return existsSync(program) ? undefined : `there is no ${program}`;
+  return existsSync(program) ? undefined : `${program} was not found`;
 }
 
 async function logIn(tab: Tab, { cluster }: World): Promise<void> {

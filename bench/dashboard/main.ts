@@ -58,11 +58,12 @@ export async function runDashboard(args: readonly string[]): Promise<void> {
   const only = values.only?.split(",");
   const all = requestsOf(world.jobs, size.workers);
   const without = forgotten(all);
-  if (without.length > 0) throw new Error(`GET routes that nobody asks: ${without.join(", ")}`);
+  if (without.length > 0)
+    throw new Error(`GET routes that the benchmark does not cover: ${without.join(", ")}`);
   const requests = all.filter(({ route }) => only?.includes(route) ?? true);
   const { url, token } = world.cluster;
   const rounds = Number(values.rounds);
-  log(`  asking: ${requests.length} requests, ${rounds} times each …`);
+  log(`  sending ${requests.length} requests, ${rounds} times each …`);
   await world.look();
   const random = randomFrom(size.seed);
   const ask = (times: number) => askAll({ url, token, requests, rounds: times, random });
@@ -75,7 +76,7 @@ export async function runDashboard(args: readonly string[]): Promise<void> {
     ? []
     : [await view(world, 1, viewSeconds), await view(world, 100, viewSeconds)];
   const page =
-    only || values["no-browser"] ? { skipped: "not asked for" } : await browse(world, log);
+    only || values["no-browser"] ? { skipped: "not requested" } : await browse(world, log);
   const report = makeReport({ size, rounds, answers, master, viewing, page, began });
   const isWhole = Object.entries(wholeSize).every(([name, least]) => size[name as "jobs"] >= least);
   mkdirSync(folder, { recursive: true });

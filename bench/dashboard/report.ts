@@ -53,7 +53,7 @@ export function makeReport({ began, ...measured }: Measured): Report {
     loadAverage: Math.round((loadavg()[0] ?? 0) * 10) / 10,
     durability:
       "SQLite WAL, synchronous=FULL: every submit and outcome fsynced before it is acknowledged",
-    load: `one master; 5 jobs with a tenth of all tasks run meanwhile, ${slotsPerWorker} tasks a worker at a time; one of ${whole(longTasksOf(measured.size))} more waits`,
+    load: `one master; 5 running jobs hold a tenth of all tasks, ${slotsPerWorker} tasks per worker at a time; another job of ${whole(longTasksOf(measured.size))} tasks is waiting`,
     minutes: Math.round((performance.now() - began) / 6_000) / 10,
     targets,
     notAsked: left,
@@ -81,8 +81,8 @@ function ofAnswers(slow: readonly Answered[], asked: number): string[] {
   const idle = slow.find(({ route }) => route === "version");
   return idle
     ? [
-        `p99 of ${slow.length} of ${asked} answers; that of one that costs nothing is ${idle.p99} ms: ` +
-          "the machine was too busy to tell what they cost",
+        `${slow.length} of ${asked} requests missed the p99 target, but even the baseline took ${idle.p99} ms: ` +
+          "the machine was too busy for a valid measurement",
       ]
     : slow.map((one) => `${nameOf(one)}: p99 is ${one.p99} ms, the target is ${targets.p99Ms} ms`);
 }
@@ -110,8 +110,8 @@ export function formatReport(report: Report): string {
     `Measured by \`npm run bench -- dashboard\` on ${report.date.slice(0, 10)} in ${report.minutes} minutes. ` +
       `Machine: ${report.machine}, load average ${report.loadAverage}. Durability: ${report.durability}.`,
     `${whole(size.tasks)} tasks in ${whole(size.jobs)} jobs, ${whole(size.workers)} simulated workers; ${report.load}. ` +
-      `One request at a time, ${report.rounds} of each, in turns. ` +
-      `Milliseconds until the whole answer is there; ${zipped ? "those above 1 KiB are" : "answers are not"} gzipped.`,
+      `One request at a time, ${report.rounds} of each, interleaved. ` +
+      `Times are in milliseconds until the response is complete; ${zipped ? "responses over 1 KiB are" : "responses are not"} gzipped.`,
     table(
       ["GET", "p50", "p95", "p99", "max", "bytes", "gzip", `p99 ≤ ${targets.p99Ms}`],
       answers.map((one) => [
@@ -122,7 +122,7 @@ export function formatReport(report: Report): string {
       ]),
     ),
     table(
-      ["viewers", "B/s each", "loop stall p99.9, ms", "max", "master's cpu, %", "tick gap, ms"],
+      ["viewers", "B/s each", "loop stall p99.9, ms", "max", "master CPU, %", "tick gap, ms"],
       viewing.map((one) =>
         [
           one.viewers,
@@ -147,7 +147,7 @@ function pageText(page: Page): string {
   return [
     `Script: ${whole(page.scriptGzipBytes)} B gzipped.`,
     ...page.paints.map(({ what, ms }) => `First paint of ${what}: ${whole(ms)} ms.`),
-    ...page.frames.map(({ what, perSecond }) => `${what}: ${perSecond} frames/s.`),
+    ...page.frames.map(({ what, perSecond }) => `While ${what}: ${perSecond} frames/s.`),
   ].join(" ");
 }
 
@@ -169,7 +169,7 @@ export function writeDocument(report: Report): void {
   const text = readFileSync(document, "utf8");
   const from = text.indexOf(begin);
   const to = text.indexOf(end);
-  if (from < 0 || to < from) throw new Error(`${document.pathname} lacks its markers`);
+  if (from < 0 || to < from) throw new Error(`${document.pathname} is missing its markers`);
   const section = `${begin}\n\n${formatReport(report)}\n\n`;
   writeFileSync(document, text.slice(0, from) + section + text.slice(to));
 }

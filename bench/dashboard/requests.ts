@@ -17,7 +17,7 @@ export interface Request {
 export const left: Readonly<Partial<Record<string, string>>> = {
   logs: "simulated workers print nothing",
   jobLogs: "the same",
-  payload: "a file of any size, sent as it is",
+  payload: "a file of any size, sent unchanged",
   outcomes: "a stream as long as its job",
   results: "a stream as long as its job",
 };
@@ -37,7 +37,7 @@ export function requestsOf(jobs: Jobs, workers: number): Request[] {
   const retiredJob = (random: Random) => `/v1/jobs/${pick(retired, random)}`;
   const label = "filter=label.team%3Dfilm";
   return [
-    to("version", "nothing: what asking costs", "/v1/version"),
+    to("version", "baseline", "/v1/version"),
     to("openapi", "", "/v1/openapi.json"),
     to("status", "", "/v1/status"),
     to("overview", "", "/v1/overview"),
@@ -48,12 +48,12 @@ export function requestsOf(jobs: Jobs, workers: number): Request[] {
     to("jobs", "running", `/v1/jobs?${filtered("state", "running")}`),
     to("jobs", "waiting", `/v1/jobs?${filtered("state", "waiting")}`),
     to("jobs", "failed", `/v1/jobs?${filtered("state", "failed")}`),
-    to("jobs", "of a queue", `/v1/jobs?${filtered("queue", "film")}`),
-    to("jobs", "of a label", `/v1/jobs?${label}`),
+    to("jobs", "by queue", `/v1/jobs?${filtered("queue", "film")}`),
+    to("jobs", "by label", `/v1/jobs?${label}`),
     to("job", "running", liveJob),
     to("job", "waiting", queuedJob),
     to("job", "retired", retiredJob),
-    to("job", "by a prefix", (random) => retiredJob(random).slice(0, -4)),
+    to("job", "by prefix", (random) => retiredJob(random).slice(0, -4)),
     to("tasks", "running job", (random) => `${liveJob(random)}/tasks`),
     to(
       "tasks",
@@ -84,10 +84,10 @@ export function requestsOf(jobs: Jobs, workers: number): Request[] {
     to("masters", "", "/v1/masters"),
     to("events", "newest 100", "/v1/events"),
     to("events", "1,000", "/v1/events?limit=1000"),
-    to("events", "of a kind", "/v1/events?filter=kind%3Aattempt.failed"),
+    to("events", "by kind", "/v1/events?filter=kind%3Aattempt.failed"),
     to(
       "events",
-      "of a worker",
+      "by worker",
       (random) => `/v1/events?filter=worker%3Aw${between(random, 1, workers)}`,
     ),
     ...later({ workers, live, wide }),
@@ -140,7 +140,7 @@ function later({
     ["findTasks", "running", () => "/v1/tasks?filter=state%3Arunning"],
     [
       "allTasks",
-      "of a worker",
+      "by worker",
       (random) => `/v1/tasks?filter=worker%3Aw${between(random, 1, workers)}`,
     ],
   ];

@@ -139,7 +139,7 @@ function startCrowd({ url, token, dir }: ProcessCluster, { workers, seed }: Size
   const env = { ...process.env, SKEIN_TOKEN: token, TEST_CLUSTER: dir };
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"], env });
   child.once("exit", (code) => {
-    if (code) throw new Error(`the crowd of workers ended with code ${code}`);
+    if (code) throw new Error(`the simulated workers exited with code ${code}`);
   });
   return child;
 }
@@ -181,13 +181,13 @@ async function fill(client: Client, size: Size, log: (line: string) => void): Pr
   const wide = await submit(client, { ...plain("render", wideTasks, "film"), labels });
   await ended(client, wide);
   const quick = Math.floor(rest * 0.55);
-  log(`  ${quick} jobs of ${each} tasks run …`);
+  log(`  running ${quick} jobs of ${each} tasks …`);
   const done = await submitAll(client, quick, (i) => ({
     ...plain(i % 3 === 0 ? "render" : "encode", each, ["film", "audio", "default"][i % 3] ?? ""),
     labels: { team: ["film", "sound", "web"][i % 3] ?? "", shot: `s${i % 100}` },
   }));
   for (const id of done.slice(-200)) await ended(client, id);
-  log(`  ${rest - quick} jobs of ${each} tasks wait …`);
+  log(`  queuing ${rest - quick} jobs of ${each} tasks …`);
   const queued = await submitAll(client, rest - quick, () => plain("index", each, pausedQueue));
   return { wide, ended: done, queued };
 }

@@ -50,7 +50,7 @@ export async function runFailover(args: readonly string[]): Promise<void> {
     log(`${engine}: ${JSON.stringify(counts)}`);
     series.push(await runSeries(engine, { seed, counts, log }));
   }
-  if (withPeer) log("BullMQ: workers killed; about a minute …");
+  if (withPeer) log("BullMQ: killing workers, which takes about a minute …");
   const peer = withPeer ? await benchStalled(stalledRounds, log) : null;
   const report = makeReport(series, peer, { seed, began });
   const isWhole = withPeer && engines.length === 2 && kills >= killsOfWhole;

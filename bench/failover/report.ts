@@ -47,8 +47,8 @@ export function makeReport(
     versions,
     durability,
     load:
-      `${masters} masters, ${workers} workers of ${slots} slots; a submit every ${submitEveryMs} ms, a job of ` +
-      `${jobTasks} tasks of 10–40 ms every ${jobEveryMs} ms, ${longs} tasks of 5–15 s at any time; slots are free`,
+      `${masters} masters, ${workers} workers with ${slots} slots each; a submit every ${submitEveryMs} ms, a job of ` +
+      `${jobTasks} tasks of 10–40 ms every ${jobEveryMs} ms, ${longs} tasks of 5–15 s at any time; some slots stay free`,
     seed,
     minutes: Math.round((performance.now() - began) / 6_000) / 10,
     rows,
@@ -83,8 +83,8 @@ export function formatReport(report: Report): string {
   const parts = [
     `Measured by \`npm run bench -- failover\` on ${report.date.slice(0, 10)} in ${report.minutes} minutes, seed ${report.seed}. ` +
       `Machine: ${report.machine}. Versions: ${pairs(report.versions)}.`,
-    `Load: ${report.load}. Times are in milliseconds from just before the signal, by one clock of the machine; a ` +
-      `“new start” is user code of a task that the next leader ordered, a “new submit” was sent after the signal.`,
+    `Load: ${report.load}. Times are in milliseconds from just before the signal, on one monotonic clock. A ` +
+      `“new start” is the start of user code for a task that the new leader assigned. A “new submit” is one sent after the signal.`,
     figuresTable(report.rows),
     checksTable(series),
     timelineTable(series),
@@ -93,17 +93,17 @@ export function formatReport(report: Report): string {
       ...Object.entries(report.durability).map(([on, text]) => `- ${on}: ${text}`),
     ].join("\n"),
     shortfalls.length === 0
-      ? "All targets of the design are met."
+      ? "All targets are met."
       : ["Not met:", ...shortfalls.map((text) => `- ${text}`)].join("\n"),
   ];
-  if (peer?.what === "skipped") parts.push(`BullMQ: no row, ${peer.reason}.`);
+  if (peer?.what === "skipped") parts.push(`BullMQ was skipped: ${peer.reason}.`);
   return parts.join("\n\n");
 }
 
 function figuresTable(rows: readonly Row[]): string {
   const ms = (value: number) => (value >= 100 ? value.toFixed(0) : value.toFixed(1));
   return table(
-    ["what", "on", "n", "p50", "p90", "p99", "max", "target (p99)"],
+    ["scenario", "system", "n", "p50", "p90", "p99", "max", "target (p99)"],
     rows.map(({ what, on, figures: { n, p50, p90, p99, max }, targetMs }) => {
       const target = targetMs === undefined ? "" : `≤ ${targetMs}`;
       return [what, on, String(n), ...[p50, p90, p99, max].map(ms), target];
@@ -113,7 +113,7 @@ function figuresTable(rows: readonly Row[]): string {
 
 function checksTable(series: Report["series"]): string {
   return table(
-    ["journal", "jobs", "tasks", "running at a kill", "lost", "doubled", "restarted"],
+    ["journal", "jobs", "tasks", "running at a kill", "lost", "duplicated", "restarted"],
     series.map(({ engine, running, audit }) => {
       const { jobs, tasks, lost, doubled, restarted } = audit;
       return [engine, ...[jobs, tasks, running, lost, doubled, restarted].map(String)];

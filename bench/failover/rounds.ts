@@ -123,7 +123,7 @@ async function electedSince({ logs }: World, wall: number): Promise<LogLine> {
       .find(({ from, msg, fields }) => msg === "a leader is elected" && fields["leader"] === from);
     return found !== undefined;
   }, boundMs);
-  if (!found) throw new Error("nobody was elected");
+  if (!found) throw new Error("no leader was elected");
   return found;
 }
 

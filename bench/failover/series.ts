@@ -52,7 +52,7 @@ export async function runSeries(
       for (const task of round.excused) excused.add(task);
       log(`  ${engine}: worker killed, ${round.againMs.map(whole).join(", ")} ms`);
     }
-    log(`  ${engine}: ${world.load.jobs.size} jobs are looked at …`);
+    log(`  ${engine}: auditing ${world.load.jobs.size} jobs …`);
     await world.load.stop();
     const rounds = [...kills, ...stops, ...handOvers];
     const slow = rounds.filter(({ lines }) => lines.length > 0).slice(0, slowMax);
@@ -71,7 +71,7 @@ export async function runSeries(
     };
   } catch (error) {
     const lines = world.logs.since(Date.now() - 10_000);
-    log(`${engine}: ${String(error)}; what was logged last:`);
+    log(`${engine}: ${String(error)}; last log lines:`);
     log(lines.map(({ from, fields }) => `${from} ${JSON.stringify(fields)}`).join("\n"));
     throw error;
   }
@@ -112,12 +112,12 @@ function rowsOf(engine: Engine, { kills, stops, handOvers, againMs, load }: Meas
   const slowest = (rounds: readonly Round[]) => rounds.map(({ at }) => slowestSubmit(load, at));
   add("leader killed → first new start", starts(kills), targetsMs.killed);
   add("leader killed → first new submit acknowledged", submits(kills));
-  add("leader killed: slowest submit meanwhile", slowest(kills));
+  add("leader killed: slowest submit", slowest(kills));
   add("leader silent → first new start", starts(stops), targetsMs.stopped);
   add("leader silent → first new submit acknowledged", submits(stops));
-  add("leader silent: slowest submit meanwhile", slowest(stops));
-  add("hand-over asked → first start by the next leader", starts(handOvers));
-  add("hand-over: slowest submit meanwhile", slowest(handOvers));
+  add("leader silent: slowest submit", slowest(stops));
+  add("handover requested → first start by the new leader", starts(handOvers));
+  add("handover: slowest submit", slowest(handOvers));
   add("worker killed → its task runs elsewhere", againMs, targetsMs.worker);
   return rows;
 }

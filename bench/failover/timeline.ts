@@ -4,11 +4,11 @@ import type { LogLine } from "./log-lines.ts";
 
 /** In the order in which they happen. */
 export const steps = [
-  ["cut", "a standby finds its connection cut"],
-  ["gone", "its dial is refused: the leader is gone"],
+  ["cut", "a standby detects the closed connection"],
+  ["gone", "its reconnect is refused, so the leader is gone"],
   ["stands", "the next leader stands for election"],
-  ["elected", "its `elected` is in the journal"],
-  ["told", "it tells the workers"],
+  ["elected", "its `elected` entry is in the journal"],
+  ["told", "it notifies the workers"],
   ["registered", "the first worker has registered"],
   ["start", "the first new task starts"],
   ["submit", "the first new submit is acknowledged"],

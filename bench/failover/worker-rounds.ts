@@ -27,7 +27,7 @@ export async function killWorker(world: World): Promise<WorkerRound> {
     if (victim === undefined) await sleep(20);
     return victim !== undefined;
   });
-  if (victim === undefined) throw new Error("no worker runs a long task");
+  if (victim === undefined) throw new Error("no worker is running a long task");
   const worker = victim;
   const { at } = world.now();
   world.deathsFrom = Math.min(world.deathsFrom, at);

@@ -109,7 +109,7 @@ async function submit(queue: BullmqQueue, from: number, to: number): Promise<voi
 async function checkCompleted(queue: BullmqQueue, total: number): Promise<void> {
   const counts = await queue.getJobCounts("completed", "failed", "wait", "active", "delayed");
   if (counts["completed"] === total) return;
-  throw new Error(`BullMQ should have ${total} completed jobs, and has ${JSON.stringify(counts)}`);
+  throw new Error(`BullMQ should have ${total} completed jobs, but has ${JSON.stringify(counts)}`);
 }
 
 async function roundTrips(

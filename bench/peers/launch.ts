@@ -82,7 +82,7 @@ async function waitForLog(child: ChildProcess, label: string, line: string): Pro
     child.stdout?.on("data", read);
     child.stderr?.on("data", read);
     child.once("error", (error) => fail(`did not start (${error.message})`));
-    child.once("exit", (code, signal) => fail(`ended at its start (${code ?? signal})`));
+    child.once("exit", (code, signal) => fail(`exited during startup (${code ?? signal})`));
   });
 }
 

@@ -17,7 +17,8 @@ export type Started =
 /** Redis that appends every write to a file and keeps no other copy. */
 export async function startRedis(fsync: RedisFsync): Promise<Started> {
   const binaries = findBinaries(["redis-server"]);
-  if (binaries === undefined) return missing("redis-server is not here (Debian: redis-server)");
+  if (binaries === undefined)
+    return missing("redis-server is not installed (Debian: redis-server)");
   const password = randomBytes(16).toString("hex");
   const server = await launch({
     label: "redis",
@@ -48,9 +49,12 @@ export async function startRedis(fsync: RedisFsync): Promise<Started> {
 /** Starts PostgreSQL with its defaults, and sets the two durability settings explicitly. */
 export async function startPostgres(): Promise<Started> {
   const binaries = findBinaries(["postgres", "initdb"]);
-  if (binaries === undefined) return missing("PostgreSQL is not here (Debian: postgresql)");
+  if (binaries === undefined) return missing("PostgreSQL is not installed (Debian: postgresql)");
   const account = findAccount();
-  if (account === "none") return missing("PostgreSQL refuses root; no user postgres or nobody");
+  if (account === "none")
+    return missing(
+      "PostgreSQL cannot run as root, and neither the postgres nor the nobody user exists",
+    );
   const password = randomBytes(16).toString("hex");
   const server = await launch({
     label: "postgres",

@@ -12,7 +12,7 @@ export class Tally {
 
   mark(index: number): void {
     if (!Number.isInteger(index) || index < 0 || index >= this.seen.length) {
-      throw new Error(`a worker got task ${index}, which nobody submitted`);
+      throw new Error(`a worker got task ${index}, which was never submitted`);
     }
     this.seen[index] = (this.seen[index] ?? 0) + 1;
     this.done += 1;

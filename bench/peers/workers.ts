@@ -86,7 +86,7 @@ function forkWorker(slot: number, progress: Progress): ChildProcess {
     if (message.kind === "done") progress.set(slot, message.count);
   });
   child.once("exit", (code, signal) => {
-    if (code !== 0) progress.fail(new Error(`a worker process ended (${code ?? signal})`));
+    if (code !== 0) progress.fail(new Error(`a worker process exited (${code ?? signal})`));
   });
   return child;
 }
@@ -99,7 +99,7 @@ async function ask(child: ChildProcess, question: ToChild, kind: FromChild["kind
       child.off("exit", onExit);
       resolve(message);
     };
-    const onExit = (): void => reject(new Error(`a worker process ended before it was ${kind}`));
+    const onExit = (): void => reject(new Error(`a worker process exited before it was ${kind}`));
     child.on("message", onMessage);
     child.once("exit", onExit);
     child.send(question);

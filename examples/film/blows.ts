@@ -23,7 +23,7 @@ export async function killLeader(skein: Skein): Promise<{ id: string; text: stri
   const { id, pid, term } = master;
   process.kill(pid, "SIGKILL");
   const who = `Killed master ${id} (process ${pid}), the leader of term ${term}, with SIGKILL`;
-  return { id, text: `${who}; ${masters.standingBy.join(" and ")} stood by.` };
+  return { id, text: `${who}; on standby: ${masters.standingBy.join(" and ")}.` };
 }
 
 export function plural(count: number, thing: string): string {

@@ -27,7 +27,8 @@ export function decodeFilm(file: Uint8Array): FilmFrames {
   const frames = decodeFrames(copy, { gif }).map(({ data }) => dropAlpha(data));
   const delays = new Set(gif.frames.map(({ delay }) => delay));
   const [delayMs] = delays;
-  if (delayMs === undefined || delays.size > 1) throw new Error("frames of unequal length");
+  if (delayMs === undefined || delays.size > 1)
+    throw new Error("the frames have different durations");
   return { size: gif.width, frames, delayMs };
 }
 

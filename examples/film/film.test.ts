@@ -9,7 +9,7 @@ import { assembleTask, DEFAULT_FILM, renderTask, tilesOf } from "./tasks-core.ts
 const scene = prepareScene();
 
 describe("a tile", () => {
-  test("is the same bytes whoever renders it, in whatever order", () => {
+  test("renders to the same bytes in any order", () => {
     const tiles = tilesOf({ frames: 3, size: 40, samples: 4, tiles: 3 });
     const once = tiles.map((tile) => renderTile(scene, tile));
     const again = tiles.toReversed().map((tile) => renderTile(prepareScene(), tile));

@@ -42,7 +42,7 @@ async function film(options: DemoOptions, dataDir: string): Promise<number> {
     masters: options.masters,
   });
   const masters = options.masters === 1 ? "A master" : `${options.masters} masters`;
-  console.log(`${masters} and ${options.workers} workers run on this machine.`);
+  console.log(`${masters} and ${options.workers} workers are running on this machine.`);
   const began = performance.now();
   const map = await skein.map(renderTileTask, tiles, { queue: "film", labels: { film: "bunny" } });
   const leaderBlow = { at: 0.6, fall: killLeader };
@@ -67,7 +67,7 @@ async function film(options: DemoOptions, dataDir: string): Promise<number> {
   for (const problem of problems) console.log(`✖ ${problem}`);
   if (problems.length > 0) return 1;
   const kept = gap ? ", no running attempt was restarted by the leader's death" : "";
-  console.log(`✔ every task has one outcome, every frame is in its place${kept}`);
+  console.log(`✔ every task has one outcome, all frames are in order${kept}`);
   return 0;
 }
 
@@ -113,8 +113,8 @@ function summarise(map: JobView, reduce: JobView, run: Run): void {
     ["lost with a worker", `${lost} on ${run.worker}, restarted elsewhere`],
     ...(run.gap ? gapRows(run.master ?? "?", run.gap) : []),
     ["wall time", `${(run.wallMs / 1000).toFixed(1)} s`],
-    ["run time of all tasks", `${(runMs / 1000).toFixed(1)} s`],
-    ["speed-up", `${(runMs / run.wallMs).toFixed(2)} ×`],
+    ["total task run time", `${(runMs / 1000).toFixed(1)} s`],
+    ["speedup", `${(runMs / run.wallMs).toFixed(2)} ×`],
     ["film", run.path],
   ];
   console.log();
@@ -126,9 +126,9 @@ function gapRows(master: string, gap: Gap): string[][] {
   const { leader, term, ms, electedMs, ranThrough, restarted } = gap;
   return [
     ["leader killed", `${master}; ${leader} leads in term ${term}`],
-    ["gap", `${ms} ms from the last outcome before to the first start after`],
+    ["gap", `${ms} ms from the last outcome before the kill to the first start after it`],
     ["", `(${leader} was elected after ${electedMs} ms)`],
-    ["ran through it", `${plural(ranThrough, "attempt")}; ${restarted} restarted`],
+    ["running at the kill", `${plural(ranThrough, "attempt")}; ${restarted} restarted`],
   ];
 }
 

@@ -16,13 +16,13 @@ export interface DemoOptions {
 export const usage = `npm run demo -- [--frames ${DEFAULT_FILM.frames}] [--size ${DEFAULT_FILM.size}] [--workers 2] [--masters 1 [--kill-leader]]
                     [--output out/film.gif] [--keep]
 
-Renders a turntable film of a scanned bunny on a cluster of this machine's own, and kills a worker on the way.
+Renders a turntable film of a scanned bunny on a local cluster, and kills a worker partway through.
   --frames N    frames in the film, 2 to ${REFERENCE_FRAMES_MAX}
-  --size N      pixels a side, ${REFERENCE_SIZE} to 1024
+  --size N      width and height in pixels, ${REFERENCE_SIZE} to 1024
   --workers N   worker processes, 2 to 16 (one of them is killed)
   --masters N   master processes, 1 to 7: one leads, the others stand by
-  --kill-leader kill the master that leads too, some time after the worker
-  --output F    where the film goes
+  --kill-leader also kill the leader, some time after the worker
+  --output F    output file
   --keep        keep the cluster's data directory`;
 
 export function parseOptions(args: readonly string[]): DemoOptions | "help" {
@@ -43,7 +43,9 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
   const killLeader = values["kill-leader"];
   const masters = whole("--masters", values.masters ?? (killLeader ? "3" : "1"), 1, 7);
   if (killLeader && masters < 2) {
-    throw new RangeError("--kill-leader needs --masters 2 or more: nobody else could lead");
+    throw new RangeError(
+      "--kill-leader needs --masters 2 or more, so that a standby can take over",
+    );
   }
   return {
     film: {
@@ -62,5 +64,5 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
 function whole(name: string, text: string, least: number, most: number): number {
   const value = Number(text);
   if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new RangeError(`${name} takes a whole number from ${least} to ${most}, not "${text}"`);
+  throw new RangeError(`${name} must be a whole number from ${least} to ${most}, not "${text}"`);
 }

@@ -25,9 +25,7 @@ const REFERENCE_SAMPLES = 16;
 
 export function createReference(scene: Scene, frames: number): Reference {
   if (frames > REFERENCE_FRAMES_MAX) {
-    throw new RangeError(
-      `${frames} frames cannot be told apart, at most ${REFERENCE_FRAMES_MAX} can`,
-    );
+    throw new RangeError(`at most ${REFERENCE_FRAMES_MAX} frames can be told apart, not ${frames}`);
   }
   const rows = { from: 0, to: REFERENCE_SIZE };
   const size = REFERENCE_SIZE;
@@ -53,7 +51,8 @@ export function whichFrame(reference: Reference, rgb: Uint8Array, size: number):
 
 /** Each tiny pixel is the mean of the area it covers, to the fraction of a pixel. */
 function shrink(rgb: Uint8Array, size: number): Float64Array {
-  if (size < REFERENCE_SIZE) throw new RangeError(`pictures need ${REFERENCE_SIZE} pixels a side`);
+  if (size < REFERENCE_SIZE)
+    throw new RangeError(`pictures need at least ${REFERENCE_SIZE} pixels per side`);
   const tiny = new Float64Array(REFERENCE_SIZE * REFERENCE_SIZE * 3);
   const parts = Array.from({ length: REFERENCE_SIZE }, (_, place) => partsOf(place, size));
   let at = 0;

@@ -52,7 +52,7 @@ export async function assembleTask(results: readonly RenderedTile[]): Promise<As
   const missing = new Set(tilesOf(first.tile).map(nameOf));
   for (const { tile, pixels } of results) {
     if (!missing.delete(nameOf(tile)))
-      throw new Error(`${nameOf(tile)} is not of this film, or twice`);
+      throw new Error(`${nameOf(tile)} is not part of this film or appears twice`);
     frames[tile.frame]?.set(pixelsOf(tile, pixels), rowsOf(tile).from * size * 3);
   }
   const [gap] = missing;

@@ -12,7 +12,7 @@ export function checkFrames(file: Uint8Array, frames: number): string[] {
   const reference = createReference(prepareScene(), frames);
   return film.frames.flatMap((rgb, number) => {
     const { frame } = whichFrame(reference, rgb, film.size);
-    return frame === number ? [] : [`frame ${number} shows what belongs at ${frame}`];
+    return frame === number ? [] : [`frame ${number} shows the image of frame ${frame}`];
   });
 }
 
