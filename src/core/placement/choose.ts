@@ -1,4 +1,4 @@
-// Chooses the worker for a run of tasks.
+// Chooses the worker for a run of tasks: by preferred labels, then the emptiest, then the lowest number.
 //
 // During one placement call, capacity only shrinks: a full worker stays full, and scores only fall. So the
 // workers that suit a set of needs are found once, kept in heaps, and removed when they fill up. No step has

@@ -55,12 +55,12 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
   }
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
-  const isCut = fill(turn, options, stuck);
+  const budgetSpent = fill(turn, options, stuck);
   // If reservations changed, the classes that were tried before the change need another try.
-  const isOther =
+  const reservationsChanged =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
-  return { recalls: recallsFor(state, stuck, options), more: isCut || isOther };
+  return { recalls: recallsFor(state, stuck, options), more: budgetSpent || reservationsChanged };
 }
 
 /** Returns true if the budget ran out. Classes that found no room are added to `stuck`. */

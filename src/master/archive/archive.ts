@@ -50,7 +50,7 @@ export interface Archive extends ArchiveReads {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** Every read. The archive's thread serves this interface as it is. */
+/** Every read. The archive's thread serves them, and sends `results` as one block (sqlite/wire.ts). */
 export interface ArchiveReads {
   /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
@@ -136,7 +136,7 @@ export interface InputsAdded {
   readonly bytes: Uint8Array;
 }
 
-/** A block of outcomes, recorded as entry `n` of the batch. Each task appears in one block. */
+/** A block of outcomes, recorded as effect `n` of the batch. Each task appears in one block. */
 export interface OutcomesRecorded {
   readonly kind: "outcomes";
   readonly job: JobNumber;
@@ -416,7 +416,7 @@ export interface ArchiveUsage {
 export interface Agreed {
   readonly index: number;
   readonly wall: number;
-  /** The jobs in the state, each with its number of tasks. */
+  /** The number that the next job will get. */
   readonly nextJob: number;
   /** Jobs in the state, with how many tasks each has. */
   readonly jobs: readonly {

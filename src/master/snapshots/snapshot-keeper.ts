@@ -1,6 +1,7 @@
 // Decides when to take a snapshot and when to trim the journal (A4, A5). Every master takes its own
 // snapshots. Only the leader records them in the journal and requests trims.
 //
+// - A snapshot is due after the bytes or batches that limits.ts sets, and a trim is tried after each one.
 // - A snapshot is recorded only after it has been written, reloaded and compared.
 // - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
 //   the archive's watermark.

@@ -110,7 +110,7 @@ export class WorkerLiveness {
       return;
     }
     if (silence > limits.confirmExitMs && !this.#sessions.isBound(worker)) {
-      this.confirmExit(worker, known.incarnation, "no session of it was left");
+      this.confirmExit(worker, known.incarnation, "it had no open session");
     }
     if (silence < limits.suspectAfterMs) {
       // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.

@@ -1,5 +1,8 @@
 // Caches bundles of user code on the worker's disk, by hash. Each is fetched and verified once. A file's
 // modification time records its last use.
+//
+// The SDK bundles a task's module and uploads it, and the job names its hash. The worker fetches the bundle from
+// a master when a slot starts, and the slot imports it.
 
 import { createHash } from "node:crypto";
 import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
@@ -29,7 +32,7 @@ export class Bundles {
   /** Resolves with the path of a bundle's module. Rejects if the cluster does not have the bundle. */
   path(hash: PayloadHash): Promise<string> {
     if (!hashPattern.test(hash)) {
-      return Promise.reject(new SkeinError("bad_request", `${hash} is no hash`));
+      return Promise.reject(new SkeinError("bad_request", `${hash} is not a hash`));
     }
     touch(this.#file(hash));
     const known = this.#paths.get(hash);

@@ -105,7 +105,7 @@ export class InputResolver {
   }
 
   #payload(hash: string, signal: AbortSignal): Promise<Uint8Array> {
-    if (!hashPattern.test(hash)) throw new GoneError(`${hash} is no hash`);
+    if (!hashPattern.test(hash)) throw new GoneError(`${hash} is not a hash`);
     return this.#cached({ path: `/v1/payloads/${hash}`, method: "GET" }, signal, async (body) => {
       const bytes = await bytesIn(body);
       const found = createHash("sha256").update(bytes).digest("hex");
@@ -116,7 +116,7 @@ export class InputResolver {
 
   /** A JSON array of all results of a job, or the one result of a task. */
   async #results({ job, task }: OutputRef, signal: AbortSignal, count: Count): Promise<Uint8Array> {
-    if (!jobIdPattern.test(job)) throw new GoneError(`${job} is no job`);
+    if (!jobIdPattern.test(job)) throw new GoneError(`${job} is not a job id`);
     const from = task === undefined ? "" : `?from=${task}`;
     const path = `/v1/jobs/${job}/results${from}`;
     const request = { path, method: "GET", leaderOnly: true } as const;

@@ -302,7 +302,7 @@ function startFailure(
   }
   if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
     const why =
-      error.code === "EACCES" ? "it is no program, or may not be executed" : error.message;
+      error.code === "EACCES" ? "it is not a program, or may not be executed" : error.message;
     return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
   }
   return { message: `${failed}: ${whyMissing(program, folder)}`, exitCode: 127 };

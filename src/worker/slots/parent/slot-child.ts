@@ -169,7 +169,7 @@ export class SlotChild {
 }
 
 function checked(message: unknown): FromSlot {
-  if (typeof message !== "object" || message === null) throw new TypeError("it is no message");
+  if (typeof message !== "object" || message === null) throw new TypeError("it is not a message");
   return message as FromSlot;
 }
 

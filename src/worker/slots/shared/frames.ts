@@ -54,7 +54,8 @@ export class SlotFrameReader {
       const end = offset + 4 + length;
       if (end > bytes.length) break;
       const batch = decoder.decode(bytes.subarray(offset + 4, end));
-      if (!Array.isArray(batch)) throw new TypeError("a frame between slot and worker is no array");
+      if (!Array.isArray(batch))
+        throw new TypeError("a frame between slot and worker is not an array");
       for (const message of batch) messages.push(message);
       offset = end;
     }
