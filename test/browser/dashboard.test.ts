@@ -219,7 +219,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   test("shows what happens as it happens, and how fresh that is", async () => {
     const page = await dashboard.page();
     await page.goto(at("/jobs?filter=label.live=yes"));
-    await page.locator(".fresh[title*='term 1, told by']", { hasText: "live" }).waitFor();
+    await page.locator(".fresh[title*='term 1, reported by']", { hasText: "live" }).waitFor();
     const begin = Date.now();
     for (let n = 0; n < 3; n++) {
       const { id } = await dashboard.job("true", { labels: { live: "yes" } });

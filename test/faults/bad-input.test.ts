@@ -63,7 +63,7 @@ test("map: no such file, no such task, no such input", async () => {
   const cases = [
     [`${file}x`, "1..2", "There is no file"],
     [`${file}#other`, "1..2", "It exports t"],
-    [file, "a..b", "no range"],
+    [file, "a..b", "not a range"],
     [file, join(folder, "none*.png"), "no file matches"],
   ];
   for (const [module = "", input = "", words] of cases) {

@@ -80,9 +80,7 @@ export const checkDeadFiles: Rule = (sources) => {
  * engine authors.
  */
 function mayServeTestsOnly(path: string): boolean {
-  return (
-    servesTests(path) || /\/(conformance[\w-]*|memory-archive|memory-timeline)\.ts$/.test(path)
-  );
+  return servesTests(path) || /\/conformance[\w-]*\.ts$/.test(path);
 }
 
 function reachable(code: readonly Source[], starts: readonly Source[]): ReadonlySet<string> {
