@@ -550,13 +550,23 @@ describe("recall and cancel", () => {
   });
 
   test("a slot that has run enough gives back the rest and exits", async () => {
-    await using trial = new Trial({ module: waits, executor: { recycleAfter: 500 } });
+    await using trial = new Trial({
+      module: waits,
+      executor: { recycleAfter: 500, recycleAgeMs: 0 },
+    });
     trial.give(...Array(3_000).fill(0));
     await trial.until(() => trial.exit !== undefined);
     expect(trial.ends.length).toBeGreaterThanOrEqual(500);
     expect(trial.ends.length).toBeLessThan(2_900);
     expect(trial.ends.length + trial.dropped.length).toBe(3_000);
     expect(new Set([...trial.ends, ...trial.dropped].map(({ task }) => task)).size).toBe(3_000);
+  });
+
+  test("a young slot is not replaced, however many attempts it has run", async () => {
+    await using trial = new Trial({ module: waits, executor: { recycleAfter: 5 } });
+    trial.give(...Array(3_000).fill(0));
+    await trial.until(() => trial.ends.length + trial.dropped.length === 3_000);
+    expect(trial.dropped).toEqual([]);
   });
 
   test("nothing of a slot is left when it is gone", async () => {

@@ -34,7 +34,7 @@ test.each([...Array(24).keys()])(
     const random = randomFrom(seed);
     await using trial = new Trial({
       module,
-      executor: { recycleAfter: 400 },
+      executor: { recycleAfter: 400, recycleAgeMs: 0 },
       job: { killGraceMs: 5 },
     });
     let given = 0;

@@ -19,6 +19,8 @@ import type { ForgetResults, OnUnstored, SlotSupport, StoreResult } from "./slot
 import type { SlotCode } from "../shared/wire.ts";
 
 const recycleAfterDefault = 100_000;
+/** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
+const recycleAgeMsDefault = 600_000;
 const retentionMs = 3_600_000;
 const closeMs = 10_000;
 const noPipes = "could not create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
@@ -39,6 +41,8 @@ export interface ExecutorOptions {
   readonly isLeaving?: () => boolean;
   /** Attempts after which a slot is replaced. */
   readonly recycleAfter?: number;
+  /** A younger slot is not replaced for its number of attempts. */
+  readonly recycleAgeMs?: number;
 }
 
 type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
@@ -90,6 +94,7 @@ class ProcessExecutor implements SlotExecutor {
       memory: new MemoryWatch(clock),
       pipes: new RealPipes((error) => log.warn(noPipes, { error })),
       recycleAfter: options.recycleAfter ?? recycleAfterDefault,
+      recycleAgeMs: options.recycleAgeMs ?? recycleAgeMsDefault,
       isLeaving: options.isLeaving ?? (() => false),
       codeOf: (job, folder) => this.#codeOf(job, folder),
     };

@@ -50,6 +50,7 @@ export class ProcessSlot implements Slot {
   readonly #stderr = new OutputTail(stderrBytes);
   readonly #uploads: ResultUploads;
   readonly #heapMiB: number | undefined;
+  readonly #recycleFrom: number;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
   #ready = false;
@@ -68,6 +69,7 @@ export class ProcessSlot implements Slot {
     this.#job = job;
     this.#handlers = handlers;
     this.#support = support;
+    this.#recycleFrom = support.clock.now() + support.recycleAgeMs;
     this.#timers = new AttemptTimers({
       clock: support.clock,
       onExpired: (entry, verdict) => this.#killer.abort(entry, verdict),
@@ -173,7 +175,8 @@ export class ProcessSlot implements Slot {
 
   #feed(): void {
     if (this.#gone || this.#leaving !== undefined) return;
-    if (this.#queue.endedCount >= this.#support.recycleAfter) this.#recycle();
+    const { recycleAfter, clock } = this.#support;
+    if (this.#queue.endedCount >= recycleAfter && clock.now() >= this.#recycleFrom) this.#recycle();
     if (!this.#stopping) this.#sendNext();
     this.#leaveIfIdle();
   }

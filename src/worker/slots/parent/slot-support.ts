@@ -35,6 +35,7 @@ export interface SlotSupport {
   readonly memory: MemoryWatch;
   readonly pipes: RealPipes;
   readonly recycleAfter: number;
+  readonly recycleAgeMs: number;
   /** Whether the worker is draining. */
   readonly isLeaving: () => boolean;
   readonly storeResult: StoreResult;
