@@ -98,7 +98,7 @@ export function LogView(props: {
           {log.trouble}
         </p>
       )}
-      <Lines lines={shown} empty={log.done ? "It printed nothing." : "Nothing printed so far."} />
+      <Lines lines={shown} empty={log.done ? "No output to show." : "Nothing printed so far."} />
     </section>
   );
 }
