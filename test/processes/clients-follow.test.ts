@@ -2,22 +2,20 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test } from "vitest";
 import { connect, defineCommand, type Skein } from "skein";
+import { createClient } from "skein/client";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
-import { ProcessCluster } from "./process-cluster.ts";
+import { ProcessCluster, until } from "./process-cluster.ts";
 
 const counting = defineCommand({
   name: "counting",
   argv: ["sh", "-c", "i=0; while [ $i -lt 400 ]; do echo line $i; i=$((i+1)); sleep 0.03; done"],
 });
 
-/** Submits a task and follows its output from start to end, across leader changes. */
-async function follow(skein: Skein): Promise<string[]> {
-  const { id } = await skein.submit(counting, null);
+/** Follows a task's output from start to end, across leader changes. */
+async function follow(skein: Skein, id: string): Promise<string[]> {
   let text = "";
-  // A task has no log until it starts.
-  while ((await skein.client.task(id, 0)).state !== "running") await sleep(20);
   for await (const record of skein.client.logs(id, 0, { follow: true })) {
     text += Buffer.from(record.bytes).toString();
   }
@@ -31,7 +29,14 @@ test("leaders are killed and step down under clients: no error, no loss, no repe
   // The client is given one master and discovers the others.
   await using skein = await connect({ url: cluster.url, token: cluster.token });
   onTestFailed(() => console.log(cluster.stderr));
-  const printed = follow(skein);
+  const { id } = await skein.submit(counting, null);
+  // A task has no log until it starts. Only the leader knows of the start, so wait before the first fault.
+  await until(async () => {
+    const { url } = await cluster.leader();
+    const leader = createClient({ masters: [url], token: cluster.token });
+    return (await leader.task(id, 0)).state === "running";
+  });
+  const printed = follow(skein, id);
   printed.catch(() => {});
   const faults = ["kill", "step down", "kill", "kill a standby", "kill"];
   for (const fault of faults) {

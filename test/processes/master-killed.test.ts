@@ -9,7 +9,8 @@ import { ProcessCluster } from "./process-cluster.ts";
 const kills = 50;
 
 test(`a master killed ${kills} times at any moment loses nothing and restarts no task (P1, P2, P3)`, async () => {
-  await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
+  // On a slow machine the only master is down most of the time, and 30 s of retries can miss each short life.
+  await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2, retryMs: 240_000 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 5_000 });
   const killedAt: number[] = [];

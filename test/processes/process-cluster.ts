@@ -39,6 +39,8 @@ export interface ProcessClusterOptions {
   readonly spawned?: (name: string, child: ChildProcess) => void;
   /** The number of CPUs that each worker offers. The default is 1. */
   readonly cpus?: number;
+  /** How long the clients from `connect` retry a call. The default is the SDK's. */
+  readonly retryMs?: number;
   /**
    * Picks the Node binary each time the named master or worker starts. The default is the one that runs the
    * tests.
@@ -132,7 +134,7 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   connect(): Promise<Skein> {
-    return connect({ url: this.urls.join(","), token: this.token });
+    return connect({ url: this.urls.join(","), token: this.token, retryMs: this.#options.retryMs });
   }
 
   /** Starts the first master as the leader, then the others as standbys. */
