@@ -92,7 +92,7 @@ test("it is over when none of a kind can be brought back, with the last one's ex
   expect(waits.at(-1)).toBeUndefined();
 });
 
-test("a worker that was drained stays away, and is no failure", async () => {
+test("a drained worker is neither restarted nor counted as a failure", async () => {
   const worker = new FakeService("worker", "w1");
   const { left } = revive([worker]);
   worker.end({ code: 0, how: "exit code 0" }, { hasLeft: true });
