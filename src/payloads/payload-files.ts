@@ -10,6 +10,7 @@
 import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { rename, statfs } from "node:fs/promises";
 import { join } from "node:path";
+import { asError } from "../lib/as-error.ts";
 import type { Log } from "../lib/log.ts";
 import { isNoSpace } from "../lib/files/no-space.ts";
 import { syncFolder } from "../lib/files/whole-file.ts";
@@ -105,7 +106,7 @@ export function diskError(cause: unknown, what: string): SkeinError {
       retryAfter: 5,
     });
   }
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const why = asError(cause).message;
   return new SkeinError("internal", `${what}: ${why}`, {
     cause,
     hint: "Look at the master's disk and its log.",

@@ -1,6 +1,7 @@
 // Errors in the files that a master keeps for itself: archive, history and snapshots. Each message states
 // what happened, why, and what to do.
 
+import { asError } from "../../lib/as-error.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
@@ -69,7 +70,7 @@ export function fromPlain({ trouble, ...reason }: PlainTrouble): StoreTrouble {
 }
 
 export function describeCause(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  return asError(cause).message;
 }
 
 /** Translates a file system error into a StoreTrouble. */

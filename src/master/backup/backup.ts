@@ -7,6 +7,7 @@
 import { mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
+import { asError } from "../../lib/as-error.ts";
 import { delay } from "../../lib/abort.ts";
 import { version } from "../../lib/version.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
@@ -218,7 +219,7 @@ async function fetchTo(
 function gone(source: string): (cause: unknown) => never {
   return (cause) => {
     if (cause instanceof SkeinError) throw cause;
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = asError(cause).message;
     const message = `The master at ${source} does not answer: ${why}`;
     throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
   };

@@ -40,10 +40,9 @@ export class OwnFolder {
   }
 
   look(): void {
+    const { dir, log, archive, halt } = this.#options;
     // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
-    const { trouble } = this.#options.archive;
-    if (trouble && isReadOnly(this.#options.dir)) return this.#options.halt(trouble);
-    const { dir, log } = this.#options;
+    if (archive.trouble && isReadOnly(dir)) return halt(archive.trouble);
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#mending || existsSync(join(dir, "lock.db"))) return;
     this.trouble =

@@ -10,6 +10,7 @@ import { open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
+import { asError } from "../../lib/as-error.ts";
 import { writeWhole } from "../../lib/files/whole-file.ts";
 import { StoreTrouble } from "../archive/trouble.ts";
 
@@ -144,7 +145,7 @@ async function readSealed(segment: Segment): Promise<Buffer> {
   try {
     return await unzip(packed, { chunkSize });
   } catch (cause) {
-    throw damaged(segment, cause instanceof Error ? cause.message : String(cause), cause);
+    throw damaged(segment, asError(cause).message, cause);
   }
 }
 

@@ -3,6 +3,7 @@
 import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { asError } from "../../lib/as-error.ts";
 import { decodePieces, pieceFlags, type LogPiece } from "../../protocol/log-push.ts";
 import type { LogAddress, LogBytes, LogExtent, LogRead, PruneAsk } from "./log-calls.ts";
 import { isDamage, LogSegment, type PieceSpan, type StoredPiece } from "./log-segment.ts";
@@ -55,7 +56,7 @@ export class LogSegments {
     } catch (error) {
       // Keep a damaged file for inspection, and continue with the other segments.
       if (isDamage(error)) setAside(file);
-      this.damaged.push(`${file}: ${error instanceof Error ? error.message : String(error)}`);
+      this.damaged.push(`${file}: ${asError(error).message}`);
     }
   }
 

@@ -1,6 +1,7 @@
 // Fetches missing payloads from other masters: at the leader's request, for a reader, or in the background.
 // Each copy is checked against its hash and fsynced.
 
+import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -98,7 +99,7 @@ export class PayloadPull {
     } catch (error) {
       // The caller tries the next master, and reports the failure if none has the payload.
       const isMissing = error instanceof SkeinError && error.code === "not_found";
-      const why = error instanceof Error ? error.message : String(error);
+      const why = asError(error).message;
       if (!isMissing) log.info("a payload could not be copied", { hash, from: address, why });
       return false;
     }

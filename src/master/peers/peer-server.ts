@@ -1,5 +1,6 @@
 // Accepts connections from other masters on the WebSocket at /v1/peer. peers.ts handles pings and timeouts.
 
+import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import type { FromStandby, ToStandby } from "../../protocol/peer-messages.ts";
 import { MessageError } from "../sockets/message-fields.ts";
@@ -22,7 +23,7 @@ export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
     listenTo(socket, wire, {
       received: (messages) => peers.received(wire, messages),
       failed(error) {
-        const why = error instanceof Error ? error.message : String(error);
+        const why = asError(error).message;
         log.warn("a master sent an invalid frame", { remote, why });
         const code = error instanceof MessageError ? error.code : "bad_request";
         const message = `This master cannot accept the other master's message: ${why}.`;

@@ -9,6 +9,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { asError } from "../../lib/as-error.ts";
 import { delay } from "../../lib/abort.ts";
 import { renameDurably } from "../../lib/files/whole-file.ts";
 import type { Journal } from "../../journal/journal.ts";
@@ -110,7 +111,7 @@ async function fromAny(
         log.info("copied from another master", { what, from: address });
         return true;
       } catch (error) {
-        const why = error instanceof Error ? error.message : String(error);
+        const why = asError(error).message;
         log.warn("a copy from another master failed", { what, from: address, why });
       }
     }

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
+import { asError } from "../../lib/as-error.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -69,7 +70,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
 }
 
 function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: Log): void {
-  const why = error instanceof Error ? error.message : String(error);
+  const why = asError(error).message;
   log.warn("a worker sent an invalid frame", { remote: wire.remote, why });
   log.debug("where it failed", { error });
   // Refuse explicitly, or the worker would reconnect and send the same message again.

@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
 import type { Dispatcher } from "undici";
+import { asError } from "../../lib/as-error.ts";
 import { linkAbortController } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -88,7 +89,7 @@ export class InputResolver {
       if (signal.aborted) return;
       this.#log.warn("an input cannot be resolved", { job: job.id, error });
       const kind = error instanceof SkeinError ? "too large" : "gone";
-      resolved = { kind, message: error instanceof Error ? error.message : String(error) };
+      resolved = { kind, message: asError(error).message };
     }
     fetching.abort(new Error("the input is resolved, or cannot be"));
     if (!signal.aborted) done(resolved);

@@ -12,6 +12,7 @@ import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import { type FileHandle, mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import { renameDurably } from "../../lib/files/whole-file.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -170,7 +171,7 @@ export class FileSpool implements Spool, AsyncDisposable {
         if (this.#queue.length === 0) return;
       } catch (error) {
         if (this.problem === undefined) this.#o.log.error("the spool cannot be written", { error });
-        this.problem = error instanceof Error ? error.message : String(error);
+        this.problem = asError(error).message;
         if (this.#closed) return;
         await new Promise<void>((resolve) => void setTimeout(resolve, retryMs).unref());
       }
