@@ -11,6 +11,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "Each line of inputs must be one JSON value. Empty lines and line breaks inside a value are not allowed.",
   unauthorized:
     "Every request needs the cluster's token, even on loopback. This one had no token, or the token of another cluster. A master writes its token to its data directory, where programs of the same user find it.",
+  forbidden:
+    "The token is valid, but every token has a role, and this role may not make this request. A submitter may change only the jobs of its own name, and a worker's token is good only for that worker.",
   forbidden_origin:
     "A browser sent this request from a page other than the dashboard. Masters refuse such requests so that a website cannot submit work to your cluster.",
   not_found:
@@ -66,6 +68,10 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "At 80% of the disk or the engine's quota, new work is refused so that there is room for the results of running tasks.",
   unreachable:
     "No address is known, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is in the way.",
+  other_cluster:
+    "A token contains the fingerprint of its cluster's key, and is sent only to the owner of that key. This address belongs to another cluster or program, a proxy decrypts the connection, or the cluster has a new key.",
+  not_yet:
+    "The request needs a journal entry that one of the masters cannot read. A leader writes only what all masters can read.",
   worker_away:
     "The requested data is on the disk of a disconnected worker, and no master has a copy yet.",
   wait_expired: "The work is taking longer than you asked to wait. It has not been cancelled.",

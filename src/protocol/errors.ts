@@ -27,6 +27,13 @@ export const errorKinds = {
     "No valid token",
     "Set SKEIN_TOKEN, or run where the data directory is readable.",
   ),
+  forbidden: kind(
+    403,
+    4,
+    false,
+    "The token's role does not allow this",
+    "Ask an admin for a token with another role: `skein invite NAME --role ROLE`.",
+  ),
   forbidden_origin: kind(
     403,
     4,
@@ -193,6 +200,20 @@ export const errorKinds = {
     true,
     "No master answers",
     "Start one with `skein up`, or set SKEIN_URL.",
+  ),
+  other_cluster: kind(
+    502,
+    7,
+    false,
+    "The address does not have this cluster's key",
+    "Check the address and the token.",
+  ),
+  not_yet: kind(
+    409,
+    5,
+    false,
+    "A master is too old for this",
+    "Upgrade all masters. `skein master list` shows their versions.",
   ),
   worker_away: kind(
     503,

@@ -1,0 +1,73 @@
+// Opens every connection that will carry a token, and hands it out only if the token is safe on it (D5).
+//
+// - A token with a pin goes only to the owner of that key, by TLS, whatever the address's scheme says.
+// - The cluster's own token goes to https addresses that have the certificate in its data directory.
+// - Without a pin or that certificate, https uses the authorities that Node trusts.
+// - Plain HTTP stays on this machine.
+
+import { connect, type Socket } from "node:net";
+import { DialRefused, opened, type Endpoint } from "./opening.ts";
+import type { TlsDialer, Trusted } from "./pinned.ts";
+
+type Opened = (...result: [error: Error, socket: null] | [error: null, socket: Socket]) => void;
+type Target = Readonly<Pick<URL, "protocol" | "hostname" | "port">>;
+
+export class Dialer {
+  readonly #trusted: Trusted;
+  #tls: Promise<TlsDialer> | undefined;
+
+  constructor(trusted: Trusted = {}) {
+    this.#trusted = trusted;
+  }
+
+  /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
+  async dial({ protocol, hostname, port }: Target, signal?: AbortSignal): Promise<Socket> {
+    const isSecure = protocol === "https:" || protocol === "wss:";
+    const number = Number(port || (isSecure ? 443 : 80));
+    const host = hostname.replace(/^\[|\]$/g, "");
+    const name = `${host.includes(":") ? `[${host}]` : host}:${number}`;
+    const endpoint = { host, port: number, name, signal };
+    if (!isSecure && this.#trusted.pin === undefined) return dialPlain(endpoint);
+    // TLS is loaded on demand, so that a command on a cluster without it starts no slower.
+    this.#tls ??= import("./pinned.ts").then((module) => new module.TlsDialer(this.#trusted));
+    return (await this.#tls).dial(endpoint);
+  }
+
+  /** Returns the `connect` option of undici. The signal ends connections that are still opening. */
+  connector(signal?: AbortSignal): (target: Target, done: Opened) => void {
+    return (target, done) =>
+      void this.dial(target, signal).then(
+        (socket) => done(null, socket),
+        (error: Error) => done(error, null),
+      );
+  }
+
+  /** Returns the `createConnection` option of `ws` and of `http.request`. */
+  connectionTo(target: Target, signal?: AbortSignal): () => Socket {
+    const create = (_options: unknown, done: Opened) => this.connector(signal)(target, done);
+    // The cast is safe: Node documents that this function may call back instead of returning the socket.
+    return create as unknown as () => Socket;
+  }
+}
+
+/** The check follows the connect, because only then is it known where a host name leads. */
+async function dialPlain(endpoint: Endpoint): Promise<Socket> {
+  const { host, port, name } = endpoint;
+  const socket = await opened(connect({ host, port }), "connect", endpoint);
+  const { remoteAddress, localAddress } = socket;
+  // A socket that was reset at once has no address. Nothing can be sent on it, and its user sees the error.
+  const isHere = !remoteAddress || isLoopback(remoteAddress) || remoteAddress === localAddress;
+  if (isHere || process.env["SKEIN_ALLOW_PLAIN_HTTP"] === "1") return socket;
+  socket.destroy();
+  throw new DialRefused(
+    "usage",
+    `http://${name} is on another machine, and plain HTTP would expose the token. The token was not sent.`,
+    "Start the master with --listen, and use a token from `skein invite` or `skein token create`. " +
+      "If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+  );
+}
+
+/** Takes an IP address as a socket reports it. */
+export function isLoopback(address: string): boolean {
+  return address === "::1" || /^(::ffff:)?127(\.\d+){3}$/.test(address);
+}

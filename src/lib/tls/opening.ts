@@ -1,0 +1,60 @@
+// Waits for a socket to open, and defines the error for one that must not be used.
+
+import type { Socket } from "node:net";
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  /** Host and port, for messages. */
+  readonly name: string;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** The other side answered, but it must not get the token. `code` is one of Skein's error codes. */
+export class DialRefused extends Error {
+  readonly code: "other_cluster" | "usage";
+  readonly hint: string;
+
+  constructor(code: DialRefused["code"], message: string, hint: string) {
+    super(message);
+    this.code = code;
+    this.hint = hint;
+  }
+}
+
+const openMs = 5_000;
+/** Probes keep an idle connection in the tables of firewalls and NAT routers. */
+const keepAliveMs = 15_000;
+
+/** Resolves at the event. Destroys the socket after a timeout, or when the signal aborts before the event. */
+export function opened<S extends Socket>(
+  socket: S,
+  event: "connect" | "secureConnect",
+  { signal }: Endpoint,
+): Promise<S> {
+  return new Promise((resolve, reject) => {
+    let lastLook: NodeJS.Immediate | undefined;
+    // If this process was paused, the reply may be waiting. It is read before the immediate runs.
+    const timer = setTimeout(() => (lastLook = setImmediate(timeOut)), openMs);
+    const timeOut = () => fail("ETIMEDOUT", `no reply in ${openMs / 1_000} s`);
+    const abort = () => fail("ECONNABORTED", "the connection is no longer needed");
+    const fail = (code: string, message: string) =>
+      socket.destroy(Object.assign(new Error(message), { code }));
+    const settle = () => {
+      clearTimeout(timer);
+      clearImmediate(lastLook);
+      signal?.removeEventListener("abort", abort);
+    };
+    // This listener stays, so that an error cannot end the process before the socket's user adds one.
+    socket.on("error", (error) => {
+      settle();
+      reject(error);
+    });
+    socket.once(event, () => {
+      settle();
+      resolve(socket.setNoDelay(true).setKeepAlive(true, keepAliveMs));
+    });
+    if (signal?.aborted) abort();
+    else signal?.addEventListener("abort", abort);
+  });
+}

@@ -1,0 +1,117 @@
+// Opens TLS connections to the owner of a pinned key (D5).
+//
+// A client that knows only the pin first opens a connection on which it sends nothing. The handshake proves
+// that the other side owns its key. If that key fits the pin, the client trusts exactly this certificate, and
+// opens all further connections with Node's normal checks. Sessions are never resumed, because Node skips the
+// name check on them.
+
+import { readFile } from "node:fs/promises";
+import { isIP } from "node:net";
+import { connect, createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import { fixedServerName, pinOf } from "./certificate.ts";
+import { DialRefused, opened, type Endpoint } from "./opening.ts";
+
+export interface Trusted {
+  /** The pin in the token. */
+  readonly pin?: string | undefined;
+  /** For the cluster's own token: `tls.pem` in its data directory. The file may appear later, or never. */
+  readonly certificateFile?: string | undefined;
+}
+
+const minVersion = "TLSv1.3";
+
+export class TlsDialer {
+  readonly #trusted: Trusted;
+  /** Trusts the one certificate that was last seen with the pinned key. */
+  #context: SecureContext | undefined;
+
+  constructor(trusted: Trusted) {
+    this.#trusted = trusted;
+  }
+
+  async dial(endpoint: Endpoint): Promise<TLSSocket> {
+    if (this.#context) {
+      const socket = connectPinned(endpoint, this.#context);
+      try {
+        return await opened(socket, "secureConnect", endpoint);
+      } catch (error) {
+        // A new first contact tells a stranger from a new certificate for the same key.
+        if (!socket.authorizationError && !isTlsError(error)) throw error;
+      }
+    }
+    const pin = this.#trusted.pin ?? (await pinInFile(this.#trusted.certificateFile));
+    if (pin === undefined) return dialByAuthority(endpoint);
+    const context = createSecureContext({ ca: await firstContact(endpoint, pin), minVersion });
+    this.#context = context;
+    return opened(connectPinned(endpoint, context), "secureConnect", endpoint);
+  }
+}
+
+/** `rejectUnauthorized` is written out, or NODE_TLS_REJECT_UNAUTHORIZED=0 would give the token to anybody. */
+function connectPinned({ host, port }: Endpoint, secureContext: SecureContext): TLSSocket {
+  const servername = fixedServerName;
+  return connect({ host, port, servername, secureContext, rejectUnauthorized: true });
+}
+
+async function pinInFile(file: string | undefined): Promise<string | undefined> {
+  if (file === undefined) return undefined;
+  try {
+    return pinOf(await readFile(file, "utf8"));
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw new DialRefused(
+      "usage",
+      `The certificate in ${file} cannot be read (${codeOf(error)}). The token was not sent.`,
+      "Start the master of this directory with --listen, which writes the file again.",
+    );
+  }
+}
+
+async function dialByAuthority(endpoint: Endpoint): Promise<TLSSocket> {
+  const { host, port, name } = endpoint;
+  const named = isIP(host) === 0 && { servername: host };
+  const socket = connect({ host, port, ...named, rejectUnauthorized: true });
+  return opened(socket, "secureConnect", endpoint).catch((error: Error) => {
+    if (!socket.authorizationError) throw error;
+    throw new DialRefused(
+      "other_cluster",
+      `The certificate of ${name} is not trusted (${codeOf(error)}), and this token has no pin. ` +
+        "The token was not sent.",
+      "Use a token from `skein invite` or `skein token create`. " +
+        "For a proxy, name your company's authority in NODE_EXTRA_CA_CERTS.",
+    );
+  });
+}
+
+/** Returns the other side's certificate if its key fits the pin. */
+async function firstContact(endpoint: Endpoint, pin: string): Promise<string> {
+  const { host, port, name } = endpoint;
+  const servername = fixedServerName;
+  const socket = connect({ host, port, servername, minVersion, rejectUnauthorized: false });
+  await opened(socket, "secureConnect", endpoint).catch((error: unknown) => {
+    if (!isTlsError(error)) throw error;
+    throw new DialRefused(
+      "other_cluster",
+      `${name} answers, but not with the TLS 1.3 of a Skein master. The token was not sent.`,
+      "Check the address and the port, and that the master was started with --listen.",
+    );
+  });
+  const certificate = socket.getPeerX509Certificate()?.toString();
+  socket.destroy();
+  if (certificate !== undefined && pinOf(certificate) === pin) return certificate;
+  throw new DialRefused(
+    "other_cluster",
+    `${name} does not have the key that this token expects. It is another cluster, or a proxy reads along. ` +
+      "The token was not sent.",
+    "Check the address and the token. If a proxy decrypts TLS, exempt this address or use " +
+      "`skein token create --via`.",
+  );
+}
+
+function isTlsError(error: unknown): boolean {
+  return /^(ERR_SSL_|EPROTO$)/.test(codeOf(error));
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
