@@ -10,10 +10,10 @@ const long = [
   "test/processes/{snapshot-restart,stopped-in-commit}.test.ts",
   // This test runs about thirty processes in sequence.
   "test/processes/commands-document.test.ts",
-  "test/operations/long-*.test.ts",
+  "test/{operations,fleet}/long-*.test.ts",
 ];
 const processes = [
-  "test/{processes,faults,operations}/**/*.test.ts",
+  "test/{processes,faults,operations,fleet}/**/*.test.ts",
   "test/released/{data,program}.test.ts",
   // These tests live next to the code, but they start whole clusters.
   "src/cli/{up,compiled}.test.ts",

@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasEnded } from "../processes/tools.ts";
 import { cli, descendantsOf, describeProcess, until } from "../processes/process-cluster.ts";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
 
@@ -13,6 +15,7 @@ export class Said {
   readonly child: ChildProcess;
   stdout = "";
   stderr = "";
+  readonly #closed: Promise<unknown>;
 
   constructor(
     args: readonly string[],
@@ -29,6 +32,7 @@ export class Said {
       stdio: [stdin, "pipe", "pipe"],
       env: { ...rest, ...env },
     });
+    this.#closed = new Promise((resolve) => this.child.once("close", resolve));
     // The child may exit before it has read all its input.
     this.child.stdin?.on("error", () => {});
     this.child.stdout?.setEncoding("utf8").on("data", (text: string) => (this.stdout += text));
@@ -38,9 +42,9 @@ export class Said {
   /** Waits for the process and its output to end, and returns the exit code. Kills it after `boundMs`. */
   async ended(boundMs = 60_000): Promise<number | null> {
     const late = setTimeout(() => this.child.kill("SIGKILL"), boundMs);
-    if (this.child.exitCode === null && this.child.signalCode === null) {
-      await once(this.child, "close");
-    }
+    // The last output can arrive after the exit. The wait is bounded, because an orphan may hold the pipes.
+    if (!hasEnded(this.child)) await once(this.child, "close");
+    else await Promise.race([this.#closed, sleep(2_000, undefined, { ref: false })]);
     clearTimeout(late);
     return this.child.exitCode;
   }
@@ -48,12 +52,16 @@ export class Said {
   /** Signals the CLI process directly, because a launcher would not forward the signal. */
   signal(name: NodeJS.Signals): void {
     const launched = descendantsOf(this.child.pid ?? 0);
-    const own = launched.find((pid) => describeProcess(pid).includes(cli));
+    const own = launched.find((pid) =>
+      describeProcess(pid).startsWith(`${pid} ${process.execPath} `),
+    );
     if (own !== undefined) process.kill(own, name);
   }
 
-  async says(pattern: RegExp): Promise<void> {
-    await until(() => pattern.test(this.stdout) || pattern.test(this.stderr), 30_000);
+  async says(pattern: RegExp, boundMs = 120_000): Promise<void> {
+    await until(() => pattern.test(this.stdout) || pattern.test(this.stderr), boundMs).catch(() => {
+      throw new Error(`the process did not say ${pattern}:\n${this.stdout}\n${this.stderr}`);
+    });
   }
 }
 

@@ -22,19 +22,19 @@ export interface MachineOptions {
 }
 
 /** An absolute path, because programs on the machine start in the root directory. */
-const tsx = createRequire(import.meta.url).resolve("tsx");
+export const tsx = createRequire(import.meta.url).resolve("tsx");
 const bootIdFile = "/proc/sys/kernel/random/boot_id";
 const namespaces = ["--mount", "--pid", "--net", "--uts"];
 
 export class Machine implements AsyncDisposable {
   /** The host's pid for the machine's process 1. When that process exits, all the others are killed. */
-  readonly #first: number;
+  readonly pid: number;
   readonly #launcher: ChildProcess;
   readonly #folder: string;
 
   private constructor(launcher: ChildProcess, first: number, folder: string) {
     this.#launcher = launcher;
-    this.#first = first;
+    this.pid = first;
     this.#folder = folder;
   }
 
@@ -49,8 +49,9 @@ export class Machine implements AsyncDisposable {
       bootId === "none"
         ? "mount -t tmpfs none /proc/sys/kernel/random"
         : `mount --bind "$1" ${bootIdFile}`;
-    // The shell remains process 1 and reaps orphans, like init.
-    const script = `hostname "$2" && ip link set lo up && ${identity} && echo up && { sleep infinity & wait; }`;
+    // The shell remains process 1 and reaps orphans, like init. It exits with its input, so a killed test
+    // leaves no machine behind.
+    const script = `hostname "$2" && ip link set lo up && ${identity} && echo up && { exec 3<&0; cat <&3 & wait; }`;
     const launcher = spawn(
       "unshare",
       [
@@ -63,7 +64,7 @@ export class Machine implements AsyncDisposable {
         script,
         "sh",
       ].concat(idFile, host),
-      { stdio: ["ignore", "pipe", "pipe"] },
+      { stdio: "pipe" },
     );
     let said = "";
     launcher.stderr.on("data", (text: Buffer) => (said += text.toString()));
@@ -80,16 +81,17 @@ export class Machine implements AsyncDisposable {
 
   /** Starts the CLI on this machine, with a home directory that is deleted with the machine. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Said {
-    return new Said(args, { HOME: this.#folder, ...env }, "ignore", this.#enter);
+    return new Said(args, { HOME: this.#folder, ...env }, "ignore", this.enter);
   }
 
   /** Starts a TypeScript program on this machine. */
   startProgram(file: string, ...args: readonly string[]): Said {
-    return new Said(args, { HOME: this.#folder }, "ignore", this.#enter, ["--import", tsx, file]);
+    return new Said(args, { HOME: this.#folder }, "ignore", this.enter, ["--import", tsx, file]);
   }
 
-  get #enter(): readonly string[] {
-    return ["nsenter", "--target", String(this.#first), ...namespaces];
+  /** The command that runs its arguments on this machine. */
+  get enter(): readonly string[] {
+    return ["nsenter", "--target", String(this.pid), ...namespaces];
   }
 
   /** Runs the CLI and waits for it to exit. */
@@ -103,7 +105,7 @@ export class Machine implements AsyncDisposable {
   async powerOff(): Promise<void> {
     if (hasEnded(this.#launcher)) return;
     const exited = once(this.#launcher, "exit");
-    process.kill(this.#first, "SIGKILL");
+    process.kill(this.pid, "SIGKILL");
     await exited;
   }
 
