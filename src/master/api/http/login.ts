@@ -4,6 +4,8 @@
 //   hash. It travels in a URL fragment, so it never appears in a request line, a log or a Referer.
 // - A session is a cookie plus a page key. Both are HMACs of the expiry and a nonce, keyed by the cluster's
 //   token, so any master can verify them without keeping a list. They are compared in constant time.
+// - A session names the token that asked for its code (D10). The door looks that token up at every request,
+//   so the session has its role and ends with it.
 // - The cookie alone grants nothing, because a browser sends it to every port of this host. The page key is
 //   kept in the page's storage, which belongs to one port. It travels in a header that forms, images and
 //   foreign pages cannot send.
@@ -32,6 +34,12 @@ export interface BrowserSession {
   readonly expires: number;
 }
 
+/** The token that opened a session. */
+export interface SessionToken {
+  /** The hash of its secret. It is undefined for the cluster's own token. */
+  readonly hash: string | undefined;
+}
+
 export interface LoginOptions {
   readonly token: string;
   readonly clock: Clock;
@@ -41,8 +49,8 @@ export class Login {
   readonly #token: string;
   readonly #clock: Clock;
   readonly #cookieName: string;
-  /** Each code's expiry on the monotonic clock, by the code's hash. */
-  readonly #codes = new Map<string, number>();
+  /** Each code's token and its expiry on the monotonic clock, by the code's hash. */
+  readonly #codes = new Map<string, SessionToken & { readonly end: number }>();
 
   constructor({ token, clock }: LoginOptions) {
     this.#token = token;
@@ -50,13 +58,14 @@ export class Login {
     this.#cookieName = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
   }
 
-  newCode(): string {
+  /** Takes the hash of the token that asks, unless that is the cluster's own. */
+  newCode(hash?: string): string {
     this.#forgetOld();
     const [oldest] = this.#codes.keys();
     if (oldest !== undefined && this.#codes.size >= limits.loginCodesMax)
       this.#codes.delete(oldest);
     const code = randomBytes(24).toString("base64url");
-    this.#codes.set(hashOf(code), this.#clock.now() + limits.loginCodeMs);
+    this.#codes.set(hashOf(code), { hash, end: this.#clock.now() + limits.loginCodeMs });
     return code;
   }
 
@@ -64,31 +73,46 @@ export class Login {
   open(code: string): BrowserSession | undefined {
     this.#forgetOld();
     // The lookup is by hash, so its timing reveals nothing about a code.
-    if (!this.#codes.delete(hashOf(code))) return undefined;
+    const found = this.#codes.get(hashOf(code));
+    if (!found) return undefined;
+    this.#codes.delete(hashOf(code));
     const expires = this.#clock.wall() + limits.loginMs;
-    const body = `${expires.toString(36)}.${randomBytes(16).toString("base64url")}`;
-    const value = `${body}.${this.#mac(`cookie ${body}`).toString("base64url")}`;
-    return { cookie: this.#cookie(value, limits.loginMs), key: this.#key(body), expires };
+    const named = found.hash === undefined ? [] : [found.hash];
+    const body = [expires.toString(36), randomBytes(16).toString("base64url"), ...named].join(".");
+    const cookie = this.#cookie(`${body}.${this.#sign("cookie", body)}`, limits.loginMs);
+    return { cookie, key: this.#sign("page", body), expires };
   }
 
-  /** Whether the cookie and the page key belong to the same unexpired session. */
-  isOpen({ headers }: Pick<IncomingMessage, "headers">): boolean {
+  /** Whether the request has a session of the cluster's own token. */
+  isOpen(request: Pick<IncomingMessage, "headers">): boolean {
+    const session = this.sessionOf(request);
+    return session !== undefined && session.hash === undefined;
+  }
+
+  /** Returns the token of the request's unexpired session. The caller checks that this token is still good. */
+  sessionOf({ headers }: Pick<IncomingMessage, "headers">): SessionToken | undefined {
+    const body = this.#bodyInCookie(headers);
+    return body === undefined ? undefined : { hash: body.split(".")[2] };
+  }
+
+  #bodyInCookie(headers: IncomingMessage["headers"]): string | undefined {
     const { cookie = "", [pageKeyHeader]: key } = headers;
-    if (typeof key !== "string") return false;
-    return cookie.split(";").some((pair) => {
+    if (typeof key !== "string") return undefined;
+    for (const pair of cookie.split(";")) {
       const [name, value = ""] = pair.trim().split("=", 2);
-      return name === this.#cookieName && this.#fits(value, key);
-    });
+      const body = name === this.#cookieName ? this.#verify("cookie", value) : undefined;
+      if (body !== undefined && isEqual(key, this.#sign("page", body))) return body;
+    }
+    return undefined;
   }
 
-  #fits(value: string, key: string): boolean {
+  /** Takes `BODY.SIGNATURE`, and returns the body if a master signed it and it has not expired. */
+  #verify(purpose: string, value: string): string | undefined {
     const end = value.lastIndexOf(".");
     const body = value.slice(0, Math.max(end, 0));
     const [expires = ""] = body.split(".");
-    const mac = this.#mac(`cookie ${body}`).toString("base64url");
-    const isOurs = isEqual(value.slice(end + 1), mac);
-    const isItsPage = isEqual(key, this.#key(body));
-    return isOurs && isItsPage && Number.parseInt(expires, 36) > this.#clock.wall();
+    const isOurs = isEqual(value.slice(end + 1), this.#sign(purpose, body));
+    return isOurs && Number.parseInt(expires, 36) > this.#clock.wall() ? body : undefined;
   }
 
   /** Serves `POST /v1/login` and `POST /v1/logout`, which need no session. Otherwise returns false. */
@@ -130,8 +154,10 @@ export class Login {
     return `${this.#cookieName}=${value}; Path=/v1; Max-Age=${age}; HttpOnly; SameSite=Strict`;
   }
 
-  #key(body: string): string {
-    return this.#mac(`page ${body}`).toString("base64url");
+  #sign(purpose: string, body: string): string {
+    // Version 0.1.0 takes every session for an admin's, so it must fail to verify one that names a token.
+    const prefix = body.split(".").length > 2 ? "named " : "";
+    return this.#mac(`${prefix}${purpose} ${body}`).toString("base64url");
   }
 
   #mac(text: string): Buffer {
@@ -140,7 +166,7 @@ export class Login {
 
   #forgetOld(): void {
     const now = this.#clock.now();
-    for (const [code, end] of this.#codes) if (end <= now) this.#codes.delete(code);
+    for (const [code, { end }] of this.#codes) if (end <= now) this.#codes.delete(code);
   }
 }
 
