@@ -86,6 +86,12 @@ function callsOf(
     graph: () => client.graph("4f2a"),
     queue: () => client.queue("film"),
     queues: () => client.queues(),
+    whoami: () => client.whoami(),
+    join: () => client.join({ hash, on: "atlas" }),
+    leave: () => client.leave(),
+    tokens: () => client.tokens(),
+    makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
+    endTokens: () => client.endTokens("ci"),
     setQueue: () => client.setQueue("film", { paused: true }),
   };
 }

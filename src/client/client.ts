@@ -31,6 +31,7 @@ import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.t
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
+import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
 
@@ -120,7 +121,7 @@ export interface LogsOptions extends CallOptions {
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
  * `retryMs`. Failures are SkeinErrors with a `code`.
  */
-export interface Client extends PictureClient, PayloadClient {
+export interface Client extends PictureClient, PayloadClient, TokenClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
   status(options?: CallOptions): Promise<StatusView>;
@@ -245,6 +246,7 @@ export function createClient(options: ClientOptions): Client {
     clientId,
     ...readCalls(ask),
     ...pictureCalls(ask),
+    ...tokenCalls(ask),
     ...masterCalls(ask, caller),
     ...changeCalls(ask, keys),
     ...streamCalls(caller),

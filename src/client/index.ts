@@ -36,6 +36,12 @@ export { decodeOutcomes, outcomeItem } from "../protocol/outcome-block.ts";
 export type { OutcomeColumns, OutcomeItem } from "../protocol/outcome-block.ts";
 export type { JobSpecInput, SubmitInput } from "../protocol/job-spec.ts";
 export type {
+  EndedTokensView,
+  JoinedView,
+  TokenView,
+  WhoamiView,
+} from "../protocol/access/token-views.ts";
+export type {
   ErrorGroupsView,
   GridView,
   JobGraphView,

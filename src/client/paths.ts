@@ -55,6 +55,12 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   graph: ["GET", "/v1/jobs/:job/graph"],
   queue: ["GET", "/v1/queues/:queue"],
   setQueue: ["PATCH", "/v1/queues/:queue"],
+  whoami: ["GET", "/v1/whoami"],
+  join: ["POST", "/v1/join"],
+  leave: ["POST", "/v1/leave"],
+  tokens: ["GET", "/v1/tokens"],
+  makeToken: ["POST", "/v1/tokens"],
+  endTokens: ["DELETE", "/v1/tokens/:name"],
 };
 
 export const outcomesType: typeof outcomeStreamType = "application/vnd.skein.outcomes";

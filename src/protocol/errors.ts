@@ -296,6 +296,8 @@ export interface ErrorDetails {
   /** With `key_reused`: the id of the job created with the key, and the hash of its bundle, if any. */
   readonly job?: string;
   readonly bundle?: string;
+  /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
+  readonly ended?: true;
 }
 
 /** The one error class. `message` says what and why; `hint` says what to do. */
@@ -337,6 +339,7 @@ export interface Problem {
   readonly leader?: string;
   readonly job?: string;
   readonly bundle?: string;
+  readonly ended?: true;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -353,6 +356,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.leader === undefined ? {} : { leader: error.details.leader }),
     ...(error.details.job === undefined ? {} : { job: error.details.job }),
     ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
+    ...(error.details.ended ? { ended: true } : {}),
   };
 }
 
@@ -366,5 +370,6 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(typeof problem.leader === "string" ? { leader: problem.leader } : {}),
     ...(typeof problem.job === "string" ? { job: problem.job } : {}),
     ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
+    ...(problem.ended === true ? { ended: true } : {}),
   });
 }

@@ -2,6 +2,7 @@
 // of tasks.
 
 import { z } from "zod";
+import { may } from "./access/may.ts";
 import { jobRef } from "./fields.ts";
 import {
   errorGroupsSchema,
@@ -20,12 +21,14 @@ export const pictureRoutes = {
   overview: {
     method: "GET",
     path: "/v1/overview",
+    may: may.view,
     summary: "The cluster's health, load, and failures, at most half a second old",
     answer: overviewSchema,
   },
   series: {
     method: "GET",
     path: "/v1/series",
+    may: may.view,
     summary: "The last 15 minutes or 24 hours in 10-second steps, as this master saw them",
     query: z.object({ span: z.enum(["15m", "24h"]).default("15m") }),
     answer: seriesSchema,
@@ -33,6 +36,7 @@ export const pictureRoutes = {
   stream: {
     method: "GET",
     path: "/v1/jobs/:job/stream",
+    may: may.view,
     summary: "The task stream: a row per slot, a bar per attempt",
     params,
     query: z.object({
@@ -47,6 +51,7 @@ export const pictureRoutes = {
   grid: {
     method: "GET",
     path: "/v1/jobs/:job/grid",
+    may: may.view,
     summary:
       "Task states, one byte per cell; tasks share a cell if there are more tasks than cells",
     params,
@@ -56,6 +61,7 @@ export const pictureRoutes = {
   errors: {
     method: "GET",
     path: "/v1/jobs/:job/errors",
+    may: may.view,
     summary: "Errors of a job's attempts, grouped by similarity",
     params,
     answer: errorGroupsSchema,
@@ -63,6 +69,7 @@ export const pictureRoutes = {
   graph: {
     method: "GET",
     path: "/v1/jobs/:job/graph",
+    may: may.view,
     summary: "The jobs that this one waits for, and those that wait for it",
     params,
     answer: jobGraphSchema,

@@ -1,10 +1,15 @@
 // The description of one API route.
 
 import type { z } from "zod";
+import type { May } from "./access/may.ts";
 
 export interface Route {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
+  /** Who may use the route. Everybody else is refused before the body is read. */
+  readonly may: May;
+  /** A further limit that the handler enforces, as a sentence for the reference. */
+  readonly only?: string;
   readonly summary: string;
   readonly params?: z.ZodType;
   readonly query?: z.ZodType;

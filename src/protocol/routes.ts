@@ -2,6 +2,8 @@
 // handlers to this table, the OpenAPI document is generated from it, and the client takes its types from it.
 
 import { z } from "zod";
+import { may } from "./access/may.ts";
+import { tokenRoutes } from "./access/token-routes.ts";
 import { hash, jobRef, milliseconds, name } from "./fields.ts";
 import { submitSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
@@ -62,6 +64,7 @@ const bulkBody = {
   expectedCount: z.int().min(0).optional(),
   dryRun: z.boolean().default(false),
 };
+const ownJobs = "A submitter may change only the jobs of its own name.";
 const workerPath = z.object({ worker: name });
 const jobPath = z.object({ job: jobRef });
 const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) });
@@ -83,28 +86,38 @@ export const outcomeStreamType = "application/vnd.skein.outcomes";
 export const eventStreamType = "text/event-stream";
 
 export const routes = {
-  version: { method: "GET", path: "/v1/version", summary: "Versions", answer: versionSchema },
+  version: {
+    method: "GET",
+    path: "/v1/version",
+    may: [...may.view, "worker"],
+    summary: "Versions",
+    answer: versionSchema,
+  },
   openapi: {
     method: "GET",
     path: "/v1/openapi.json",
+    may: may.view,
     summary: "This API as OpenAPI 3.1",
     answer: z.unknown(),
   },
   reference: {
     method: "GET",
     path: "/v1/reference",
+    may: may.view,
     summary: "This API's reference page",
     gives: ["text/html"],
   },
   status: {
     method: "GET",
     path: "/v1/status",
+    may: may.view,
     summary: "A summary of the cluster's status",
     answer: statusSchema,
   },
   submit: {
     method: "POST",
     path: "/v1/jobs",
+    may: may.submit,
     status: 201,
     summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to end.",
     query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
@@ -120,6 +133,8 @@ export const routes = {
   part: {
     method: "PUT",
     path: "/v1/jobs/:job/parts/:part",
+    may: may.submit,
+    only: ownJobs,
     status: 200,
     summary:
       "Add part n of an open job's inputs: NDJSON, at most 256 KiB; a retry must send the same bytes",
@@ -136,6 +151,8 @@ export const routes = {
   close: {
     method: "POST",
     path: "/v1/jobs/:job/close",
+    may: may.submit,
+    only: ownJobs,
     summary: "Close an open job to further parts",
     params: jobPath,
     body: z.strictObject({ parts: z.int().min(0).optional() }).default({}),
@@ -144,6 +161,7 @@ export const routes = {
   jobs: {
     method: "GET",
     path: "/v1/jobs",
+    may: may.view,
     summary: "Jobs, newest first unless sort=created",
     query: listQuery({ ...pageQuery, sort: z.enum(["-created", "created"]).default("-created") }),
     answer: page(jobSchema),
@@ -151,6 +169,7 @@ export const routes = {
   job: {
     method: "GET",
     path: "/v1/jobs/:job",
+    may: may.view,
     summary: "One job; ?wait=MS waits up to that long for it to end",
     params: jobPath,
     query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
@@ -159,6 +178,8 @@ export const routes = {
   cancelJob: {
     method: "POST",
     path: "/v1/jobs/:job/cancel",
+    may: may.submit,
+    only: ownJobs,
     summary: "Cancel a job's unfinished tasks",
     params: jobPath,
     body: z.strictObject({ reason }).default({}),
@@ -167,6 +188,8 @@ export const routes = {
   retryJob: {
     method: "POST",
     path: "/v1/jobs/:job/retry",
+    may: may.submit,
+    only: ownJobs,
     status: 201,
     summary: "Create a new job from the inputs whose tasks did not succeed",
     params: jobPath,
@@ -176,6 +199,8 @@ export const routes = {
   cancelJobs: {
     method: "POST",
     path: "/v1/jobs:cancel",
+    may: may.submit,
+    only: ownJobs,
     summary: "Cancel all unfinished jobs that match a filter",
     body: z.strictObject({ ...bulkBody, reason }),
     answer: bulkSchema,
@@ -183,6 +208,8 @@ export const routes = {
   retryJobs: {
     method: "POST",
     path: "/v1/jobs:retry",
+    may: may.submit,
+    only: ownJobs,
     summary: "Retry all jobs that match a filter and ended without success",
     body: z.strictObject(bulkBody),
     answer: bulkSchema,
@@ -190,6 +217,7 @@ export const routes = {
   jobAttempts: {
     method: "GET",
     path: "/v1/jobs/:job/attempts",
+    may: may.view,
     summary: "Attempts of a job: active ones, then finished ones, newest first",
     params: jobPath,
     query: listQuery(pageQuery),
@@ -199,6 +227,7 @@ export const routes = {
   outcomes: {
     method: "GET",
     path: "/v1/jobs/:job/outcomes",
+    may: may.view,
     summary: "Outcomes in the order recorded, from a position",
     params: jobPath,
     query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
@@ -207,6 +236,8 @@ export const routes = {
   results: {
     method: "GET",
     path: "/v1/jobs/:job/results",
+    may: [...may.view, "worker"],
+    only: "A worker may read only the results that its tasks take as inputs.",
     params: jobPath,
     summary: "Results in task order, one per line; follow=1 waits for each in turn",
     query: z.object({
@@ -218,6 +249,7 @@ export const routes = {
   tasks: {
     method: "GET",
     path: "/v1/jobs/:job/tasks",
+    may: may.view,
     summary: "Tasks of a job",
     params: jobPath,
     query: listQuery(pageQuery),
@@ -226,6 +258,7 @@ export const routes = {
   findTasks: {
     method: "GET",
     path: "/v1/tasks",
+    may: may.view,
     summary: "Find tasks by state or worker, across all jobs that are not retired",
     query: listQuery(pageQuery),
     answer: page(taskSchema),
@@ -233,6 +266,7 @@ export const routes = {
   task: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task",
+    may: may.view,
     summary: "One task with its attempts",
     params: taskPath,
     answer: taskDetailSchema,
@@ -240,6 +274,8 @@ export const routes = {
   cancelTask: {
     method: "POST",
     path: "/v1/jobs/:job/tasks/:task/cancel",
+    may: may.submit,
+    only: ownJobs,
     summary: "Cancel one task",
     params: taskPath,
     body: z.strictObject({ reason }).default({}),
@@ -248,6 +284,7 @@ export const routes = {
   why: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/why",
+    may: may.view,
     summary: "Explain a task's current state",
     params: taskPath,
     answer: whySchema,
@@ -255,6 +292,7 @@ export const routes = {
   logs: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/logs",
+    may: may.view,
     summary: "What an attempt printed",
     params: taskPath,
     query: z.object({
@@ -275,6 +313,7 @@ export const routes = {
   jobLogs: {
     method: "GET",
     path: "/v1/jobs/:job/logs",
+    may: may.view,
     summary: "Lines that the attempts of a job printed, merged by time",
     params: jobPath,
     query: z.object({
@@ -288,6 +327,8 @@ export const routes = {
   pushLogs: {
     method: "POST",
     path: "/v1/worker-logs",
+    may: may.work,
+    only: "A worker may send only the output of its own attempts.",
     summary: "Upload the output of attempts (used by workers; see log-push.ts)",
     takes: ["application/octet-stream"],
     answer: z.object({
@@ -299,6 +340,7 @@ export const routes = {
   putPayload: {
     method: "PUT",
     path: "/v1/payloads/:hash",
+    may: [...may.submit, "worker"],
     summary: "Store bytes by their SHA-256",
     status: 201,
     params: z.object({ hash }),
@@ -308,6 +350,7 @@ export const routes = {
   payload: {
     method: "GET",
     path: "/v1/payloads/:hash",
+    may: [...may.view, "worker"],
     summary: "Download stored bytes; supports Range",
     params: z.object({ hash }),
     gives: ["application/octet-stream"],
@@ -315,6 +358,7 @@ export const routes = {
   loginCode: {
     method: "POST",
     path: "/v1/login-codes",
+    may: may.view,
     status: 201,
     summary: "A one-time code that opens the dashboard in a browser",
     body: z.strictObject({}).default({}),
@@ -323,6 +367,7 @@ export const routes = {
   workers: {
     method: "GET",
     path: "/v1/workers",
+    may: may.view,
     summary: "Workers",
     query: listQuery(pageQuery),
     answer: page(workerSchema),
@@ -330,6 +375,8 @@ export const routes = {
   worker: {
     method: "GET",
     path: "/v1/workers/:worker",
+    may: [...may.view, "worker"],
+    only: "A worker may read only itself.",
     summary: "One worker",
     params: workerPath,
     answer: workerDetailSchema,
@@ -337,6 +384,7 @@ export const routes = {
   workerAttempts: {
     method: "GET",
     path: "/v1/workers/:worker/attempts",
+    may: may.view,
     summary: "Attempts of a worker: active ones, then finished ones, newest first",
     params: workerPath,
     query: listQuery(pageQuery),
@@ -345,6 +393,7 @@ export const routes = {
   cordonWorker: {
     method: "POST",
     path: "/v1/workers/:worker/cordon",
+    may: may.operate,
     summary: "Stop giving a worker new tasks until this is undone",
     params: workerPath,
     body: z
@@ -358,6 +407,7 @@ export const routes = {
   forgetWorker: {
     method: "DELETE",
     path: "/v1/workers/:worker",
+    may: may.operate,
     summary: "Forget a worker that is lost or gone",
     params: workerPath,
     answer: z.object({ id: z.string(), done: z.literal(true) }),
@@ -365,6 +415,8 @@ export const routes = {
   drainWorker: {
     method: "POST",
     path: "/v1/workers/:worker/drain",
+    may: [...may.operate, "worker"],
+    only: "A worker may drain only itself, and cannot undo a drain.",
     summary: "Let a worker finish its tasks and give it no new ones",
     params: workerPath,
     body: z
@@ -380,12 +432,14 @@ export const routes = {
   masters: {
     method: "GET",
     path: "/v1/masters",
+    may: may.view,
     summary: "Masters as the responding master sees them; the leader has the fullest view",
     answer: mastersSchema,
   },
   stepDown: {
     method: "POST",
     path: "/v1/masters/step-down",
+    may: may.operate,
     summary: "Make the leader hand over to a standby",
     body: z
       .strictObject({
@@ -406,6 +460,7 @@ export const routes = {
   events: {
     method: "GET",
     path: "/v1/events",
+    may: may.view,
     summary:
       "The timeline, newest first; with Accept: text/event-stream, a live stream of it and other topics",
     query: listQuery({
@@ -423,6 +478,7 @@ export const routes = {
   queues: {
     method: "GET",
     path: "/v1/queues",
+    may: may.view,
     summary: "Queues",
     query: listQuery(pageQuery),
     answer: page(queueSchema),
@@ -430,6 +486,7 @@ export const routes = {
   queue: {
     method: "GET",
     path: "/v1/queues/:queue",
+    may: may.view,
     summary: "One queue",
     params: z.object({ queue: name }),
     answer: queueDetailSchema,
@@ -437,6 +494,7 @@ export const routes = {
   setQueue: {
     method: "PATCH",
     path: "/v1/queues/:queue",
+    may: may.operate,
     summary: "Change a queue: weight, limits, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
@@ -449,6 +507,7 @@ export const routes = {
     answer: queueSchema,
   },
   ...pictureRoutes,
+  ...tokenRoutes,
 } as const satisfies Record<string, Route>;
 
 export type RouteName = keyof typeof routes;

@@ -42,6 +42,8 @@ import { handleTask } from "./tasks/get.ts";
 import { handleTasks } from "./tasks/list.ts";
 import { handleWhy } from "./tasks/why.ts";
 
+const notYet = () => Promise.reject(new Error("this master has no tokens"));
+
 export function createHandlers(
   version: string,
   overview: Overview,
@@ -95,6 +97,13 @@ export function createHandlers(
     setQueue: handleSetQueue,
     overview: () => handleOverview(overview),
     series: handleSeries,
+
+    whoami: notYet,
+    join: notYet,
+    leave: notYet,
+    tokens: notYet,
+    makeToken: notYet,
+    endTokens: notYet,
 
     loginCode: handleLoginCode,
     openapi: handleOpenapi(version),

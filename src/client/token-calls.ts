@@ -1,0 +1,48 @@
+// The calls that make, list and end tokens. Each is safe to repeat, so none needs an idempotency key.
+
+import type {
+  EndedTokensView,
+  JoinedView,
+  TokenView,
+  WhoamiView,
+} from "../protocol/access/token-views.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { AskRoute, RouteBody } from "./ask.ts";
+import type { CallOptions } from "./calls.ts";
+
+export interface TokenClient {
+  /** The name and role of this client's token. */
+  whoami(options?: CallOptions): Promise<WhoamiView>;
+  /** Registers a new token by its hash. This client's token must be an invitation. */
+  join(body: RouteBody<"join">, options?: CallOptions): Promise<JoinedView>;
+  /** Ends this client's token. It also succeeds if the token has already ended. */
+  leave(options?: CallOptions): Promise<void>;
+  /** Lists the tokens and invitations that work. `all` adds those that have ended. */
+  tokens(
+    query?: { readonly all?: boolean | undefined },
+    options?: CallOptions,
+  ): Promise<{ readonly items: readonly TokenView[] }>;
+  /** Registers a token or an invitation by the hash of its secret. */
+  makeToken(body: RouteBody<"makeToken">, options?: CallOptions): Promise<TokenView>;
+  /** Ends all tokens and invitations of a name. */
+  endTokens(name: string, options?: CallOptions): Promise<EndedTokensView>;
+}
+
+export function tokenCalls(ask: AskRoute) {
+  return {
+    whoami: (options) => ask("whoami", {}, options),
+    join: (body, options) => ask("join", { json: body }, options),
+    leave: async (options) => {
+      try {
+        await ask("leave", { json: {} }, options);
+      } catch (error) {
+        // After a lost response, the retry arrives with a token that has ended.
+        if (!(error instanceof SkeinError && error.details.ended)) throw error;
+      }
+    },
+    tokens: (query, options) =>
+      ask("tokens", { query: { all: query?.all ? "1" : undefined } }, options),
+    makeToken: (body, options) => ask("makeToken", { json: body }, options),
+    endTokens: (name, options) => ask("endTokens", { params: { name } }, options),
+  } satisfies TokenClient;
+}

@@ -1,0 +1,80 @@
+// The routes that make, list and end tokens. The holder of a token makes its secret, and sends only the hash.
+
+import { z } from "zod";
+import { hash, milliseconds, name } from "../fields.ts";
+import type { Route } from "../route.ts";
+import { may } from "./may.ts";
+import { endedTokensSchema, joinedSchema, roleSchema } from "./token-views.ts";
+import { tokenSchema, whoamiSchema } from "./token-views.ts";
+
+export const tokenRoutes = {
+  whoami: {
+    method: "GET",
+    path: "/v1/whoami",
+    may: [...may.view, "worker", "invitation"],
+    summary: "The name and role of the request's token",
+    answer: whoamiSchema,
+  },
+  join: {
+    method: "POST",
+    path: "/v1/join",
+    may: ["invitation"],
+    summary: "Use an invitation to register a token by its hash; a repeat changes nothing",
+    body: z.strictObject({
+      /** The SHA-256 of the new token's secret. */
+      hash,
+      /** The id of a worker or master. An invitation that has a name overrides it. */
+      name: name.optional(),
+      /** The host name of the machine that joins. */
+      on: z.string().regex(/^\P{C}{1,255}$/u, "a host name of at most 255 characters"),
+    }),
+    answer: joinedSchema,
+  },
+  leave: {
+    method: "POST",
+    path: "/v1/leave",
+    may: [...may.view, "worker"],
+    only: "The cluster's own token cannot be ended.",
+    summary: "End the request's token, and no other token of its name",
+    body: z.strictObject({}).default({}),
+    answer: z.object({ name: z.string(), done: z.literal(true) }),
+  },
+  tokens: {
+    method: "GET",
+    path: "/v1/tokens",
+    may: may.administer,
+    summary: "Tokens and invitations that work, oldest first; all=1 adds those that have ended",
+    query: z.strictObject({ all: z.enum(["0", "1"]).default("0") }),
+    answer: z.object({ items: z.array(tokenSchema) }),
+  },
+  makeToken: {
+    method: "POST",
+    path: "/v1/tokens",
+    may: may.operate,
+    only: "An operator may only invite workers.",
+    status: 201,
+    summary: "Register a token or an invitation by its hash; a repeat changes nothing",
+    body: z.strictObject({
+      /** The SHA-256 of the new token's secret. */
+      hash,
+      /** Only an invitation for workers or masters needs no name. */
+      name: name.optional(),
+      role: roleSchema,
+      invitation: z.boolean().default(false),
+      /** By default an invitation for workers without a name has no limit, and any other has one use. */
+      uses: z.int().min(1).max(1_000_000).optional(),
+      /** By default an invitation lasts one hour, and a token lasts until somebody ends it. */
+      forMs: milliseconds.min(1).optional(),
+    }),
+    answer: tokenSchema,
+  },
+  endTokens: {
+    method: "DELETE",
+    path: "/v1/tokens/:name",
+    may: [...may.view, "worker"],
+    only: "Only an admin may end the tokens of another name.",
+    summary: "End all tokens of a name, and list the jobs and tokens that it leaves behind",
+    params: z.object({ name }),
+    answer: endedTokensSchema,
+  },
+} as const satisfies Record<string, Route>;

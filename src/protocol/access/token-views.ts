@@ -1,0 +1,63 @@
+// What the API says about tokens. No view contains a token or its hash, except the answer to a new master.
+
+import { z } from "zod";
+
+/** Only an invitation can have the role "master". */
+export const roleSchema = z.enum(["viewer", "submitter", "operator", "admin", "worker", "master"]);
+
+export const tokenSchema = z.object({
+  name: z.string(),
+  /** For an invitation: the role that it gives. */
+  role: roleSchema,
+  invitation: z.boolean(),
+  /** How often an invitation can still be used. It is null for a token, and if there is no limit. */
+  usesLeft: z.int().nullable(),
+  /** The machine that joined with this token. */
+  on: z.string().nullable(),
+  /** The name of whoever made the token or its invitation. */
+  by: z.string(),
+  created: z.string(),
+  expires: z.string().nullable(),
+  state: z.enum(["active", "used", "expired", "ended"]),
+  ended: z.object({ by: z.string(), at: z.string() }).nullable(),
+});
+export type TokenView = z.output<typeof tokenSchema>;
+
+export const whoamiSchema = tokenSchema
+  .pick({ name: true, role: true, invitation: true, on: true, expires: true })
+  .extend({
+    /** Whether this is the cluster's own token. */
+    own: z.boolean(),
+    journalId: z.string(),
+    /** The pin for new tokens, in hex. It is null if the cluster has no key. */
+    pin: z.string().nullable(),
+    /** The SHA-256 of the cluster's public key in base64, for `curl --pinnedpubkey sha256//…`. */
+    fingerprint: z.string().nullable(),
+    /** The masters' addresses. Those of the responding master come first. */
+    masters: z.array(z.string()),
+  });
+export type WhoamiView = z.output<typeof whoamiSchema>;
+
+export const joinedSchema = z.object({
+  role: roleSchema,
+  name: z.string(),
+  masters: z.array(z.string()),
+  journalId: z.string(),
+  /** Only for a master: the cluster's own token, its key and certificate as PEM, and its journal. */
+  master: z
+    .object({ token: z.string(), key: z.string(), certificate: z.string(), journalUrl: z.string() })
+    .optional(),
+});
+export type JoinedView = z.output<typeof joinedSchema>;
+
+export const endedTokensSchema = z.object({
+  name: z.string(),
+  /** The tokens and invitations of this name. All of them have ended. */
+  ended: z.array(tokenSchema),
+  /** The newest unfinished jobs of this name, which go on. `jobsTotal` counts all of them. */
+  jobs: z.array(z.object({ id: z.string(), name: z.string() })),
+  jobsTotal: z.int(),
+  /** The tokens and invitations that this name has made, and that still work. */
+  made: z.array(tokenSchema),
+});
+export type EndedTokensView = z.output<typeof endedTokensSchema>;
