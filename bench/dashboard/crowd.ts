@@ -5,6 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { systemClock } from "../../src/lib/clock.ts";
 import { silentLog } from "../../src/lib/log.ts";
+import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { protocolVersion } from "../../src/protocol/messages.ts";
 import type { WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
@@ -49,6 +50,7 @@ function join(id: string, pool: string): void {
     by: "worker",
   };
   const sessions: MasterConnections = new MasterConnections({
+    dialer: new Dialer(),
     masters: [url],
     token,
     identity,

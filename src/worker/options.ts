@@ -1,6 +1,7 @@
 // A worker's options. They are validated before anything is opened, so that masters need not reject them.
 
 import type { Log } from "../lib/log.ts";
+import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
@@ -13,6 +14,12 @@ export interface WorkerOptions {
   /** http://host:port of at least one master. */
   readonly masters: readonly string[];
   readonly token?: string | undefined;
+  /** Opens all connections to masters. The default trusts the pin in the token. */
+  readonly dialer?: Dialer | undefined;
+  /** Called each time a leader has registered this worker, with the address that reached it. */
+  readonly onConnected?: ((url: string) => void) | undefined;
+  /** Called with the addresses that the masters announce, at first and whenever they change. */
+  readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
   readonly version: string;
   /** Amounts in thousandths that extend or override the detected ones. */
   readonly amounts?: Amounts;

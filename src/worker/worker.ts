@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { delay } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
+import { Dialer } from "../lib/tls/dialer.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
 import { commandsLabel, type JournalPosition, type WorkerInfo } from "../protocol/model.ts";
@@ -29,7 +31,7 @@ import { UnstoredResults } from "./payloads/store-failures.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { Seen } from "./sessions/seen.ts";
-import type { SessionNumber, WorkerIdentity } from "./sessions/session.ts";
+import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
 import { lockDataDir } from "./worker-lock.ts";
@@ -135,12 +137,13 @@ class WorkerProcess implements Life {
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    const { token, log, masters, dataDir } = options;
+    const { token, log, dataDir } = options;
+    const dialer = options.dialer ?? new Dialer({ pin: parseToken(token ?? "")?.pin });
     const urls = {
       leader: () => this.#sessions.urlOf(this.agent.leader),
       all: () => this.#sessions.urls(this.agent.leader),
     };
-    this.#http = new MasterHttp({ urls, token, log });
+    this.#http = new MasterHttp({ urls, token, dialer, log });
     this.#machine = new MachineMonitor(dataDir, systemClock);
     const { signal } = this.#ending;
     const folder = resultsFolder(options);
@@ -153,29 +156,7 @@ class WorkerProcess implements Life {
       log,
       onChange: (ails) => this.agent.ails(ails),
     });
-    this.#sessions = new MasterConnections({
-      masters,
-      token,
-      log,
-      identity: parts.identity,
-      clock: systemClock,
-      onMessages: (session, messages) => this.#receive(session, messages),
-      onOlderCopy: (reason) => {
-        if (this.agent.leader !== undefined) return false;
-        this.restarts = true;
-        this.#end({ code: 0, reason });
-        return true;
-      },
-      onClosed: (session) => {
-        this.agent.closed(session);
-        this.#logs.closed(session);
-      },
-      onRefused: ({ code, message }) => {
-        const exitCode = isErrorCode(code) ? errorKinds[code].exit : 1;
-        const hint = isErrorCode(code) ? ` ${errorKinds[code].hint}` : "";
-        this.#end({ code: exitCode, reason: `${code}: ${message.replace(/\.$/, "")}.${hint}` });
-      },
-    });
+    this.#sessions = this.#createSessions(dialer);
     this.#logs = new LogRequests({
       readLog: (query, onPart) =>
         this.#executor.readLog(query, onPart, (job, task, attempt) =>
@@ -184,7 +165,7 @@ class WorkerProcess implements Life {
       send: (session, chunks) => this.#sessions.send(session, chunks),
       bufferedBytes: (session) => this.#sessions.bufferedBytes(session),
     });
-    this.#logPush = new LogPush(token);
+    this.#logPush = new LogPush(token, dialer);
     this.#shipper = this.#createShipper();
     this.agent = this.#createAgent();
     parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
@@ -194,6 +175,33 @@ class WorkerProcess implements Life {
     void this.#shipper.start();
     void this.#machine.start();
     this.#sessions.start();
+  }
+
+  #createSessions(dialer: Dialer): MasterConnections {
+    const { masters, token, log, onMasters } = this.#o;
+    return new MasterConnections({
+      masters,
+      token,
+      dialer,
+      log,
+      identity: this.#parts.identity,
+      clock: systemClock,
+      onMasters,
+      onMessages: (session, messages) => this.#receive(session, messages),
+      onOlderCopy: (reason) => {
+        if (this.agent.leader !== undefined) return false;
+        this.restarts = true;
+        this.#end({ code: 0, reason });
+        return true;
+      },
+      onClosed: (session) => {
+        // Whatever broke the session has probably broken the pooled connections too.
+        this.#http.renew();
+        this.agent.closed(session);
+        this.#logs.closed(session);
+      },
+      onRefused: (refusal) => this.#end(exitOf(refusal)),
+    });
   }
 
   #createExecutor(): SlotExecutor {
@@ -275,6 +283,9 @@ class WorkerProcess implements Life {
     }
     if (session === this.agent.leader) this.#parts.seen.follow(this.agent.term, messages);
     this.agent.receive(session, messages);
+    if (session !== this.agent.leader || !messages.some(({ kind }) => kind === "verdict")) return;
+    const url = this.#sessions.urlOf(session);
+    if (url !== undefined) this.#o.onConnected?.(url);
   }
 
   drain(deadlineMs = 0): void {
@@ -323,6 +334,12 @@ class WorkerProcess implements Life {
     if (!this.#exit) this.stop();
     await this.closed;
   }
+}
+
+function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
+  const kind = isErrorCode(code) ? errorKinds[code] : undefined;
+  const reason = `${code}: ${message.replace(/\.$/, "")}. ${hint ?? kind?.hint ?? ""}`;
+  return { code: kind?.exit ?? 1, reason: reason.trimEnd() };
 }
 
 /** Enough slots for tasks that need a fraction of a processor, but too few to overload the machine. */

@@ -1,27 +1,14 @@
 // skein worker: runs a worker in this process. Also defines skein worker list|drain.
 
-import { join } from "node:path";
 import type { Command } from "commander";
 import type { WorkerView } from "../../client/index.ts";
-import { parseDuration, parseMemoryMiB } from "../../sdk/units.ts";
-import { defaultDataDir } from "../../sdk/locate.ts";
+import { parseDuration } from "../../sdk/units.ts";
 import { delay } from "../../lib/abort.ts";
-import { makePrivateDir } from "../../lib/files/private-files.ts";
-import { canExport } from "../../lib/tracing.ts";
-import { version } from "../../lib/version.ts";
 import { workerStates } from "../../protocol/model.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
-import {
-  logsAsText,
-  logOptions,
-  makeLog,
-  ownedOption,
-  listenForShutdown,
-} from "../daemon/daemon.ts";
-import type { LogFlags } from "../daemon/daemon.ts";
-import { usageError } from "../text/errors.ts";
+import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { amount, count, duration, labelText, plural } from "../text/format.ts";
 import {
@@ -39,7 +26,6 @@ import {
   described,
   dryRunOption,
   jsonOption,
-  pairs,
   placeOptions,
   showOptions,
   someOf,
@@ -48,23 +34,11 @@ import {
 import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
-import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
-import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-/** How long running tasks may take to finish after a stop signal. */
-const drainMs = 10_000;
 const lookMs = 500;
 
-interface WorkerOptions extends ClusterOptions, LogFlags {
+interface WorkerOptions extends ClusterOptions, WorkerFlags {
   readonly master?: readonly string[];
-  readonly id?: string;
-  readonly cpus?: string;
-  readonly memory?: string;
-  readonly label?: Readonly<Record<string, string>>;
-  readonly amount?: Readonly<Record<string, string>>;
-  readonly pool: string;
-  readonly passEnv?: readonly string[];
-  readonly exitWithStdin?: boolean;
 }
 
 export function defineWorker(worker: Command, cli: Cli): void {
@@ -74,95 +48,23 @@ export function defineWorker(worker: Command, cli: Cli): void {
     "skein worker list",
     "skein worker drain w4 --wait",
   ]);
-  ownedOption(
-    logOptions(
-      jsonOption(worker, "when ready, print one line of JSON")
-        .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
-        .option("--id <name>", "worker id (default: the host name)")
-        .option("--cpus <n>", "CPUs to offer (default: all)")
-        .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
-        .option("--label <k=v...>", "labels that tasks may ask for", pairs)
-        .option("--amount <name=n...>", "custom resources, such as license=2", pairs)
-        .option(
-          "--pass-env <name>",
-          "pass this environment variable to commands; may be repeated",
-          collected,
-        )
-        .option("--pool <name>", "name for a group of similar workers", "default"),
+  workerOptions(
+    jsonOption(worker, "when ready, print one line of JSON").option(
+      "--master <url>",
+      "address of a master; may be repeated (SKEIN_URL)",
+      collected,
     ),
   );
-  showOptions(placeOptions(worker)).action((options: WorkerOptions) => runWorker(options, cli));
+  showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
+    const url = options.master?.join(",") ?? options.url;
+    await runWorker(options, cli, await findCluster({ ...options, url }, cli.io.env));
+  });
   defineList(worker.command("list"), cli);
   defineGet(worker.command("get"), cli);
   defineDrain(worker.command("drain"), cli);
   defineCordon(worker.command("cordon"), cli);
   defineUncordon(worker.command("uncordon"), cli);
   defineRemove(worker.command("remove"), cli);
-}
-
-async function runWorker(options: WorkerOptions, cli: Cli): Promise<void> {
-  const id = options.id ?? idOfHost();
-  const isText = logsAsText(options, cli);
-  const url = options.master?.join(",") ?? options.url;
-  const { masters, token } = await findCluster({ ...options, url }, cli.io.env);
-  const root = options.data ?? defaultDataDir(cli.io.env);
-  // Imported lazily to keep `worker list` fast.
-  const { startWorker } = await import("../../worker/worker.ts");
-  const { deliverLeftBehind } = await import("../../worker/left-behind.ts");
-  const log = makeLog(options, cli);
-  // Other users must not be able to replace the worker's folder.
-  makePrivateDir(join(root, "workers"));
-  // Slots read this list from their environment.
-  if (options.passEnv) process.env[passEnvName] = options.passEnv.join(",");
-  // Slots export the traces but cannot report a missing exporter, so check here.
-  canExport(log);
-  const workersDir = join(root, "workers");
-  const common = { masters, token, version, pool: options.pool, log };
-  const start = (other: string, dataDir: string) =>
-    startWorker({ id: other, dataDir, labels: {}, ...common });
-  await deliverLeftBehind({ workersDir, own: id, log, start });
-  const worker = await startWorker({
-    id,
-    dataDir: join(workersDir, id),
-    amounts: amountsOf(options),
-    labels: options.label ?? {},
-    ...common,
-  });
-  const { amounts } = worker.info;
-  if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts });
-  else if (!isText) log.info("worker ready", { id, amounts });
-  else cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts)}`);
-  using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
-  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
-  void shutdown.insisted.then(() => worker.stop());
-  let wasTold = false;
-  void shutdown.asked.then(() => (wasTold = true));
-  const { code, reason } = await worker.closed;
-  cli.exitCode = code;
-  // The cluster drained this worker, so `skein up` must not restart it.
-  if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
-  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
-}
-
-function amountsOf(options: WorkerOptions): Readonly<Record<string, number>> {
-  const amounts: Record<string, number> = {};
-  if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", options.cpus);
-  if (options.memory !== undefined) {
-    amounts["memory"] = Math.floor(parseMemoryMiB(options.memory, "--memory")) * 1_000;
-  }
-  for (const [name, text] of Object.entries(options.amount ?? {})) {
-    amounts[name] = thousandths(`--amount ${name}`, text);
-  }
-  return amounts;
-}
-
-function thousandths(what: string, text: string): number {
-  const value = Number(text);
-  if (text !== "" && Number.isFinite(value) && value >= 0) return Math.floor(value * 1_000);
-  throw usageError(
-    `${what}: "${text}" is not a valid amount.`,
-    "Use a number of 0 or more, such as 4 or 0.5.",
-  );
 }
 
 interface ListOptions extends ClusterOptions, FilterOptions {

@@ -2,7 +2,8 @@
 //
 // It uses separate connections so that task output never delays a result.
 
-import { Agent as HttpAgent } from "undici";
+import type { Dialer } from "../../lib/tls/dialer.ts";
+import { HttpPool } from "../sessions/http-pool.ts";
 
 export type Pushed =
   | { readonly kind: "stored"; readonly afterMs: number }
@@ -17,15 +18,10 @@ const unknownMs = 60_000;
 
 export class LogPush implements AsyncDisposable {
   readonly #token: string | undefined;
-  readonly #http = new HttpAgent({
-    connections: 1,
-    pipelining: 1,
-    headersTimeout: answerMs,
-    bodyTimeout: answerMs,
-    connect: { timeout: 1_000 },
-  });
+  readonly #http: HttpPool;
 
-  constructor(token: string | undefined) {
+  constructor(token: string | undefined, dialer: Dialer) {
+    this.#http = new HttpPool(dialer, { connections: 1, silenceMs: answerMs });
     this.#token = token;
   }
 

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { jobOf } from "../agent/agent.fixture.ts";
 import { FakeMaster } from "../sessions/master.fixture.ts";
@@ -23,6 +24,7 @@ beforeEach(async () => {
   asked = [];
   leads = true;
   http = new MasterHttp({
+    dialer: new Dialer(),
     urls: { leader: () => (leads ? master.url : undefined), all: () => [master.url] },
     token: "secret",
     log: silentLog,

@@ -4,11 +4,13 @@
 // The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
 // are retried: connection errors, 5xx, 429, and 401 during a token change.
 
-import { Agent as HttpAgent, type Dispatcher } from "undici";
+import type { Dispatcher } from "undici";
 import { delay } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import type { Log } from "../../lib/log.ts";
+import type { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { HttpPool } from "../sessions/http-pool.ts";
 
 export interface MasterUrls {
   /** Where the leader is reached, if one is known. */
@@ -20,6 +22,7 @@ export interface MasterUrls {
 export interface MasterHttpOptions {
   readonly urls: MasterUrls;
   readonly token: string | undefined;
+  readonly dialer: Dialer;
   readonly log: Log;
 }
 
@@ -64,15 +67,16 @@ const passing = new Set([401, 403, 408, 421, 425, 429]);
 
 export class MasterHttp implements AsyncDisposable {
   readonly #o: MasterHttpOptions;
-  readonly #http = new HttpAgent({
-    connections: 8,
-    headersTimeout: silenceMs,
-    bodyTimeout: silenceMs,
-    connect: { timeout: 5_000 },
-  });
+  readonly #http: HttpPool;
 
   constructor(options: MasterHttpOptions) {
     this.#o = options;
+    this.#http = new HttpPool(options.dialer, { connections: 8, silenceMs });
+  }
+
+  /** Sends further requests on new connections. */
+  renew(): void {
+    this.#http.renew();
   }
 
   /** Retries until a response is final. Rejects on abort, or if a callback stops the retries. */

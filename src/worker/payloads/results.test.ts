@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { FakeMaster } from "../sessions/master.fixture.ts";
 import { MasterHttp } from "./master-http.ts";
 import { findResults, Results } from "./results.ts";
@@ -41,6 +42,7 @@ beforeEach(async () => {
     });
   };
   http = new MasterHttp({
+    dialer: new Dialer(),
     urls: { leader: () => master.url, all: () => [master.url] },
     token: "secret",
     log: silentLog,

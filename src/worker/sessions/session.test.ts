@@ -2,10 +2,11 @@ import { expect, test } from "vitest";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import type { MasterMessage, WorkerReport } from "../../protocol/messages.ts";
 import { FakeMaster } from "./master.fixture.ts";
-import type { WorkerIdentity } from "./session.ts";
-import { type SessionRefusal, MasterConnections } from "./sessions.ts";
+import type { SessionRefusal, WorkerIdentity } from "./session.ts";
+import { MasterConnections } from "./sessions.ts";
 
 class Side implements Disposable {
   readonly messages: MasterMessage[] = [];
@@ -23,6 +24,7 @@ class Side implements Disposable {
     const seen = () => ({ position: null, term: 0 });
     this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId, seen };
     this.sessions = new MasterConnections({
+      dialer: new Dialer(),
       masters,
       token: "secret",
       identity: this.identity,

@@ -11,6 +11,8 @@ import type { Socket } from "node:net";
 import type { IncomingMessage } from "node:http";
 import { WebSocket, type RawData } from "ws";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Dialer } from "../../lib/tls/dialer.ts";
+import { DialRefused } from "../../lib/tls/opening.ts";
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import {
@@ -27,9 +29,18 @@ import { decodeFrame, encodeFrame, FrameError, messageBytes } from "./frames.ts"
 /** One connection to one master; a new connection has a new, higher number. */
 export type SessionNumber = number;
 
+export interface SessionRefusal {
+  readonly code: string;
+  readonly message: string;
+  /** Replaces the usual advice for this code. */
+  readonly hint?: string;
+  /** The worker's token was ended, so no master will accept it again. */
+  readonly ended?: true;
+}
+
 export type ConnectionOutcome =
   /** The master rejects this worker. Reconnecting helps only after one of them is fixed. */
-  | { readonly kind: "refused"; readonly code: string; readonly message: string }
+  | ({ readonly kind: "refused" } & SessionRefusal)
   /** The connection failed. The worker should reconnect. */
   | { readonly kind: "lost"; readonly reason: string }
   /** The worker closed the connection on purpose. */
@@ -48,6 +59,7 @@ export interface WorkerIdentity {
 export interface MasterConnectionOptions {
   readonly url: string;
   readonly token: string | undefined;
+  readonly dialer: Dialer;
   readonly identity: WorkerIdentity;
   readonly clock: Clock;
   /** Called with the master's welcome. Returning an outcome closes the connection. */
@@ -68,7 +80,9 @@ const refusalStatuses = new Set([401, 403, 421, 426]);
 export class MasterConnection {
   readonly #o: MasterConnectionOptions;
   readonly #socket: WebSocket;
+  readonly #dialling = new AbortController();
   #tcp: Socket | undefined;
+  #bytesRead = 0;
   #outbox: WorkerMessage[] = [];
   #sent = 0;
   #received = 0;
@@ -82,12 +96,13 @@ export class MasterConnection {
 
   constructor(options: MasterConnectionOptions) {
     this.#o = options;
-    const { url, token, clock, identity } = options;
+    const { url, token, dialer, clock, identity } = options;
     this.#heardAt = this.#spokeAt = this.#checkedAt = clock.now();
-    this.#socket = new WebSocket(new URL(sessionPath, url.replace(/^http/, "ws")), {
+    const target = new URL(sessionPath, url.replace(/^http/, "ws"));
+    this.#socket = new WebSocket(target, {
+      createConnection: dialer.connectionTo(new URL(url), this.#dialling.signal),
       perMessageDeflate: false,
       maxPayload: limits.frameBytesMax,
-      handshakeTimeout: limits.suspectAfterMs,
       ...(token === undefined ? {} : { headers: { authorization: `Bearer ${token}` } }),
     });
     this.#socket.on("upgrade", (response) => {
@@ -102,7 +117,7 @@ export class MasterConnection {
     });
     this.#socket.on("message", (data, isBinary) => this.#receive(data, isBinary));
     this.#socket.on("unexpected-response", (_request, response) => this.#answered(response));
-    this.#socket.on("error", (error) => this.#end({ kind: "lost", reason: error.message }));
+    this.#socket.on("error", (error) => this.#end(outcomeOf(error)));
     this.#socket.on("close", (code, reason) =>
       this.#end({ kind: "lost", reason: `closed by the master: ${code} ${String(reason)}` }),
     );
@@ -160,6 +175,7 @@ export class MasterConnection {
   #receive(data: RawData, isBinary: boolean): void {
     if (this.#ended) return;
     this.#heardAt = this.#o.clock.now();
+    this.#readMore();
     try {
       if (!isBinary || !(data instanceof Uint8Array)) throw new FrameError("not a binary frame");
       const [n, , messages] = decodeFrame(data);
@@ -203,10 +219,10 @@ export class MasterConnection {
     });
     response.on("error", (error) => this.#end({ kind: "lost", reason: error.message }));
     response.on("end", () => {
-      const { code, detail } = problemIn(body);
+      const { code, detail, ...more } = problemIn(body);
       const message = detail ?? `the master answered ${status}`;
       if (!refusalStatuses.has(status)) return this.#end({ kind: "lost", reason: message });
-      this.#end({ kind: "refused", code: code ?? "unauthorized", message });
+      this.#end({ kind: "refused", code: code ?? "unauthorized", message, ...more });
     });
   }
 
@@ -218,6 +234,8 @@ export class MasterConnection {
     const stalledMs = now - this.#checkedAt - checkMs;
     if (stalledMs > checkMs) this.#heardAt += stalledMs;
     this.#checkedAt = now;
+    // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
+    if (this.#readMore()) this.#heardAt = now;
     const silentMs = now - this.#heardAt;
     if (silentMs > this.#suspectAfterMs) {
       return this.#end({ kind: "lost", reason: `nothing heard for ${Math.round(silentMs)} ms` });
@@ -226,10 +244,18 @@ export class MasterConnection {
     if (this.#welcomed && now - this.#spokeAt > pingMs - checkMs) this.#write([]);
   }
 
+  /** Whether bytes have arrived since the last call. */
+  #readMore(): boolean {
+    const before = this.#bytesRead;
+    this.#bytesRead = this.#tcp?.bytesRead ?? 0;
+    return this.#bytesRead > before;
+  }
+
   #end(outcome: ConnectionOutcome): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#timer();
+    this.#dialling.abort();
     if (outcome.kind === "closed" && this.#socket.readyState === WebSocket.OPEN) {
       this.#socket.close(1000);
       const { clock } = this.#o;
@@ -238,6 +264,14 @@ export class MasterConnection {
     } else this.#socket.terminate();
     this.#o.onEnd(outcome);
   }
+}
+
+function outcomeOf(error: NodeJS.ErrnoException): ConnectionOutcome {
+  if (error instanceof DialRefused) {
+    return { kind: "refused", code: error.code, message: error.message, hint: error.hint };
+  }
+  // If a name has several addresses and all of them fail, Node's error has no message.
+  return { kind: "lost", reason: error.message || String(error.code) };
 }
 
 /** The worker checks compatibility too, because an older master may not. */
@@ -258,14 +292,15 @@ function refusalOf(
   return undefined;
 }
 
-function problemIn(body: string): { code?: string; detail?: string } {
+function problemIn(body: string): { code?: string; detail?: string; ended?: true } {
   try {
     const value: unknown = JSON.parse(body);
     if (typeof value !== "object" || value === null) return {};
-    const { code, detail } = value as { code?: unknown; detail?: unknown };
+    const { code, detail, ended } = value as Readonly<Record<string, unknown>>;
     return {
       ...(typeof code === "string" ? { code } : {}),
       ...(typeof detail === "string" ? { detail } : {}),
+      ...(ended === true ? { ended } : {}),
     };
   } catch {
     // A proxy's page is not JSON; the status says enough.

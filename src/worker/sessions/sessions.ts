@@ -4,16 +4,20 @@
 // have two addresses, such as localhost and a host name. The duplicate is recognized by the master's id and
 // stays unused until the first connection is lost.
 //
-// Even a master that refuses the worker is retried. It may be fixed later and become the leader.
+// Even a master that refuses the worker is retried. It may be fixed later and become the leader. A worker
+// with a token of its own gives up on that token only when a master says that it was ended (D9).
 
 import { backoffMs } from "../../lib/backoff.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
+import type { Dialer } from "../../lib/tls/dialer.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import type { MasterMessage, MasterWelcome, WorkerMessage } from "../../protocol/messages.ts";
 import {
   MasterConnection,
   type ConnectionOutcome,
   type SessionNumber,
+  type SessionRefusal,
   type WorkerIdentity,
 } from "./session.ts";
 
@@ -21,20 +25,18 @@ export interface MasterConnectionsOptions {
   /** http://host:port */
   readonly masters: readonly string[];
   readonly token: string | undefined;
+  readonly dialer: Dialer;
   readonly identity: WorkerIdentity;
   readonly clock: Clock;
   readonly log: Log;
   readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
   readonly onClosed: (session: SessionNumber) => void;
-  /** Called if every master refuses this worker and none ever accepted it, or if its id is in use. */
+  /** Called when the addresses that masters announce have changed. */
+  readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
+  /** Called if asking again cannot help. */
   readonly onRefused: (refusal: SessionRefusal) => void;
   /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;
-}
-
-export interface SessionRefusal {
-  readonly code: string;
-  readonly message: string;
 }
 
 type State = "waiting" | "dialling" | "open" | "kept back";
@@ -42,8 +44,8 @@ type State = "waiting" | "dialling" | "open" | "kept back";
 interface Master {
   readonly url: string;
   state: State;
-  /** The last connection ended in a refusal. */
-  refused: boolean;
+  /** The error code, if the last connection ended in a refusal. */
+  refused: string | undefined;
   session: SessionNumber;
   connection: MasterConnection | undefined;
   welcome: MasterWelcome | undefined;
@@ -54,16 +56,23 @@ interface Master {
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
 /** The delay before reconnecting to a master that refused the worker. */
 const refusedMs = 30_000;
+/** A master that was started with the wrong directory or without --listen is often put right at once. */
+const strangerMs = 5_000;
 /** A connection that lasts this long resets the backoff. */
 const steadyMs = 1_000;
 /** The maximum number of addresses. A longer list must be the sender's mistake. */
 const mastersMax = 64;
+const endedHint =
+  "To join again, run `skein invite` on a machine of the cluster and paste its line here.";
+const unknownHint =
+  "If the cluster was restored from a backup, join again with a line from `skein invite`.";
 
 export class MasterConnections {
   readonly #o: MasterConnectionsOptions;
   readonly #masters = new Map<string, Master>();
   readonly #open = new Map<SessionNumber, Master>();
   #lastSession = 0;
+  #lastList = "";
   #wasWelcomed = false;
   #stopped = false;
 
@@ -124,6 +133,14 @@ export class MasterConnections {
       connection?.close({ kind: "closed", reason });
   }
 
+  #announced(masters: readonly string[]): void {
+    this.#follow(masters);
+    const list = masters.toSorted().join();
+    if (list === this.#lastList) return;
+    this.#lastList = list;
+    this.#o.onMasters?.(masters);
+  }
+
   #follow(masters: readonly string[]): void {
     for (const address of masters) this.#add(address, masters);
   }
@@ -140,7 +157,7 @@ export class MasterConnections {
     const master: Master = {
       url,
       state: "waiting",
-      refused: false,
+      refused: undefined,
       session: 0,
       connection: undefined,
       welcome: undefined,
@@ -164,19 +181,20 @@ export class MasterConnections {
   #dial(master: Master): void {
     if (this.#stopped || this.#masters.get(master.url) !== master) return;
     const session = ++this.#lastSession;
-    const { token, identity, clock } = this.#o;
+    const { token, dialer, identity, clock } = this.#o;
     master.state = "dialling";
     master.session = session;
     master.tries++;
     master.connection = new MasterConnection({
       url: master.url,
       token,
+      dialer,
       identity,
       clock,
       onWelcome: (welcome) => this.#welcomed(master, welcome),
       onMessages: (messages) => {
         for (const message of messages) {
-          if (message.kind === "masters") this.#follow(message.masters);
+          if (message.kind === "masters") this.#announced(message.masters);
         }
         this.#o.onMessages(session, messages);
       },
@@ -194,13 +212,13 @@ export class MasterConnections {
       other.connection?.close({ kind: "lost", reason: "the master has restarted" });
     }
     this.#wasWelcomed = true;
-    master.refused = false;
+    master.refused = undefined;
     master.state = "open";
     master.openedAt = this.#o.clock.now();
     master.welcome = welcome;
     this.#open.set(master.session, master);
     this.#o.log.info("connected to a master", { url: master.url, master: welcome.master.id });
-    this.#follow(welcome.masters);
+    this.#announced(welcome.masters);
     return undefined;
   }
 
@@ -212,7 +230,7 @@ export class MasterConnections {
     // Keep backing off from a master that closes each connection right away.
     if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) master.tries = 0;
     if (outcome.kind === "refused") this.#refused(master, outcome);
-    else master.refused = false;
+    else master.refused = undefined;
     if (outcome.kind === "lost") this.#tellLost(master, outcome.reason, wasOpen);
     if (outcome.kind === "closed") master.state = "kept back";
     else this.#dialLater(master);
@@ -229,7 +247,8 @@ export class MasterConnections {
 
   #dialLater(master: Master): void {
     master.state = "waiting";
-    const waitMs = master.refused ? refusedMs : backoffMs(master.tries, dialBackoff);
+    const againMs = this.#isStranger(master) ? strangerMs : refusedMs;
+    const waitMs = master.refused ? againMs : backoffMs(master.tries, dialBackoff);
     this.#o.clock.after(waitMs, () => this.#dial(master));
   }
 
@@ -240,17 +259,29 @@ export class MasterConnections {
     }
   }
 
-  #refused(master: Master, { code, message }: SessionRefusal): void {
+  #refused(master: Master, { code, message, hint, ended }: SessionRefusal): void {
     const { log, onRefused, onOlderCopy } = this.#o;
     if (code === "older_copy" && onOlderCopy(message)) return;
-    const tell = !master.refused || isToldAgain(master.tries);
-    master.refused = true;
-    const { url } = master;
-    log[tell ? "error" : "debug"]("a master refused this worker", { url, code, reason: message });
+    const isNews = master.refused !== code;
+    master.refused = code;
+    const fields = { url: master.url, code, reason: message };
+    if (!ended && this.#isStranger(master)) {
+      const text = "an address does not accept this worker, which works on and keeps asking";
+      return log[isNews ? "warn" : "debug"](text, { ...fields, hint: hint ?? unknownHint });
+    }
+    const tell = isNews || isToldAgain(master.tries);
+    log[tell ? "error" : "debug"]("a master refused this worker", fields);
+    if (ended) return onRefused({ code, message, hint: endedHint, ended });
     // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
     const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);
-    if (isFinal || isAlone) onRefused({ code, message });
+    if (isFinal || isAlone) onRefused({ code, message, ...(hint !== undefined && { hint }) });
+  }
+
+  /** Whether the address has another key or does not know this worker's own token. Both may pass. */
+  #isStranger({ refused }: Master): boolean {
+    if (refused !== "unauthorized" && refused !== "other_cluster") return false;
+    return parseToken(this.#o.token ?? "") !== undefined;
   }
 }
 

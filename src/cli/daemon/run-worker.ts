@@ -1,0 +1,142 @@
+// Runs a worker in this process until it exits. `skein worker` and `skein join` share it and its options.
+
+import { join } from "node:path";
+import type { Command } from "commander";
+import { makePrivateDir } from "../../lib/files/private-files.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import { canExport } from "../../lib/tracing.ts";
+import { version } from "../../lib/version.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import { defaultDataDir } from "../../sdk/locate.ts";
+import { parseMemoryMiB } from "../../sdk/units.ts";
+import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { collected, pairs } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
+import type { LogFlags } from "./daemon.ts";
+import { idOfHost, offer } from "./worker-offer.ts";
+
+/** How long running tasks may take to finish after a stop signal. */
+const drainMs = 10_000;
+
+export interface WorkerFlags extends LogFlags {
+  readonly data?: string | undefined;
+  readonly json?: boolean | undefined;
+  readonly id?: string;
+  readonly cpus?: string;
+  readonly memory?: string;
+  readonly label?: Readonly<Record<string, string>>;
+  readonly amount?: Readonly<Record<string, string>>;
+  readonly pool: string;
+  readonly passEnv?: readonly string[];
+  readonly exitWithStdin?: boolean;
+}
+
+/** The cluster that the worker works for. */
+export interface WorkerCluster {
+  readonly masters: readonly string[];
+  readonly token: string;
+  readonly dialer?: Dialer;
+  /** Called once, when a leader has first registered the worker. It replaces the line of text at the start. */
+  readonly onConnected?: (worker: { id: string; url: string; offer: string }) => void;
+  /** Called with the addresses that the masters announce, at first and whenever they change. */
+  readonly onMasters?: (masters: readonly string[]) => void;
+}
+
+/** Adds the options of `WorkerFlags`, except --data and --json. */
+export function workerOptions(command: Command): Command {
+  return ownedOption(
+    logOptions(
+      command
+
+        .option("--id <name>", "worker id (default: the host name)")
+        .option("--cpus <n>", "CPUs to offer (default: all)")
+        .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
+        .option("--label <k=v...>", "labels that tasks may ask for", pairs)
+        .option("--amount <name=n...>", "custom resources, such as license=2", pairs)
+        .option(
+          "--pass-env <name>",
+          "pass this environment variable to commands; may be repeated",
+          collected,
+        )
+        .option("--pool <name>", "name for a group of similar workers", "default"),
+    ),
+  );
+}
+
+/** Resolves when the worker has exited, and sets the exit code. */
+export async function runWorker(
+  options: WorkerFlags,
+  cli: Cli,
+  cluster: WorkerCluster,
+): Promise<void> {
+  const id = options.id ?? idOfHost();
+  const isText = logsAsText(options, cli);
+  const { masters, token, onConnected, onMasters } = cluster;
+  const root = options.data ?? defaultDataDir(cli.io.env);
+  // Imported lazily to keep `worker list` fast.
+  const { startWorker } = await import("../../worker/worker.ts");
+  const { deliverLeftBehind } = await import("../../worker/left-behind.ts");
+  const log = makeLog(options, cli);
+  // Other users must not be able to replace the worker's folder.
+  makePrivateDir(join(root, "workers"));
+  // Slots read this list from their environment.
+  if (options.passEnv) process.env[passEnvName] = options.passEnv.join(",");
+  // Slots export the traces but cannot report a missing exporter, so check here.
+  canExport(log);
+  const workersDir = join(root, "workers");
+  const dialer =
+    cluster.dialer ?? new Dialer(parseToken(token) ?? { certificateFile: join(root, "tls.pem") });
+  const common = { masters, token, dialer, version, pool: options.pool, log };
+  const start = (other: string, dataDir: string) =>
+    startWorker({ id: other, dataDir, labels: {}, ...common });
+  await deliverLeftBehind({ workersDir, own: id, log, start });
+  let connect: ((url: string) => void) | undefined;
+  const connected = new Promise<string>((resolve) => (connect = resolve));
+  const worker = await startWorker({
+    id,
+    dataDir: join(workersDir, id),
+    amounts: amountsOf(options),
+    labels: options.label ?? {},
+    onConnected: connect,
+    onMasters,
+    ...common,
+  });
+  const { amounts } = worker.info;
+  if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts });
+  else if (!isText) log.info("worker ready", { id, amounts });
+  else if (!onConnected) cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts)}`);
+  void connected.then((url) => onConnected?.({ id, url, offer: offer(amounts) }));
+  using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
+  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(drainMs)));
+  void shutdown.insisted.then(() => worker.stop());
+  let wasTold = false;
+  void shutdown.asked.then(() => (wasTold = true));
+  const { code, reason } = await worker.closed;
+  cli.exitCode = code;
+  // The cluster drained this worker, so `skein up` must not restart it.
+  if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
+  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
+}
+
+function amountsOf(options: WorkerFlags): Readonly<Record<string, number>> {
+  const amounts: Record<string, number> = {};
+  if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", options.cpus);
+  if (options.memory !== undefined) {
+    amounts["memory"] = Math.floor(parseMemoryMiB(options.memory, "--memory")) * 1_000;
+  }
+  for (const [name, text] of Object.entries(options.amount ?? {})) {
+    amounts[name] = thousandths(`--amount ${name}`, text);
+  }
+  return amounts;
+}
+
+function thousandths(what: string, text: string): number {
+  const value = Number(text);
+  if (text !== "" && Number.isFinite(value) && value >= 0) return Math.floor(value * 1_000);
+  throw usageError(
+    `${what}: "${text}" is not a valid amount.`,
+    "Use a number of 0 or more, such as 4 or 0.5.",
+  );
+}
