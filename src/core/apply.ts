@@ -1,11 +1,12 @@
 // Applies one entry to the state. `apply` is the only writer of the state: a pure, synchronous fold that
 // never refuses an entry, never makes a decision, and never reads a clock.
 
+import { applyBraked } from "./commands/brake.ts";
 import { applyRetired } from "./commands/end-job.ts";
 import { applyWorkerForgotten } from "./commands/forget-worker.ts";
 import { applyKeysForgotten } from "./commands/keys.ts";
 import { applyLeading } from "./commands/lead.ts";
-import { applyBraked, applyWorkerLost } from "./commands/lose-worker.ts";
+import { applyWorkerLost } from "./commands/lose-worker.ts";
 import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
 import { applyQueueSet } from "./commands/queue.ts";
 import { applyWorkerRegistered } from "./commands/register.ts";

@@ -239,6 +239,7 @@ export interface WorkerForgotten {
   readonly v: 1;
   readonly worker: WorkerNumber;
 }
+/** No worker is lost by silence before `until` (cluster time). An `until` of 0 releases the brake. */
 export interface Braked {
   readonly kind: "braked";
   readonly v: 1;

@@ -1,6 +1,7 @@
 // Decides one request against the state: `decide` either emits entries or refuses the request.
 
 import { apply } from "./apply.ts";
+import { releaseBrake, type ReleaseBrakeRequest } from "./commands/brake.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
 import { forgetMaster, joinMaster, noteSnapshot, trim } from "./commands/lead.ts";
 import type {
@@ -36,6 +37,7 @@ export type Request =
   | ReportRequest
   | WorkerNewsRequest
   | LoseWorkerRequest
+  | ReleaseBrakeRequest
   | DrainRequest
   | ForgetWorkerRequest
   | FreePayloadsRequest
@@ -63,6 +65,7 @@ export interface Answers {
   readonly report: Answer;
   readonly workerNews: Answer;
   readonly loseWorker: ReturnType<typeof lose>;
+  readonly releaseBrake: Answer;
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
@@ -96,6 +99,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return report(turn, request);
     case "workerNews":
       return workerNews(turn, request);
+    case "releaseBrake":
+      return releaseBrake(turn);
     case "loseWorker":
       return lose(turn, request);
     case "drain":

@@ -35,8 +35,18 @@ export type Note =
   | { readonly about: "master.elected"; readonly master: string; readonly term: number }
   | { readonly about: "master.joined" | "master.left"; readonly master: string }
   | { readonly about: "master.resigned"; readonly master: string; readonly to: string | null }
-  | { readonly about: "cluster.braked"; readonly silent: number }
+  | (Silence & { readonly about: "cluster.braked" })
   | { readonly about: "snapshot.taken"; readonly index: number };
+
+/** The workers that the brake waits for. */
+export interface Silence {
+  readonly silent: number;
+  /** The workers that are neither lost nor gone, including the silent ones. */
+  readonly live: number;
+  /** A phrase such as "all in zone b". It is empty if no label says where they are. */
+  readonly where: string;
+  readonly untilWall: number;
+}
 
 export interface QueueFacts extends QueueSettings {
   readonly paused: boolean;

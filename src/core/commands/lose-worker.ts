@@ -6,7 +6,7 @@ import { endReasons, taskState } from "../../protocol/model.ts";
 import { unbookAll } from "../accounting.ts";
 import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
 import type { Effect } from "../effect.ts";
-import type { Braked, WorkerLost } from "../entry.ts";
+import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { Note } from "../note.ts";
 import { clearTasksOn, tasksOn } from "../on-worker.ts";
@@ -15,6 +15,7 @@ import type { Answer } from "../refusal.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { release, touch, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { holdsBrake, isMassSilence } from "./brake.ts";
 import { dropIfUnused } from "./end-job.ts";
 import { sweep } from "./stop.ts";
 import { keepsOut, type StartedAttempt } from "./worker.ts";
@@ -44,36 +45,19 @@ export function lose(turn: Turn, request: LoseWorkerRequest): Answer<{ braked: b
   return { ok: true, braked: false };
 }
 
-/** If many workers go silent at once, the leader may be at fault. Their loss is delayed up to a minute (L8). */
-function holdsBrake(turn: Turn, worker: Worker): boolean {
-  const { state } = turn;
-  if (state.brakeUntil > turn.time) return true;
-  const live = [...state.workers.values()].filter(
-    (other) => other.state !== "gone" && other.state !== "lost",
-  );
-  const silent = live.filter((other) => other.state === "suspect" || other === worker).length;
-  const many = silent >= limits.brakeWorkersMin && silent > live.length * limits.brakeShare;
-  const rested = turn.time - state.brakeUntil > limits.brakeWindowMs;
-  if (!many || !rested) return false;
-  emit(turn, { kind: "braked", v: 1, until: turn.time + limits.brakeMs, silent });
-  return true;
-}
-
-export function applyBraked(state: State, entry: Braked, effects: Effect[]): void {
-  state.brakeUntil = entry.until;
-  effects.push({ kind: "note", note: { about: "cluster.braked", silent: entry.silent } });
-}
-
 export function loseWorker(
   turn: Turn,
   worker: Worker,
   loss: {
     readonly reason: string;
     readonly gone: boolean;
+    readonly silent: boolean;
     readonly started: readonly StartedAttempt[];
   },
 ): void {
-  const charged = loss.gone ? [] : chargedDeaths(turn.state, worker, loss.started);
+  // A zone that fails three times must not poison the tasks that happened to run there.
+  const blameless = loss.gone || (loss.silent && isMassSilence(turn));
+  const charged = blameless ? [] : chargedDeaths(turn.state, worker, loss.started);
   const poisoned = charged.filter(([number, task]) => {
     const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
     return isPoison(turn.state, number, [...before, worker.number]);

@@ -46,7 +46,8 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     }
     if (!isAway(known)) {
       for (const block of request.ends ?? []) reportBlock(turn, known, block, request.gone ?? []);
-      loseWorker(turn, known, { reason: "it started anew", gone: false, started: request.started });
+      const how = { gone: false, silent: known.state === "suspect", started: request.started };
+      loseWorker(turn, known, { reason: "it started anew", ...how });
     }
   }
   const worker = known?.number ?? state.nextWorker;

@@ -7,6 +7,7 @@ import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { isPassedBy, isSuitable, keyRoom, queueRoom, workerFilters } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
+import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 
 export interface Explanation {
@@ -45,7 +46,7 @@ export function explain(
   const name = present(taskStates[byte], `state ${byte}`);
   const reasons =
     byte === taskState.assigned
-      ? assigned(state, job, task, said)
+      ? assigned(state, job, task, time, said)
       : reasonsFor(state, job, task, time, said);
   return { state: name, verdict: verdictOf(name, reasons), reasons };
 }
@@ -76,7 +77,7 @@ function ended(job: Job, task: number): Reason {
   return reason("ended", `It has ended: ${endReason(code).text}.`);
 }
 
-function assigned(state: State, job: Job, task: number, said: WorkerFacts): Reason[] {
+function assigned(state: State, job: Job, task: number, time: number, said: WorkerFacts): Reason[] {
   const { started, unstored } = said;
   const worker = state.workers.get(workerOf(job.tasks, task));
   const id = worker?.info.id ?? "?";
@@ -90,6 +91,10 @@ function assigned(state: State, job: Job, task: number, said: WorkerFacts): Reas
     return [reason("ailing", text, [id])];
   }
   const silent = worker?.state === "suspect";
+  const braked = silent ? brakeText(state, time) : undefined;
+  if (braked !== undefined) {
+    return [reason("assigned", `It is with worker ${id}, which is silent. ${braked}`, [id])];
+  }
   const where = silent
     ? `It is with worker ${id}, which has been silent for a few seconds.`
     : started === undefined

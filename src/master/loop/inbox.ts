@@ -20,6 +20,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "report",
   "workerNews",
   "loseWorker",
+  "releaseBrake",
   "settleHeld",
   "freePayloads",
   "joinMaster",

@@ -3,7 +3,9 @@
 // - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
 // - An election restarts every deadline, and a stall of this process extends them all (L7).
 
+import { canReleaseBrake } from "../../core/commands/brake.ts";
 import type { StartedAttempt } from "../../core/commands/worker.ts";
+import { brakeText } from "../../core/explain/silence.ts";
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts } from "./session-ports.ts";
@@ -95,6 +97,7 @@ export class WorkerLiveness {
       const unwatched = this.#ports.loop.peek((state) => unwatchedWorkers(this.#watches, state));
       for (const worker of unwatched) this.watch(worker, now);
       for (const [worker, watch] of this.#watches) this.#check(worker, watch, now);
+      if (this.#ports.loop.peek(canReleaseBrake)) this.#releaseIfAllAreBack();
     }
     this.#ports.clock.after(tickMs, () => this.#tick());
   }
@@ -145,10 +148,20 @@ export class WorkerLiveness {
 
   #braked(): void {
     const until = this.#ports.loop.peek(({ brakeUntil }) => brakeUntil);
-    if (until === this.#brakeUntil) return;
+    if (until === this.#brakeUntil || until === 0) return;
     this.#brakeUntil = until;
+    const text = this.#ports.loop.peek((state) => brakeText(state, state.time));
+    if (text !== undefined) this.#ports.log.warn(text);
     const silent = [...this.#watches].filter(([, watch]) => watch.silent);
     this.#ports.onBraked?.(silent.map(([worker]) => worker));
+  }
+
+  /** An election restarts every deadline, so only a session shows that a worker is back. */
+  #releaseIfAllAreBack(): void {
+    for (const worker of this.#watches.keys()) {
+      if (!this.isHeard(worker) || !this.#sessions.isBound(worker)) return;
+    }
+    this.#ports.loop.request({ kind: "releaseBrake" }, 64, () => {});
   }
 
   lose(

@@ -3,6 +3,7 @@
 // none.
 
 import { explain, listed } from "../../../core/explain/explain.ts";
+import { brakeText } from "../../../core/explain/silence.ts";
 import { stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -97,17 +98,15 @@ function standsBy(master: Master): string {
 
 function ofWorkers(state: State, time: number): ClusterProblem[] {
   const problems: ClusterProblem[] = [];
-  if (state.brakeUntil > time) {
-    const text = "Many workers fell silent at once: their work is held for up to a minute.";
-    problems.push(bad(text, null, "/workers"));
-  }
+  const braked = brakeText(state, time);
+  if (braked !== undefined) problems.push(bad(braked, null, "/workers"));
   const workers = [...state.workers.values()];
   const idsOf = (...names: Worker["state"][]) =>
     workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
   if (idsOf("active").length === 0) problems.push(...ofNone(state, idsOf("draining", "drained")));
   const silent = idsOf("suspect");
   if (silent.length > 0) {
-    const text = `${beingWorkers(silent)} silent for a few seconds.`;
+    const text = `${beingWorkers(silent)} silent${braked === undefined ? " for a few seconds" : ""}.`;
     problems.push(warn(text, null, placeOf(silent)));
   }
   const lost = idsOf("lost");

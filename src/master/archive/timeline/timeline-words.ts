@@ -1,6 +1,7 @@
 // The texts of timeline rows. The functions are pure, so every master writes the same text.
 
 import type { Note, QueueFacts } from "../../../core/note.ts";
+import { silenceText } from "../../../core/explain/silence.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../protocol/model.ts";
@@ -54,10 +55,8 @@ export function noteWords(
       const to = note.to === null ? "any standby" : note.to;
       return ofMaster(note.master, kind, "info", `hands over leadership to ${to}`);
     }
-    case "cluster.braked": {
-      const text = `${note.silent} workers fell silent at once: their work waits, at most a minute`;
-      return { ...nobody, kind, level: "bad", text };
-    }
+    case "cluster.braked":
+      return { ...nobody, kind, level: "bad", text: silenceText(note) };
     case "snapshot.taken":
       return {
         ...nobody,

@@ -1,0 +1,54 @@
+// The brake delays the loss of workers that go silent together (L8). The cause is then more likely the
+// network, a zone or the leader than the workers or their tasks.
+
+import { limits } from "../../protocol/limits.ts";
+import type { Effect } from "../effect.ts";
+import type { Braked } from "../entry.ts";
+import { silenceOf } from "../explain/silence.ts";
+import type { Answer } from "../refusal.ts";
+import type { State, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+
+/** Whether the loss of this silent worker must wait. Engages the brake if many are silent. */
+export function holdsBrake(turn: Turn, worker: Worker): boolean {
+  const { state } = turn;
+  if (state.brakeUntil > turn.time) return true;
+  const live = [...state.workers.values()].filter(
+    (other) => other.state !== "gone" && other.state !== "lost",
+  );
+  const silent = live.filter((other) => other.state === "suspect" || other === worker).length;
+  const many = silent >= limits.brakeWorkersMin && silent > live.length * limits.brakeShare;
+  if (!many || isMassSilence(turn)) return false;
+  emit(turn, { kind: "braked", v: 1, until: turn.time + limits.brakeMs, silent });
+  return true;
+}
+
+/** Whether the brake holds or has just run out. A worker that is silent now is one of many. */
+export function isMassSilence({ state, time }: Turn): boolean {
+  return state.brakeUntil > 0 && time - state.brakeUntil <= limits.brakeWindowMs;
+}
+
+/** The leader hears all of its workers again. */
+export interface ReleaseBrakeRequest {
+  readonly kind: "releaseBrake";
+}
+
+/** Without a release, the next outage would get only what is left of this brake's time. */
+export function releaseBrake(turn: Turn): Answer {
+  const { state } = turn;
+  if (canReleaseBrake(state) && silenceOf(state).silent === 0) {
+    emit(turn, { kind: "braked", v: 1, until: 0, silent: 0 });
+  }
+  return { ok: true };
+}
+
+/** A master of feature level 1 would announce the release as another brake. */
+export function canReleaseBrake(state: State): boolean {
+  return state.featureLevel >= 2 && state.brakeUntil > state.time;
+}
+
+export function applyBraked(state: State, { until, silent }: Braked, effects: Effect[]): void {
+  state.brakeUntil = until;
+  if (until === 0) return;
+  effects.push({ kind: "note", note: { about: "cluster.braked", ...silenceOf(state), silent } });
+}

@@ -1,0 +1,71 @@
+// Describes the workers that the brake waits for: how many they are, where they are, and until when. All of
+// it follows from the state, so the journal stores none of it.
+
+import type { Labels } from "../../protocol/model.ts";
+import type { Silence } from "../note.ts";
+import type { State } from "../state.ts";
+
+/** The labels that say where a worker is, widest first. */
+const placeLabels = ["region", "zone", "rack"];
+const placesShown = 3;
+
+/** Returns undefined unless the brake holds at `time` and a worker is still silent. */
+export function brakeText(state: State, time: number): string | undefined {
+  if (state.brakeUntil <= time) return undefined;
+  const silence = silenceOf(state);
+  return silence.silent === 0 ? undefined : `${silenceText(silence)}.`;
+}
+
+export function silenceOf(state: State): Silence {
+  const live = [...state.workers.values()].filter(({ number }) => !state.away.has(number));
+  const silent = live.filter((worker) => worker.state === "suspect");
+  return {
+    silent: silent.length,
+    live: live.length,
+    where: whereText(silent.map(({ info }) => info.labels)),
+    untilWall: state.wall + state.brakeUntil - state.time,
+  };
+}
+
+/** The text has no final period, like every row of the timeline. */
+export function silenceText({ silent, live, where, untilWall }: Silence): string {
+  const who = `${silent} of ${live} workers fell silent${where === "" ? "" : `, ${where}`}`;
+  return `${who}. ${silent === 1 ? "Its" : "Their"} work waits until ${timeOfDay(untilWall)}`;
+}
+
+/** Names the place that all workers share. If there is none, it counts the workers in each place. */
+function whereText(workers: readonly Labels[]): string {
+  const shared: string[] = [];
+  for (const label of placeLabels) {
+    const places = countPlaces(workers, label);
+    const [largest] = places;
+    if (!largest) continue;
+    if (largest.count === workers.length) shared.push(largest.place);
+    // Two zones may each have a rack 1, so narrower labels mean nothing from here on.
+    else if (shared.length > 0) break;
+    else {
+      const shown = places.slice(0, placesShown);
+      return shown.map(({ place, count }) => `${count} in ${place}`).join(", ");
+    }
+  }
+  if (shared.length === 0) return "";
+  return `${workers.length === 1 ? "in" : "all in"} ${shared.join(", ")}`;
+}
+
+/** The place with the most workers comes first. */
+function countPlaces(workers: readonly Labels[], label: string) {
+  const counts = new Map<string, number>();
+  for (const { [label]: value } of workers) {
+    if (value !== undefined) counts.set(value, (counts.get(value) ?? 0) + 1);
+  }
+  return [...counts]
+    .map(([value, count]) => ({ place: `${label} ${value}`, count }))
+    .toSorted((a, b) => b.count - a.count || (a.place < b.place ? -1 : 1));
+}
+
+/** Masters and readers may be in different time zones, so the text names its own. */
+function timeOfDay(wall: number): string {
+  const seconds = Math.floor(wall / 1_000);
+  const parts = [Math.floor(seconds / 3_600) % 24, Math.floor(seconds / 60) % 60, seconds % 60];
+  return `${parts.map((part) => String(part).padStart(2, "0")).join(":")} UTC`;
+}
