@@ -2,11 +2,14 @@
 // never refuses an entry, never makes a decision, and never reads a clock.
 
 import { applyBraked } from "./commands/brake.ts";
+import { applyAsked } from "./commands/audit.ts";
+import { applyKeyed } from "./commands/cluster-key.ts";
 import { applyRetired } from "./commands/end-job.ts";
 import { applyWorkerForgotten } from "./commands/forget-worker.ts";
 import { applyKeysForgotten } from "./commands/keys.ts";
 import { applyLeading } from "./commands/lead.ts";
 import { applyWorkerLost } from "./commands/lose-worker.ts";
+import { applyMoved } from "./commands/move-journal.ts";
 import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
 import { applyQueueSet } from "./commands/queue.ts";
 import { applyWorkerRegistered } from "./commands/register.ts";
@@ -19,10 +22,10 @@ import {
 } from "./commands/report.ts";
 import { applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
 import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
+import { applyTokenEnded, applyTokenMade } from "./commands/token-table.ts";
 import { applyWorkerChanged } from "./commands/worker.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
-import { unreachable } from "./invariants.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
 import type { State } from "./state.ts";
 
@@ -74,18 +77,21 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKeysForgotten(state, entry);
     case "payloadsFreed":
       return applyPayloadsFreed(state, entry, effects);
-    case "elected":
-    case "masterJoined":
-    case "masterLeft":
-    case "resigned":
-    case "featureLevel":
-    case "snapshotTaken":
-    case "trimmed":
-      return applyLeading(state, entry, effects);
+    case "tokenMade":
+      return applyTokenMade(state, entry, effects);
+    case "tokenEnded":
+      return applyTokenEnded(state, entry, effects);
+    case "keyed":
+      return applyKeyed(state, entry, effects);
+    case "asked":
+      return applyAsked(entry, effects);
+    case "moved":
+      return applyMoved(state, entry, effects);
     case "renewed":
     case "digest":
       return;
     default:
-      return unreachable(entry);
+      // This compiles only if all other kinds are about leading.
+      return applyLeading(state, entry, effects);
   }
 }

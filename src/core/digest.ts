@@ -2,24 +2,26 @@
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
 import { byText } from "./classes.ts";
-import type { Job, State, Worker } from "./state.ts";
+import type { Job, State, Token, Worker } from "./state.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {
   readonly jobs: Map<number, readonly [a: number, b: number]>;
   readonly workers: Map<number, readonly [a: number, b: number]>;
+  readonly tokens: Map<string, readonly [a: number, b: number]>;
   a: number;
   b: number;
 }
 
 export function createDigestMemory(): DigestMemory {
-  return { jobs: new Map(), workers: new Map(), a: 0, b: 0 };
+  return { jobs: new Map(), workers: new Map(), tokens: new Map(), a: 0, b: 0 };
 }
 
 /** Creates a memory for a state that may have been digested before. Everything is rehashed once. */
 export function renewDigestMemory(state: State): DigestMemory {
   for (const number of state.jobs.keys()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
+  for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
   return createDigestMemory();
 }
 
@@ -30,6 +32,11 @@ export function digest(state: State, memory: DigestMemory): string {
     const worker = state.workers.get(number);
     replace(memory, memory.workers, number, worker && hashOf(describeWorker(worker)));
   }
+  for (const hash of state.touched.tokens) {
+    const token = state.tokens.get(hash);
+    replace(memory, memory.tokens, hash, token && hashOf(describeToken(token)));
+  }
+  state.touched.tokens.clear();
   state.touched.jobs.clear();
   state.touched.workers.clear();
   const [a, b] = hashOf(describeRest(state));
@@ -56,22 +63,22 @@ function renewJob(state: State, memory: DigestMemory, number: number): void {
   replace(memory, memory.jobs, number, job && hashOf(describeJob(job)));
 }
 
-function replace(
+function replace<Key>(
   memory: DigestMemory,
-  map: Map<number, readonly [number, number]>,
-  number: number,
+  map: Map<Key, readonly [number, number]>,
+  key: Key,
   next: readonly [number, number] | undefined,
 ): void {
-  const before = map.get(number);
+  const before = map.get(key);
   if (before) {
     memory.a = (memory.a - before[0]) | 0;
     memory.b = (memory.b - before[1]) | 0;
   }
   if (!next) {
-    map.delete(number);
+    map.delete(key);
     return;
   }
-  map.set(number, next);
+  map.set(key, next);
   memory.a = (memory.a + next[0]) | 0;
   memory.b = (memory.b + next[1]) | 0;
 }
@@ -126,6 +133,12 @@ function describeWorker(worker: Worker): string {
   ]);
 }
 
+function describeToken(token: Token): string {
+  const { hash, name, role, untilWall, by, from, invitation, ended } = token;
+  const terms = invitation && [invitation.uses, invitation.used, invitation.named];
+  return JSON.stringify(["token", hash, name, role, untilWall, by, from, terms, ended?.wall]);
+}
+
 function describeRest(state: State): string {
   const queues = [...state.queues.values()].map((queue) => [
     queue.name,
@@ -160,6 +173,9 @@ function describeRest(state: State): string {
     state.trimIndex,
     state.totals,
     state.bytes,
+    // Without these, the digest is the one that version 0.1.0 computes.
+    ...(state.pin === null ? [] : [state.pin]),
+    ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
   ]);
 }
 

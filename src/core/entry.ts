@@ -2,7 +2,7 @@
 // version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
+import type { JobSpec, QueueSettings, TokenRole, WorkerInfo } from "../protocol/model.ts";
 
 // ── leading ──────────────────────────────────────────────────────────────────────────────
 
@@ -253,6 +253,78 @@ export interface Reserved {
   readonly worker: WorkerNumber;
 }
 
+// ── tokens, the key, the audit and the journal's place (feature level 2) ─────────────────
+
+export interface TokenMade {
+  readonly kind: "tokenMade";
+  readonly v: 1;
+  /** The SHA-256 of the token's secret, in hex. */
+  readonly hash: string;
+  readonly name: string;
+  /** With `master` and no `invitation`, the record opens nothing. It only recognizes a repeated join. */
+  readonly role: TokenRole;
+  readonly invitation: InvitationTerms | null;
+  /** The wall-clock time at which it expires, or 0 for never. */
+  readonly untilWall: number;
+  /** The machine that joined, in its own words. Empty if the token did not come from a join. */
+  readonly on: string;
+  /** Who made the token, or the invitation that it came from. */
+  readonly by: string;
+  /** The hash of that invitation, which loses one use. */
+  readonly from: string | null;
+  /** The hash of a token that ended long ago, and leaves the full table to make room. */
+  readonly forgets: string | null;
+}
+export interface InvitationTerms {
+  /** How many machines may join; 0 means any number. */
+  readonly uses: number;
+  /** Whoever joins gets the invitation's name, instead of choosing one. */
+  readonly named: boolean;
+}
+export interface TokenEnded {
+  readonly kind: "tokenEnded";
+  readonly v: 1;
+  readonly hashes: readonly string[];
+  readonly by: string;
+  /** Somebody asked for it, the worker got a new token, or the cluster got a new key. */
+  readonly why: "asked" | "replaced" | "keyed";
+}
+/** The cluster has this key from now on. */
+export interface Keyed {
+  readonly kind: "keyed";
+  readonly v: 1;
+  readonly pin: string;
+  readonly endsTokens: boolean;
+}
+/** Says who asked for a change in the same batch. It does not change the state. */
+export interface Asked {
+  readonly kind: "asked";
+  readonly v: 1;
+  readonly by: string;
+  readonly what:
+    | "cancelJob"
+    | "cancelTask"
+    | "closeJob"
+    | "setQueue"
+    | "pauseQueue"
+    | "resumeQueue"
+    | "drain"
+    | "cordon"
+    | "uncordon"
+    | "forgetWorker"
+    | "stepDown";
+  /** The public name of the job, task, queue, worker or master. */
+  readonly on: string;
+}
+/** The journal continues in etcd. */
+export interface Moved {
+  readonly kind: "moved";
+  readonly v: 1;
+  /** The id of the etcd cluster. Its URL is not recorded, because a URL may contain a password. */
+  readonly cluster: string;
+  readonly prefix: string;
+}
+
 // ── the rest ─────────────────────────────────────────────────────────────────────────────
 
 export interface QueueSet {
@@ -317,6 +389,11 @@ export type Entry =
   | WorkerForgotten
   | Braked
   | Reserved
+  | TokenMade
+  | TokenEnded
+  | Keyed
+  | Asked
+  | Moved
   | QueueSet
   | KeysForgotten
   | PayloadsFreed
@@ -354,6 +431,11 @@ const versions: Readonly<Record<EntryKind, number>> = {
   workerForgotten: 1,
   braked: 1,
   reserved: 1,
+  tokenMade: 1,
+  tokenEnded: 1,
+  keyed: 1,
+  asked: 1,
+  moved: 1,
   queueSet: 1,
   keysForgotten: 1,
   payloadsFreed: 1,

@@ -2,6 +2,8 @@
 
 import { apply } from "./apply.ts";
 import { releaseBrake, type ReleaseBrakeRequest } from "./commands/brake.ts";
+import { audited, type Asker } from "./commands/audit.ts";
+import { setKey, type SetKeyRequest } from "./commands/cluster-key.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
 import { forgetMaster, joinMaster, noteSnapshot, trim } from "./commands/lead.ts";
 import type {
@@ -11,6 +13,7 @@ import type {
   TrimRequest,
 } from "./commands/lead.ts";
 import { lose, type LoseWorkerRequest } from "./commands/lose-worker.ts";
+import { moveJournal, type MoveJournalRequest } from "./commands/move-journal.ts";
 import { freePayloads, type FreePayloadsRequest } from "./commands/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./commands/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./commands/reconcile.ts";
@@ -20,13 +23,19 @@ import { cancelJob, cancelTask } from "./commands/stop.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./commands/stop.ts";
 import { close, part, submit } from "./commands/submit.ts";
 import type { CloseRequest, PartRequest, SubmitRequest } from "./commands/submit.ts";
+import { checkToken } from "./commands/token-table.ts";
+import { endTokens, join, makeToken } from "./commands/tokens.ts";
+import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./commands/tokens.ts";
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
-export type Request =
+/** A request that came through the API says who sent it. */
+export type Request = Command & { readonly asker?: Asker | undefined };
+
+type Command =
   | SubmitRequest
   | PartRequest
   | CloseRequest
@@ -45,7 +54,12 @@ export type Request =
   | JoinMasterRequest
   | ForgetMasterRequest
   | NoteSnapshotRequest
-  | TrimRequest;
+  | TrimRequest
+  | MakeTokenRequest
+  | JoinRequest
+  | EndTokensRequest
+  | SetKeyRequest
+  | MoveJournalRequest;
 
 /** Opens the next turn, with the leader's term and time. */
 export function openTurn(state: State, term: number, time: number, wall: number): Turn {
@@ -74,25 +88,35 @@ export interface Answers {
   readonly forgetMaster: Answer;
   readonly noteSnapshot: Answer;
   readonly trim: Answer;
+  readonly makeToken: ReturnType<typeof makeToken>;
+  readonly join: ReturnType<typeof join>;
+  readonly endTokens: ReturnType<typeof endTokens>;
+  readonly setKey: Answer;
+  readonly moveJournal: Answer;
 }
 
 export type AnswerOf<R extends Request> = Answers[R["kind"]];
 
 export function decide<R extends Request>(turn: Turn, request: R): AnswerOf<R>;
 export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
+  // The token may have ended while the request was being read, or was waiting for this turn.
+  const hash = request.asker?.hash;
+  const refusal =
+    hash === undefined ? undefined : checkToken(turn.state.tokens.get(hash), turn.wall);
+  if (refusal) return refusal;
   switch (request.kind) {
     case "submit":
       return submit(turn, request);
     case "part":
       return part(turn, request);
     case "close":
-      return close(turn, request);
+      return audited(turn, request, close);
     case "cancelJob":
-      return cancelJob(turn, request);
+      return audited(turn, request, cancelJob);
     case "cancelTask":
-      return cancelTask(turn, request);
+      return audited(turn, request, cancelTask);
     case "setQueue":
-      return setQueue(turn, request);
+      return audited(turn, request, setQueue);
     case "register":
       return register(turn, request);
     case "report":
@@ -104,9 +128,9 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
     case "loseWorker":
       return lose(turn, request);
     case "drain":
-      return drain(turn, request);
+      return audited(turn, request, drain);
     case "forgetWorker":
-      return forgetWorker(turn, request);
+      return audited(turn, request, forgetWorker);
     case "freePayloads":
       return freePayloads(turn, request);
     case "settleHeld":
@@ -119,6 +143,16 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return noteSnapshot(turn, request);
     case "trim":
       return trim(turn, request);
+    case "makeToken":
+      return makeToken(turn, request);
+    case "join":
+      return join(turn, request);
+    case "endTokens":
+      return endTokens(turn, request);
+    case "setKey":
+      return setKey(turn, request);
+    case "moveJournal":
+      return moveJournal(turn, request);
     default:
       return unreachable(request);
   }

@@ -2,7 +2,8 @@
 // master. The archive turns them into text.
 
 import type { JobNumber } from "../protocol/ids.ts";
-import type { Stopped } from "./state.ts";
+import type { Asked } from "./entry.ts";
+import type { Stopped, Token } from "./state.ts";
 import type { QueueSettings } from "../protocol/model.ts";
 
 export type Note =
@@ -32,6 +33,12 @@ export type Note =
       readonly before: QueueFacts | null;
       readonly after: QueueFacts;
     }
+  | { readonly about: "token.made"; readonly token: Token }
+  | { readonly about: "token.ended"; readonly token: Token; readonly by: string }
+  | (Pick<Asked, "by" | "what" | "on"> & { readonly about: "user.asked" })
+  /** `tokens` is the number of tokens that the new key has ended. */
+  | { readonly about: "cluster.keyed"; readonly pin: string; readonly tokens: number }
+  | { readonly about: "journal.moved"; readonly cluster: string; readonly prefix: string }
   | { readonly about: "master.elected"; readonly master: string; readonly term: number }
   | { readonly about: "master.joined" | "master.left"; readonly master: string }
   | { readonly about: "master.resigned"; readonly master: string; readonly to: string | null }

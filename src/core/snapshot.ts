@@ -11,7 +11,8 @@ import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
-const snapshotVersion = 1;
+/** Version 2 adds tokens, the pin and `moved`. A state without them is written as version 1 (L11). */
+const snapshotVersion = 2;
 
 /** Maps become arrays of pairs, and typed arrays are copied as bytes. */
 export type Plain =
@@ -35,6 +36,9 @@ export function encodeState(state: State): Plain {
     passedOver: _passedOver,
     away: _away,
     touched: _touched,
+    tokens,
+    pin,
+    moved,
     ...rest
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
@@ -44,9 +48,10 @@ export function encodeState(state: State): Plain {
   });
   const queues = [...state.queues].map(([name, { held: _held, ...kept }]) => [name, kept]);
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
+  const fitsFirst = tokens.size === 0 && pin === null && moved === null;
   return plain({
     ...rest,
-    version: snapshotVersion,
+    ...(fitsFirst ? { version: 1 } : { version: snapshotVersion, tokens, pin, moved }),
     jobs,
     jobNumbers: [],
     workers,
@@ -107,13 +112,15 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (loose["version"] !== snapshotVersion) {
+  if (loose["version"] !== 1 && loose["version"] !== snapshotVersion) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
   }
   const state = createState(String(loose["journalId"]));
   copyScalars(state, loose);
+  fill(state.tokens, loose["tokens"] ?? []);
+  Object.assign(state, { pin: loose["pin"] ?? null, moved: loose["moved"] ?? null });
   state.elections.push(...((loose["elections"] ?? []) as Election[])); // absent in older snapshots
   fill(state.masters, loose["masters"], (item) => ({ levels: [1, 1], process: null, ...item })); // defaults for older snapshots
   fill(state.queues, loose["queues"], (queue) => ({
@@ -157,6 +164,7 @@ export function decodeState(data: Plain): State {
   armTimers(state);
   for (const number of state.jobs.keys()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
+  for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
   return state;
 }
 

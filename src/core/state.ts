@@ -3,7 +3,7 @@
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
-import type { ProcessId } from "./entry.ts";
+import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import { createTimers, type Timers } from "./timers.ts";
 
 export interface State {
@@ -19,6 +19,12 @@ export interface State {
   /** The latest elections, in order. They tell forks of a journal apart (see elections.ts). */
   readonly elections: Election[];
   readonly masters: Map<string, MasterRecord>;
+  /** Tokens and invitations by the hash of their secret, oldest first. It includes those that have ended. */
+  readonly tokens: Map<string, Token>;
+  /** The pin of the cluster's key, once a leader has listened for other machines. */
+  pin: string | null;
+  /** Where the journal has moved to, and the index of the batch that says so. */
+  moved: { readonly cluster: string; readonly prefix: string; readonly index: number } | null;
 
   readonly jobs: Map<JobNumber, Job>;
   readonly jobNumbers: Map<string, JobNumber>;
@@ -64,7 +70,7 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
-  /** Derived: the jobs and workers that must be rehashed for the digest. */
+  /** Derived: the jobs, workers and tokens that must be rehashed for the digest. */
   readonly touched: Touched;
 }
 
@@ -92,6 +98,17 @@ export interface MasterRecord {
   readonly addresses: readonly string[];
   readonly levels: readonly [min: number, max: number];
   readonly process: ProcessId | null;
+}
+
+export interface Token extends Omit<TokenMade, "kind" | "v" | "forgets"> {
+  readonly invitation: (InvitationTerms & { readonly used: number }) | null;
+  readonly madeWall: number;
+  /** Null also for a token that has only expired or is used up. Ask `tokenStatus` whether it is valid. */
+  readonly ended: TokenEnd | null;
+}
+
+export interface TokenEnd extends Pick<TokenEnded, "by" | "why"> {
+  readonly wall: number;
 }
 
 export interface Totals {
@@ -318,6 +335,7 @@ export interface KeptPayloads {
 export interface Touched {
   readonly jobs: Set<JobNumber>;
   readonly workers: Set<WorkerNumber>;
+  readonly tokens: Set<string>;
 }
 
 export function createState(journalId: string): State {
@@ -331,6 +349,9 @@ export function createState(journalId: string): State {
     leader: null,
     elections: [],
     masters: new Map(),
+    tokens: new Map(),
+    pin: null,
+    moved: null,
     jobs: new Map(),
     jobNumbers: new Map(),
     nextJob: 1,
@@ -360,6 +381,6 @@ export function createState(journalId: string): State {
     reserved: new Map(),
     passedOver: new Set(),
     away: new Set(),
-    touched: { jobs: new Set(), workers: new Set() },
+    touched: { jobs: new Set(), workers: new Set(), tokens: new Set() },
   };
 }

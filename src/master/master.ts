@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { featureLevels } from "../core/commands/feature-level.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
 import { Closer } from "../lib/closer.ts";
@@ -70,8 +71,6 @@ export interface RunningMaster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** The feature levels that this version supports. A leader writes only what all masters can read. */
-const featureLevels = [1, 1] as const;
 const loopback = ["127.0.0.1", "localhost", "[::1]", "::1"];
 const defaultPort = 7420;
 const defaultId = "m1";

@@ -17,6 +17,11 @@ const clusterEventKinds = [
   "master.resigned",
   "cluster.braked",
   "snapshot.taken",
+  "cluster.keyed",
+  "journal.moved",
+  "token.made",
+  "token.ended",
+  "user.asked",
 ] as const;
 
 export const eventKinds = [...jobEventKinds, ...clusterEventKinds] as const;

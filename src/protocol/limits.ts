@@ -201,6 +201,13 @@ export const limits = {
   loginCodesMax: 64,
   /** A browser's session. */
   loginMs: 7 * 24 * 3_600_000,
+  /** Tokens and invitations in the state, ended ones included. Workers cannot take the reserved places. */
+  tokensMax: 20_000,
+  tokensReserved: 1_000,
+  /** An ended token is remembered at least this long, and after that until its place is needed. */
+  endedTokenMs: 24 * 3_600_000,
+  /** The default lifetime of an invitation. */
+  invitationMs: 3_600_000,
   /** Labels of a job or worker. */
   labelsMax: 32,
   labelBytesMax: 256,

@@ -311,3 +311,14 @@ export interface QueueSettings {
   /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
 }
+
+/** What the holder of a token may do. Each of the first four roles includes those before it. */
+export const roles = ["viewer", "submitter", "operator", "admin", "worker"] as const;
+export type Role = (typeof roles)[number];
+
+/** An invitation may also be for a master, which then uses the cluster's own token. */
+export const tokenRoles = [...roles, "master"] as const;
+export type TokenRole = (typeof tokenRoles)[number];
+
+/** The name of the cluster's own token, as in a job's `by`. No other token can have it. */
+export const ownTokenName = "token";

@@ -204,6 +204,18 @@ function otherWords(entry: OtherEntry): string {
       const paused = entry.paused ? `, paused: ${entry.pausedReason}` : "";
       return `${entry.name} weight ${weight / 1000} running ${runningMax} queued ${queuedMax}${paused}`;
     }
+    case "tokenMade": {
+      const what = entry.invitation ? `invites ${entry.invitation.uses || "any"} as` : "is";
+      return `${entry.hash}: ${entry.name} ${what} ${entry.role}, by ${entry.by}`;
+    }
+    case "tokenEnded":
+      return `${entry.hashes.join(" ")} by ${entry.by} (${entry.why})`;
+    case "keyed":
+      return `${entry.pin}${entry.endsTokens ? ", all tokens end" : ""}`;
+    case "asked":
+      return `${entry.by}: ${entry.what} ${entry.on}`;
+    case "moved":
+      return `to ${entry.prefix} in ${entry.cluster}`;
     case "keysForgotten":
       return [...entry.clients, ...entry.userKeys].join(" ");
     case "payloadsFreed":

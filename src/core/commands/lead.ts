@@ -16,6 +16,7 @@ import { unreachable } from "../invariants.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { levelRaise } from "./feature-level.ts";
 
 type LeadingEntry =
   | Elected
@@ -110,8 +111,7 @@ export function joinMaster(turn: Turn, request: JoinMasterRequest): Answer {
   const { kind: _, ...master } = request;
   const known = turn.state.masters.get(master.id);
   if (!known || !sameMaster(known, master)) emit(turn, { kind: "masterJoined", v: 1, ...master });
-  const common = Math.min(...[...turn.state.masters.values()].map(({ levels }) => levels[1]));
-  if (common > turn.state.featureLevel) emit(turn, { kind: "featureLevel", v: 1, level: common });
+  for (const entry of levelRaise(turn.state)) emit(turn, entry);
   return { ok: true };
 }
 
@@ -124,6 +124,7 @@ export interface ForgetMasterRequest {
 export function forgetMaster(turn: Turn, { id }: ForgetMasterRequest): Answer {
   const { masters, leader } = turn.state;
   if (masters.has(id) && leader?.id !== id) emit(turn, { kind: "masterLeft", v: 1, id });
+  for (const entry of levelRaise(turn.state)) emit(turn, entry);
   return { ok: true };
 }
 

@@ -116,12 +116,16 @@ function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
   return new SkeinError("data_unusable", message, { hint: "Use another backup." });
 }
 
-/** Copies the state under a new journal id, with no leader and no masters. */
+/**
+ * Copies the state under a new journal id, with no leader and no masters. It drops all tokens, or those that
+ * ended after the backup would work again. The key is not in a backup, and the new journal is in SQLite.
+ */
 function renamed(state: State, journalId: string): State {
   const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };
-  return decodeState({ ...encoded, journalId, leader: null, masters: [], ...begun });
+  const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null };
+  return decodeState({ ...encoded, journalId, ...dropped, ...begun });
 }
 
 async function keepSnapshot(state: State, dir: string): Promise<void> {

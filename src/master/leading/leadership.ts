@@ -19,6 +19,7 @@
 // - No name, process id, boot id, host or address proves that another process is alive. The process must
 //   answer, or append something that it could not have known before this process started.
 
+import type { Asker } from "../../core/commands/audit.ts";
 import type { Effect } from "../../core/effect.ts";
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { Leader, State } from "../../core/state.ts";
@@ -275,7 +276,11 @@ export class Leadership {
   // ── handing over ───────────────────────────────────────────────────────────────────────
 
   /** Hands over to a live standby: the named one, or the one that has applied the most. */
-  stepDown(to: string | null, done: (answer: { readonly ok: true } | Refusal) => void): void {
+  stepDown(
+    to: string | null,
+    done: (answer: { readonly ok: true } | Refusal) => void,
+    asker?: Asker,
+  ): void {
     const { loop } = this.#ports;
     if (!loop.leads) return done(refuse("not_leading", "This master does not lead."));
     const live = this.#ports.live().filter(({ doubts }) => doubts === 0);
@@ -286,9 +291,9 @@ export class Leadership {
       const hint = "`skein master list` shows who stands by.";
       return done(refuse("conflict", `${what} that could lead now.`, { hint }));
     }
-    loop.resign(found.id, (resigned) => {
+    const answer = (resigned: boolean) =>
       done(resigned ? { ok: true } : refuse("conflict", "This master could not resign now."));
-    });
+    loop.resign(found.id, answer, asker);
   }
 
   /** Prepares for shutdown: hands over if there is a standby, and never stands again. */

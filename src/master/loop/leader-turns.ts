@@ -6,6 +6,7 @@
 //   the batch are held until it is durable.
 // - No caller is told "failed" while the result of an append is unknown (appender.ts).
 
+import { noteAsked, type Asker } from "../../core/commands/audit.ts";
 import { decide, openTurn } from "../../core/machine.ts";
 import { place } from "../../core/placement/place.ts";
 import type { Recall } from "../../core/placement/recall.ts";
@@ -54,6 +55,7 @@ interface Flight {
 
 interface Resigning {
   readonly to: string | null;
+  readonly asker: Asker | undefined;
   readonly done: (resigned: boolean) => void;
 }
 
@@ -121,9 +123,9 @@ export class LeaderTurns {
     this.#timer.soon();
   }
 
-  resign(to: string | null, done: (done: boolean) => void): void {
+  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
     if (!this.#leads || this.#resigning !== null) return done(false);
-    this.#resigning = { to, done };
+    this.#resigning = { to, done, asker };
     this.#timer.soon();
   }
 
@@ -183,9 +185,11 @@ export class LeaderTurns {
   }
 
   /** Appends the last batch of this term. Waiting requests are held for the next leader. */
-  #resign(turn: Turn, { to, done }: Resigning): void {
+  #resign(turn: Turn, { to, done, asker }: Resigning): void {
+    const on = this.#state.leader?.id ?? "";
     this.#resigning = null;
     emit(turn, { kind: "resigned", v: 1, to, digest: this.#replica.digest() });
+    if (asker) noteAsked(turn, { asker, what: "stepDown", on });
     this.#launch(turn, [], [], [], done);
   }
 

@@ -13,6 +13,7 @@
 // - A candidate does not apply its `elected` before the journal has it (candidacy.ts), so losing an election
 //   needs no rebuild.
 
+import type { Asker } from "../../core/commands/audit.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { AnswerOf, Request } from "../../core/machine.ts";
 import { refuse, type Refusal } from "../../core/refusal.ts";
@@ -135,8 +136,8 @@ export class Loop {
   }
 
   /** Hands over once the batch in flight is durable. Calls `done(false)` if this master cannot resign. */
-  resign(to: string | null, done: (done: boolean) => void): void {
-    this.#turns.resign(to, done);
+  resign(to: string | null, done: (done: boolean) => void, asker?: Asker): void {
+    this.#turns.resign(to, done, asker);
   }
 
   /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */

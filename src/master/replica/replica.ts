@@ -2,6 +2,7 @@
 // clock. The leader and every standby each have one.
 
 import { dropStaleTimers } from "../../core/arm-timers.ts";
+import { levelRaise } from "../../core/commands/feature-level.ts";
 import { digest, digestAhead, renewDigestMemory, type DigestMemory } from "../../core/digest.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Entry, ProcessId } from "../../core/entry.ts";
@@ -143,7 +144,9 @@ export class Replica {
       ...(process === undefined ? {} : { process }),
     };
     const entry = { kind: "elected", v: 1, term, ...who, digest: this.digest() } as const;
-    return this.encode({ index: index + 1, term, time, wall }, [entry], batchId);
+    // A lone master hears no hello that would raise the level. In this batch the raise costs no append.
+    const entries = [entry, ...levelRaise(this.#state, identity)];
+    return this.encode({ index: index + 1, term, time, wall }, entries, batchId);
   }
 
   isLedBy({ id, incarnation }: MasterIdentity): boolean {

@@ -7,6 +7,7 @@ import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
+import { askedWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -63,6 +64,32 @@ export function noteWords(
         kind,
         level: "info",
         text: `A snapshot was taken at batch ${note.index}`,
+      };
+    default:
+      return { ...nobody, kind, level: "info", ...fleetWords(note) };
+  }
+}
+
+type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
+
+function fleetWords(
+  note: Extract<Note, { about: FleetKind }>,
+): Partial<TimelineEvent> & { text: string } {
+  switch (note.about) {
+    case "token.made":
+      return tokenMadeWords(note.token);
+    case "token.ended":
+      return tokenEndedWords(note.token, note.by);
+    case "user.asked":
+      return askedWords(note);
+    case "cluster.keyed": {
+      const text = `The cluster has a new key with the pin ${note.pin}`;
+      if (note.tokens === 0) return { text };
+      return { level: "warn", text: `${text}, which ends ${counted(note.tokens, "token")}` };
+    }
+    case "journal.moved":
+      return {
+        text: `The journal has moved to ${note.prefix} in the etcd cluster ${note.cluster}`,
       };
     default:
       return note satisfies never;

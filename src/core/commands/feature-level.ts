@@ -1,0 +1,41 @@
+// The feature level says what may be written to the journal: only what every master can read (L11). It rises
+// when a master is elected, says hello, or is forgotten, and it never drops.
+
+import { limits } from "../../protocol/limits.ts";
+import type { FeatureLevel } from "../entry.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { MasterRecord, State } from "../state.ts";
+
+/** The level that has tokens, the cluster's key, the audit, and moved journals. */
+export const fleetLevel = 2;
+
+/** The levels that this version can read and write. */
+export const featureLevels = [1, fleetLevel] as const;
+
+/**
+ * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
+ * counts, because it may be restarting with its old version. `candidate` replaces the record of its id.
+ */
+export function levelRaise(
+  state: State,
+  candidate?: Pick<MasterRecord, "id" | "levels">,
+): FeatureLevel[] {
+  const others = [...state.masters.values()].filter(({ id }) => id !== candidate?.id);
+  const masters = candidate ? [candidate, ...others] : others;
+  if (masters.length === 0) return [];
+  const level = Math.min(...masters.map(({ levels }) => levels[1]));
+  return level > state.featureLevel ? [{ kind: "featureLevel", v: 1, level }] : [];
+}
+
+/** Refuses what needs the fleet level until it is reached. `what` completes "which cannot read …". */
+export function checkFleetLevel(state: State, what: string): Refusal | undefined {
+  if (state.featureLevel >= fleetLevel) return undefined;
+  const old = [...state.masters.values()].filter(({ levels }) => levels[1] < fleetLevel);
+  const ids = old.map(({ id }) => id).join(", ");
+  const [who, them] =
+    old.length > 1 ? [`Masters ${ids} run`, "them"] : [`Master ${ids} runs`, "it"];
+  const minutes = limits.masterForgottenMs / 60_000;
+  return refuse("not_yet", `${who} 0.1.0, which cannot read ${what}.`, {
+    hint: `Upgrade ${them}. The leader stops waiting for a master that has been away for ${minutes} minutes.`,
+  });
+}

@@ -1,0 +1,82 @@
+// The table of tokens: whether a token still opens anything, and how entries change the table.
+//
+// - A token is known by the hash of its secret, never by its name (D3).
+// - A token that has ended stays in the table, so that its holder learns why and its hash cannot come back.
+// - End dates are wall-clock times, because cluster time pauses while no master leads. No entry records that
+//   a date has passed, so a leader whose clock jumps ahead does no lasting harm.
+
+import type { Effect } from "../effect.ts";
+import type { TokenEnded, TokenMade } from "../entry.ts";
+import { present } from "../invariants.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { State, Token, TokenEnd } from "../state.ts";
+
+export type TokenStatus = "valid" | "ended" | "expired" | "usedUp";
+
+export function tokenStatus(token: Token, wall: number): TokenStatus {
+  if (token.ended !== null) return "ended";
+  if (token.untilWall !== 0 && wall >= token.untilWall) return "expired";
+  const { invitation } = token;
+  const usedUp = invitation && invitation.uses !== 0 && invitation.used >= invitation.uses;
+  return usedUp ? "usedUp" : "valid";
+}
+
+export function tokensNamed(state: State, name: string): Token[] {
+  return [...state.tokens.values()].filter((token) => token.name === name);
+}
+
+/** Refuses a token that is unknown or no longer valid. */
+export function checkToken(token: Token | undefined, wall: number): Refusal | undefined {
+  if (!token) return refuse("unauthorized", "This cluster does not know this token.");
+  const status = tokenStatus(token, wall);
+  if (status === "valid") return undefined;
+  const what = token.invitation ? "invitation" : "token";
+  const why = { ended: "was ended", expired: "has expired", usedUp: "is used up" }[status];
+  return refuse("unauthorized", `This ${what} ${why}.`, {
+    hint: "Run `skein invite` on a machine of the cluster.",
+  });
+}
+
+export function applyTokenMade(state: State, entry: TokenMade, effects: Effect[]): void {
+  const { hash, name, role, untilWall, on, by, from } = entry;
+  if (entry.forgets !== null) {
+    state.tokens.delete(entry.forgets);
+    state.touched.tokens.add(entry.forgets);
+  }
+  if (from !== null) {
+    const used = present(state.tokens.get(from), "the invitation");
+    const terms = present(used.invitation ?? undefined, "the invitation's terms");
+    put(state, { ...used, invitation: { ...terms, used: terms.used + 1 } });
+  }
+  const invitation = entry.invitation && { ...entry.invitation, used: 0 };
+  const made = { madeWall: state.wall, untilWall, ended: null };
+  const token = { hash, name, role, invitation, on, by, from, ...made };
+  put(state, token);
+  effects.push({ kind: "note", note: { about: "token.made", token } });
+}
+
+export function applyTokenEnded(state: State, entry: TokenEnded, effects: Effect[]): void {
+  const { hashes, by, why } = entry;
+  for (const token of markEnded(state, hashes, { by, why }, effects)) {
+    effects.push({ kind: "note", note: { about: "token.ended", token, by } });
+  }
+}
+
+export function markEnded(
+  state: State,
+  hashes: readonly string[],
+  how: Omit<TokenEnd, "wall">,
+  effects: Effect[],
+): Token[] {
+  const ended = { ...how, wall: state.wall };
+  const tokens = hashes.map((hash) => ({ ...present(state.tokens.get(hash), "a token"), ended }));
+  for (const token of tokens) put(state, token);
+  if (hashes.length > 0) effects.push({ kind: "tokensEnded", hashes });
+  return tokens;
+}
+
+/** Records are replaced, never changed, so answers and effects may keep them. */
+function put(state: State, token: Token): void {
+  state.tokens.set(token.hash, token);
+  state.touched.tokens.add(token.hash);
+}
