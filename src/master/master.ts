@@ -2,8 +2,6 @@
 // first, then wiring.ts and loop/loop.ts.
 
 import { randomBytes } from "node:crypto";
-import type { Server } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { featureLevels } from "../core/commands/feature-level.ts";
 import { openJournal } from "../journal/engines.ts";
@@ -13,20 +11,17 @@ import type { Log } from "../lib/log.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
-import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { peerPath, sessionPath } from "../protocol/routes.ts";
-import { createApi } from "./api/api.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
 import { openDataDir, type DataDir } from "./disk/data-dir.ts";
+import { makeKeyFiles, readKeyFiles } from "./disk/key-files.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
 import { MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
 import { handOver } from "./hand-over.ts";
 import { openHistory } from "./history/history.ts";
 import { openLogStore } from "./logs/log-store.ts";
-import { servePeers } from "./peers/peer-server.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
 import { checkNobodyElse, type DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./recovery/engine-wait.ts";
@@ -34,17 +29,12 @@ import { loadState } from "./recovery/load-state.ts";
 import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { listSnapshots } from "./snapshots/snapshots.ts";
-import { serveUpgrades } from "./sockets/upgrades.ts";
+import { serve } from "./serve.ts";
+import { loopbackNames, planListening, type ListenOptions } from "./sockets/listen-options.ts";
 import { startParts, wire } from "./wiring.ts";
-import { serveSessions } from "./workers/session-server.ts";
 
-export interface MasterOptions {
+export interface MasterOptions extends ListenOptions {
   readonly dataDir: string;
-  /** Loopback only: there is no TLS yet (D2). */
-  readonly host?: string;
-  readonly port?: number;
-  /** The address of a tunnel or proxy that others should dial instead of the listening address. */
-  readonly advertise?: string | undefined;
   readonly id?: string;
   /** Defaults to the data directory's token. Masters on several machines must share one. */
   readonly token?: string | undefined;
@@ -64,30 +54,21 @@ export interface MasterOptions {
 }
 
 export interface RunningMaster extends AsyncDisposable {
+  /** The address for programs on this machine: plain HTTP on loopback. */
   readonly url: string;
+  /** The address for other machines, if this master listens for them. */
+  readonly address: string | undefined;
   readonly token: string;
   /** Resolves with the reason when the master halts or is told to stop. */
   readonly closed: Promise<string>;
   stop(): Promise<void>;
 }
 
-const loopback = ["127.0.0.1", "localhost", "[::1]", "::1"];
-const defaultPort = 7420;
 const defaultId = "m1";
 
 export async function startMaster(options: MasterOptions): Promise<RunningMaster> {
-  const host = options.host ?? "127.0.0.1";
-  if (!loopback.includes(host)) {
-    throw new SkeinError("usage", `A master may not listen on ${host}: there is no TLS yet.`, {
-      hint: "Use --host 127.0.0.1 and reach it from elsewhere through an ssh tunnel.",
-    });
-  }
-  const { dataDir, id = defaultId, token, advertise } = options;
-  if (advertise !== undefined && !(/^https?:/.test(advertise) && URL.canParse(advertise))) {
-    throw new SkeinError("usage", `"${advertise}" is not a valid address to advertise.`, {
-      hint: "Write it as http://host:port.",
-    });
-  }
+  const plan = await planListening(options, options.log);
+  const { dataDir, id = defaultId, token } = options;
   await using opening = new Closer();
   const onWait = (by: string) =>
     options.log.warn("waiting for an earlier master of this directory, which is ending", { by });
@@ -108,6 +89,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
       why,
     });
   }
+  const key = readKeyFiles(dataDir);
   const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
   const halt = (why: Error) => {
@@ -118,7 +100,9 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   };
   const master = await createMaster(options, dir, stores, halt, opening);
   await onceEngineAnswers(() => checkNobodyElse(elsewhere(options, dir, master)), options);
-  const url = await serve(master, host, options, opening);
+  if (plan.hasTls) master.tls = key ?? makeKeyFiles(dataDir);
+  const { url } = await serve(master, plan, opening);
+  const address = plan.hasTls ? master.identity.addresses[0] : undefined;
   startParts(master);
   dir.publish(url);
   const { archive, snapshots } = stores;
@@ -137,14 +121,21 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
       options.log.warn("this master could not close all of its files and connections", { error });
     });
   };
-  return { url, token: dir.token, closed: stopped.reason, stop, [Symbol.asyncDispose]: stop };
+  return {
+    url,
+    address,
+    token: dir.token,
+    closed: stopped.reason,
+    stop,
+    [Symbol.asyncDispose]: stop,
+  };
 }
 
 /** The check must run before this master listens, or its own address would answer. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
-  const { journal, loop, tail, token, identity } = master;
+  const { journal, loop, tail, token, dialer, identity } = master;
   const others = othersNamed(options, dir);
-  const asks = { token, journalId: journal.journalId, identity };
+  const asks = { token, dialer, journalId: journal.journalId, identity };
   return { ...asks, journal, loop, look: () => tail.look(), others };
 }
 
@@ -160,6 +151,7 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
     journal,
     addresses: () => othersNamed(options, dir),
     token: dir.token,
+    dialer: dir.dialer,
     log,
   };
   const known = await onceEngineAnswers(() => reconcileFolder(others), options);
@@ -204,6 +196,8 @@ async function createMaster(
   const master = await wire({
     identity,
     token: dir.token,
+    dialer: dir.dialer,
+    journalUrl: options.journalUrl ?? `sqlite:${dir.journal}`,
     others: () => othersNamed(options, dir),
     version,
     stores,
@@ -211,7 +205,7 @@ async function createMaster(
     dir: dir.own,
     settings: {
       strictQueues: options.strictQueues ?? false,
-      allowedHosts: [...loopback, ...(options.allowHosts ?? [])],
+      allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
     },
     log,
     lostAfterMs: options.lostAfterMs,
@@ -251,44 +245,6 @@ function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) =
 /** The addresses from --join, and those that other masters published in the data directory. */
 function othersNamed({ join: named = [] }: MasterOptions, dir: DataDir): readonly string[] {
   return [...named, ...dir.others()];
-}
-
-/** Starts listening, and adds the address to this master's identity. */
-async function serve(
-  master: Master,
-  host: string,
-  { port = defaultPort, advertise }: Pick<MasterOptions, "port" | "advertise">,
-  opening: Closer,
-): Promise<string> {
-  const api = createApi(master);
-  opening.defer(() => api.close());
-  const { server, checkDoor } = api;
-  const { sessions, copies, peers, log } = master;
-  const paths = {
-    [sessionPath]: serveSessions({ sessions, clock: systemClock, log, copies }),
-    [peerPath]: servePeers({ peers, log }),
-  };
-  opening.defer(serveUpgrades({ server, checkDoor, paths }));
-  const bound = await listen(api.server, host, port);
-  const url = `http://${host.includes(":") && !host.startsWith("[") ? `[${host}]` : host}:${bound}`;
-  master.identity.addresses.push(advertise ?? url);
-  return url;
-}
-
-function listen(server: Server, host: string, port: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    server.once("error", (error: NodeJS.ErrnoException) => {
-      const busy = error.code === "EADDRINUSE";
-      const message = busy
-        ? `Port ${port} on ${host} is in use.`
-        : `Cannot listen: ${error.message}`;
-      const hint = "Stop what uses it, or choose another with --port (0: any free one).";
-      reject(new SkeinError("conflict", message, { hint, cause: error }));
-    });
-    server.listen({ host: host.replace(/^\[|\]$/g, ""), port }, () => {
-      resolve((server.address() as AddressInfo).port);
-    });
-  });
 }
 
 function oneReason(): { readonly reason: Promise<string>; readonly say: (reason: string) => void } {

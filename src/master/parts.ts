@@ -2,8 +2,10 @@
 
 import type { Journal } from "../journal/journal.ts";
 import type { Log } from "../lib/log.ts";
+import type { Dialer } from "../lib/tls/dialer.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
 import type { Archive } from "./archive/archive.ts";
+import type { ClusterKey } from "./disk/key-files.ts";
 import type { Usage } from "./disk/usage-watch.ts";
 import type { History } from "./history/history.ts";
 import type { Hub } from "./hub.ts";
@@ -30,6 +32,12 @@ export interface Master {
   readonly identity: MasterIdentity & { readonly addresses: string[] };
   readonly version: string;
   readonly token: string;
+  /** The cluster's key, if this master listens for other machines. Set before the master serves. */
+  tls: ClusterKey | undefined;
+  /** Opens all connections to other masters. */
+  readonly dialer: Dialer;
+  /** It may contain a password, so it must not be logged. */
+  readonly journalUrl: string;
   readonly settings: MasterSettings;
   readonly startedWall: number;
   readonly log: Log;

@@ -36,7 +36,7 @@ import { WorkerSessions } from "./workers/sessions.ts";
 
 export interface WiringOptions extends Pick<
   Master,
-  "identity" | "version" | "token" | "settings" | "log"
+  "identity" | "version" | "token" | "dialer" | "journalUrl" | "settings" | "log"
 > {
   /** The master's own folder. */
   readonly dir: string;
@@ -50,7 +50,7 @@ export interface WiringOptions extends Pick<
 }
 
 export async function wire(options: WiringOptions): Promise<Master> {
-  const { identity, version, token, settings, log, stores, dir } = options;
+  const { identity, version, token, dialer, settings, log, stores, dir } = options;
   const parts = () => master;
   const metrics = new Metrics();
   const ports = loopPorts(options, parts, metrics);
@@ -63,6 +63,9 @@ export async function wire(options: WiringOptions): Promise<Master> {
     identity,
     version,
     token,
+    tls: undefined,
+    dialer,
+    journalUrl: options.journalUrl,
     settings,
     log,
     startedWall: systemClock.wall(),
@@ -78,6 +81,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
       log,
       payloads: stores.payloads,
       token,
+      dialer,
       peers,
       others,
       index: () => loop.durableIndex,
@@ -92,7 +96,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     }),
     hub: new Hub(),
     logs,
-    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, others, log }),
+    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
     files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
     series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(systemClock),
@@ -184,8 +188,8 @@ function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master)
     live: () => parts().peers.live(),
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
-      const { token } = options;
-      const asks = { token, journalId: stores.journal.journalId, identity };
+      const { token, dialer } = options;
+      const asks = { token, dialer, journalId: stores.journal.journalId, identity };
       void namesakeAnswers(leader.addresses, asks).then(done, () => done(false));
     },
     halt: options.halt,
@@ -274,7 +278,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       doubts: parts().loop.doubts,
     }),
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
-    dial: peerDial({ token: options.token, log }),
+    dial: peerDial(options),
     onLeaderGone: (term) => parts().leadership.gone(term),
     onBell: (index) => {
       if (index > parts().loop.appliedIndex) parts().tail.look();

@@ -108,6 +108,8 @@ export const limits = {
   peerBeatMs: 500,
   /** The timeout for redialing the leader after a dropped connection. */
   peerDialMs: 300,
+  /** With --listen, a connection that sends no request for this long is closed. */
+  silentConnectionMs: 10_000,
   /** A payload must reach a second master within this time, or its sender has to retry. */
   payloadSpreadMs: 5_000,
   /**

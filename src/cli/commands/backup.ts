@@ -2,6 +2,8 @@
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
@@ -27,6 +29,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
         file,
         addresses: [...new Set([...living, ...known, ...masters])],
         token,
+        dialer: new Dialer({ pin: parseToken(token)?.pin }),
         journalId: journal.id,
         onStep: (what) => cli.progress(`backup: ${what}`),
       });

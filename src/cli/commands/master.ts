@@ -1,7 +1,8 @@
 // skein master: runs a master in this process. The subcommands are in masters.ts.
 
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { startExport } from "../../lib/tracing.ts";
+import type { RunningMaster } from "../../master/master.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -13,6 +14,7 @@ import {
   listenForShutdown,
 } from "../daemon/daemon.ts";
 import type { LogFlags } from "../daemon/daemon.ts";
+import { listenOptions, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/format.ts";
 import {
@@ -25,11 +27,11 @@ import {
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 
-interface MasterOptions extends LogFlags {
+export interface MasterOptions extends LogFlags, ListenFlags {
   readonly data?: string;
-  readonly host: string;
-  readonly port: number;
-  readonly advertise?: string;
+  readonly host?: string;
+  readonly port?: number;
+  readonly nextPort?: boolean;
   readonly id?: string;
   readonly journal?: string;
   readonly join?: readonly string[];
@@ -44,12 +46,13 @@ export function defineMaster(master: Command, cli: Cli): void {
     "skein master",
     "skein master --data /var/lib/skein --log-format json",
     "skein master --id m2 --port 7421        a second one on this machine",
+    "skein master --listen                   other machines can join",
     "skein master list",
     "skein master step-down --wait",
   ]);
   ownedOption(
     logOptions(
-      jsonOption(master, "when ready, print one line of JSON")
+      listenOptions(jsonOption(master, "when ready, print one line of JSON"))
         .option("--data <dir>", "data directory: journal, token, archive (SKEIN_DATA)")
         .option(
           "--journal <url>",
@@ -57,7 +60,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         )
         .option(
           "--host <address>",
-          "address to listen on; loopback only, since TLS is not supported yet",
+          "loopback address to listen on; any other address means --listen",
           "127.0.0.1",
         )
         .option(
@@ -66,7 +69,8 @@ export function defineMaster(master: Command, cli: Cli): void {
           wholeNumber(0, 65_535),
           7420,
         )
-        .option("--advertise <url>", "address that others connect to, such as a tunnel or proxy")
+        // For the further masters of `skein up --listen`.
+        .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
         .option("--id <name>", "master id (default: m1, or the host name with --journal)")
         .option(
           "--join <urls>",
@@ -82,7 +86,12 @@ export function defineMaster(master: Command, cli: Cli): void {
   showOptions(master).action((options: MasterOptions) => runMaster(options, cli));
 }
 
-async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
+/** Runs a master until it is told to stop. `onReady` replaces the line that says that it is ready. */
+export async function runMaster(
+  options: MasterOptions,
+  cli: Cli,
+  onReady?: (master: RunningMaster) => void,
+): Promise<void> {
   // Any file that a master writes may contain inputs or secrets, wherever the journal is stored.
   process.umask(0o077);
   const dataDir = options.data ?? defaultDataDir(cli.io.env);
@@ -111,13 +120,14 @@ async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
   });
   isStarting = false;
   if (!master) return;
-  const { url } = master;
+  const { url, address } = master;
   const id = idOf(options);
-  if (options.json) cli.jsonLine({ ready: true, id, url, pid: process.pid });
+  if (onReady) onReady(master);
+  else if (options.json) cli.jsonLine({ ready: true, id, url, address, pid: process.pid });
   else if (isText) {
     const { symbols } = cli.err;
     const place = homePath(dataDir, cli.io.env["HOME"]);
-    cli.say(`${symbols.ok} master ready  ${url}   (data: ${place})`);
+    cli.say(`${symbols.ok} master ready  ${address ?? url}   (data: ${place})`);
   }
   const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
   if (reason !== undefined) {
@@ -131,9 +141,11 @@ async function runMaster(options: MasterOptions, cli: Cli): Promise<void> {
 function settingsOf(options: MasterOptions) {
   const { host, port, journal: journalUrl, allowHost: allowHosts, strictQueues } = options;
   const id = idOf(options);
-  const [advertise] = parseMasters(options.advertise ?? "");
+  const { listen, nextPort, cert: certFile, key: keyFile } = options;
+  const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
+  const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
   const join = options.join?.flatMap(parseMasters);
-  return { host, port, advertise, id, journalUrl, join, allowHosts, strictQueues };
+  return { ...place, id, journalUrl, join, allowHosts, strictQueues };
 }
 
 /** Environment variables that speed up tests. They are not supported settings. */

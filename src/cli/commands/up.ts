@@ -12,11 +12,12 @@ import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, homePath, plural } from "../text/format.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
+import { listenOptions, listenWords, type ListenFlags } from "../daemon/listen-flags.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-interface UpOptions {
+interface UpOptions extends ListenFlags {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -31,6 +32,7 @@ interface UpOptions {
 export function defineUp(up: Command, cli: Cli): void {
   described(up, "Run a cluster of masters and workers on this machine, in the foreground.", [
     "skein up",
+    "skein up --listen               other machines can join",
     "skein up --masters 3            survives the loss of any two masters",
     "skein up --workers 2 --data /tmp/try --port 0",
   ]);
@@ -57,7 +59,7 @@ export function defineUp(up: Command, cli: Cli): void {
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
-  showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
+  showOptions(ownedOption(levelOption(listenOptions(up), "warn"))).action((options: UpOptions) =>
     new Up(cli, options).run(),
   );
 }
@@ -81,6 +83,7 @@ class Up {
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
+      listening: options,
       masters: options.masters,
       workers,
       logLevel: options.logLevel,
@@ -139,11 +142,13 @@ class Up {
     const { masters } = this.#cluster;
     const { symbols } = this.#cli.err;
     const place = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
-    const room = Math.max(...masters.map(({ url }) => url.length));
+    const room = Math.max(...masters.map(({ url, address = url }) => address.length));
     for (const [i, service] of masters.entries()) {
-      const { id, url } = service;
+      const { id, url, address = url } = service;
       const several = masters.length > 1;
-      const name = several ? `master ${id} ready  ${url.padEnd(room)}` : `master ready  ${url}`;
+      const name = several
+        ? `master ${id} ready  ${address.padEnd(room)}`
+        : `master ready  ${address}`;
       const role = several ? `   ${id === leader ? "leads" : "stands by"}` : "";
       const where = i === 0 ? `   ${place}` : "";
       this.#note(`${symbols.ok} ${name}${role}${where}`);
@@ -152,7 +157,9 @@ class Up {
         several
           ? "The other masters continue without it. Start it again:"
           : "Workers continue their current tasks. Start it again:",
-        `skein master ${only} --port ${new URL(url).port}`,
+        [`skein master ${only} --port ${new URL(url).port}`, ...listenWords(this.#options)].join(
+          " ",
+        ),
       ]);
     }
   }
@@ -163,7 +170,12 @@ class Up {
       const steps = "First job:  skein run -- echo hi     See it:  skein ui     Stop:  Ctrl-C";
       return this.#note(steps);
     }
-    const masters = cluster.masters.map(({ id, url, child }) => ({ id, url, pid: child.pid }));
+    const masters = cluster.masters.map(({ id, url, address, child }) => ({
+      id,
+      url,
+      address,
+      pid: child.pid,
+    }));
     const pids = {
       master: masters[0]?.pid,
       workers: cluster.workers.map(({ id, child }) => ({ id, pid: child.pid })),

@@ -14,6 +14,8 @@ export interface Ready {
   /** Set in the last line of a drained worker, which must not be restarted. */
   readonly left?: boolean;
   readonly url?: string;
+  /** Where other machines reach a master that listens for them. */
+  readonly address?: string;
   readonly amounts?: Readonly<Record<string, number>>;
 }
 

@@ -8,6 +8,7 @@ import { usable } from "../../lib/capacity.ts";
 import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
+import { listenWords, type ListenFlags } from "./listen-flags.ts";
 import type { Service } from "./supervisor.ts";
 
 export interface LaptopClusterOptions {
@@ -15,6 +16,7 @@ export interface LaptopClusterOptions {
   /** The number of masters. m1 listens on `port` and the others on free ports. All share one journal. */
   readonly masters: number;
   readonly port: number;
+  readonly listening: ListenFlags;
   /** Ids of the workers. */
   readonly workers: readonly string[];
   readonly logLevel: string;
@@ -26,6 +28,8 @@ export interface LaptopClusterOptions {
 export interface MasterService extends Service {
   /** Empty until the master is ready. It stays the same across restarts. */
   readonly url: string;
+  /** The address for other machines, with --listen. */
+  readonly address: string | undefined;
 }
 
 /** How long running tasks may take to finish at shutdown. */
@@ -75,10 +79,14 @@ export class LaptopCluster {
 
   /** Waits until all masters are ready. @throws ChildFailed */
   async mastersReady(): Promise<void> {
-    const { dataDir, masters } = this.#options;
+    const { dataDir, masters, port, listening } = this.#options;
     await this.#answers();
     this.#token = (await readFile(join(dataDir, "token"), "utf8")).trim();
-    for (let n = 2; n <= masters; n++) this.#startMaster(`m${n}`, 0);
+    // Other machines and their firewalls need the same ports every day: 7422 and up. 7421 is for workers.
+    const isFixed = listening.listen !== undefined && port !== 0 && port + masters <= 65_535;
+    for (let n = 2; n <= masters; n++) {
+      this.#startMaster(`m${n}`, isFixed ? port + n : 0, isFixed ? ["--next-port"] : []);
+    }
     await this.#answers();
     this.#client = this.#clientOf(this.urls);
     const end = performance.now() + electedMs;
@@ -153,12 +161,13 @@ export class LaptopCluster {
     await ended(this.children, forcedMs);
   }
 
-  #startMaster(id: string, port: number): void {
-    const { dataDir, masters } = this.#options;
+  #startMaster(id: string, port: number, atFirst: readonly string[] = []): void {
+    const { dataDir, masters, listening } = this.#options;
     const name = masters === 1 ? "master" : `master ${id}`;
-    const start = (at: number) =>
-      this.#start(name, ["master", "--data", dataDir, "--id", id, "--port", String(at)]);
-    this.masters.push(new Master(id, port, start));
+    const args = ["master", "--data", dataDir, "--id", id, ...listenWords(listening)];
+    const start = (at: number, more: readonly string[] = []) =>
+      this.#start(name, [...args, "--port", String(at), ...more]);
+    this.masters.push(new Master(id, start(port, atFirst), start));
   }
 
   async #answers(): Promise<void> {
@@ -196,18 +205,21 @@ class Master implements MasterService {
   readonly kind = "master";
   readonly id: string;
   url = "";
+  address: string | undefined;
   child: Child;
   readonly #start: (port: number) => Child;
 
-  constructor(id: string, port: number, start: (port: number) => Child) {
+  constructor(id: string, child: Child, start: (port: number) => Child) {
     this.id = id;
     this.#start = start;
-    this.child = start(port);
+    this.child = child;
   }
 
   /** @throws ChildFailed */
   async answers(): Promise<void> {
-    this.url ||= (await this.child.ready).url ?? "";
+    if (this.url !== "") return;
+    const { url = "", address } = await this.child.ready;
+    [this.url, this.address] = [url, address];
   }
 
   /** Restarts on the same port, where clients and workers expect the master. */

@@ -12,6 +12,7 @@ import { attemptOf, stateOf } from "../../core/columns.ts";
 import { createState } from "../../core/state.ts";
 import { openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
 import { createLog, type LogFields } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
@@ -117,6 +118,8 @@ export class ApiWorld {
     const wired = await wire({
       identity,
       token,
+      dialer: new Dialer(),
+      journalUrl: "memory:",
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,

@@ -13,16 +13,15 @@ import { version } from "../../lib/version.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../recovery/peer-files.ts";
-import { getFromPeer, openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
+import { getFromPeer, openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
 import { foldAll } from "./fold.ts";
 import { pack } from "./pack.ts";
 
-export interface BackupOptions {
+export interface BackupOptions extends PeerAccess {
   readonly file: string;
   /** The masters' addresses. The first that can supplies all files. Payloads may come from any of them. */
   readonly addresses: readonly string[];
-  readonly token: string;
   readonly journalId: string;
   readonly onStep?: (what: string) => void;
 }
@@ -150,9 +149,9 @@ async function takeSegments(
   return true;
 }
 
-async function historyOf({ source, token }: Source): Promise<readonly HistoryFile[]> {
+async function historyOf({ source, token, dialer }: Source): Promise<readonly HistoryFile[]> {
   const { history } = peerFilePaths;
-  const body = await openFromPeer(source, history, { token }).catch(gone(source));
+  const body = await openFromPeer(source, history, { token, dialer }).catch(gone(source));
   const pieces: Uint8Array[] = [];
   for await (const piece of piecesOf(body, source)) pieces.push(piece);
   const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files: HistoryFile[] };
@@ -186,12 +185,12 @@ async function takePayloads(
 
 /** Returns false if the master has no such file. Rejects if the download is cut short. */
 async function fetchTo(
-  { source, token }: Source,
+  { source, token, dialer }: Source,
   path: string,
   to: string,
   beginMs?: number,
 ): Promise<boolean> {
-  const get = { token, ...(beginMs === undefined ? {} : { beginMs }) };
+  const get = { token, dialer, ...(beginMs === undefined ? {} : { beginMs }) };
   const answer = await getFromPeer(source, path, get).catch(gone(source));
   const { status, headers, body } = answer;
   if (status !== 200) {

@@ -2,6 +2,7 @@
 // folder:
 //
 //     <data>/token                  the cluster's access token
+//     <data>/tls.key, tls.pem       the cluster's key and certificate, from the first --listen on
 //     <data>/journal.db             the journal, unless --journal names another
 //     <data>/masters/<id>/          lock, address, archive.db, payloads, history, snapshots
 
@@ -12,7 +13,9 @@ import { foreignFiles } from "../../lib/files/foreign-files.ts";
 import { addressFile, leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { makeDatabasePrivate, makePrivateDir } from "../../lib/files/private-files.ts";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { certificateFile } from "./key-files.ts";
 import { ensureToken, type FoundToken } from "./token.ts";
 
 export interface DataDirOptions extends LockWaitOptions {
@@ -28,6 +31,8 @@ export interface DataDir extends FoundToken {
   readonly own: string;
   /** The journal of all masters of this directory. */
   readonly journal: string;
+  /** Opens the connections that carry this directory's token. */
+  readonly dialer: Dialer;
   /** The addresses that other masters published here. Those masters may have exited since. */
   others(): readonly string[];
   /** Writes this master's address into the directory. */
@@ -86,6 +91,7 @@ function taken(
   let released = false;
   return {
     ...dir,
+    dialer: new Dialer({ certificateFile: certificateFile(root) }),
     others: () =>
       leftAddresses(root)
         .filter((left) => left.id !== id)

@@ -1,18 +1,17 @@
 // Reads stored logs for the API, from this master and from the others (docs/logs.md).
 
 import type { Log } from "../../lib/log.ts";
-import { getFromPeer, peerLogPaths } from "../peers/peer-http.ts";
+import { getFromPeer, peerLogPaths, type PeerAccess } from "../peers/peer-http.ts";
 import type { LogAddress, LogBytes, LogExtent, DamagedRange, LogRead } from "./log-calls.ts";
 import { lineId } from "./log-calls.ts";
 import type { LogStore } from "./log-store.ts";
 import type { GatheredLines, GatherQuery, GivenAsk, MasterLines } from "./merged-lines.ts";
 import { aloneIn, merge, describeDamage } from "./merged-lines.ts";
 
-export interface KeptLogsOptions {
+export interface KeptLogsOptions extends PeerAccess {
   /** This master's id. */
   readonly id: string;
   readonly store: LogStore;
-  readonly token: string;
   /** The addresses of the other masters. */
   readonly others: () => readonly string[];
   readonly log: Log;
@@ -141,9 +140,9 @@ export class KeptLogs {
   }
 
   async #get(address: string, path: string, ask: object) {
-    const { token } = this.#o;
+    const { token, dialer } = this.#o;
     const full = `${path}?ask=${encodeURIComponent(JSON.stringify(ask))}`;
-    const answer = await getFromPeer(address, full, { token, beginMs });
+    const answer = await getFromPeer(address, full, { token, dialer, beginMs });
     if (answer.status === 200) return answer;
     answer.body.on("error", () => {}); // The rest of the body is not needed.
     answer.body.destroy();

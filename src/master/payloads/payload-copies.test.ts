@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore, type PayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
 import { PayloadCopies } from "./payload-copies.ts";
@@ -40,6 +41,7 @@ beforeEach(async () => {
     log: silentLog,
     payloads,
     token: "token",
+    dialer: new Dialer(),
     peers: { live: () => [], fetch: () => false },
     // The first master is down.
     others: () => ["http://127.0.0.1:1", `http://127.0.0.1:${port}`],

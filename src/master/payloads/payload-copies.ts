@@ -9,12 +9,12 @@ import type { Standby } from "../peers/peer-ports.ts";
 import type { Peers } from "../peers/peers.ts";
 import { PayloadPull } from "./payload-pull.ts";
 import { PayloadSpread } from "./payload-spread.ts";
+import type { PeerAccess } from "../peers/peer-http.ts";
 
-export interface PayloadCopiesOptions {
+export interface PayloadCopiesOptions extends PeerAccess {
   readonly clock: Clock;
   readonly log: Log;
   readonly payloads: PayloadStore;
-  readonly token: string;
   readonly peers: Pick<Peers, "live" | "fetch">;
   /** Where other masters listen, the leader first. */
   readonly others: () => readonly string[];

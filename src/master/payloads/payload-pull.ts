@@ -7,11 +7,10 @@ import type { PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { openFromPeer } from "../peers/peer-http.ts";
+import { openFromPeer, type PeerAccess } from "../peers/peer-http.ts";
 
-export interface PayloadPullOptions {
+export interface PayloadPullOptions extends PeerAccess {
   readonly payloads: PayloadStore;
-  readonly token: string;
   readonly log: Log;
   /** The addresses of other masters, the most likely source first. */
   readonly others: () => readonly string[];
@@ -90,10 +89,10 @@ export class PayloadPull {
   }
 
   async #copy(hash: string, address: string): Promise<boolean> {
-    const { payloads, token, log } = this.#options;
+    const { payloads, token, dialer, log } = this.#options;
     try {
       const { signal } = this.#stop;
-      const body = await openFromPeer(address, `/v1/payloads/${hash}`, { token, signal });
+      const body = await openFromPeer(address, `/v1/payloads/${hash}`, { token, dialer, signal });
       await payloads.put(hash, body, { maxBytes: limits.payloadBytesMax });
       return true;
     } catch (error) {

@@ -1,7 +1,8 @@
 // HTTP reads from one master to another: payloads, logs, and the files that a new master starts from.
 
 import type { Readable } from "node:stream";
-import { request } from "undici";
+import { Agent, request } from "undici";
+import type { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 /** With this header a master answers from its own disk only, and asks nobody else. */
@@ -16,8 +17,13 @@ export interface PeerAnswer {
   readonly body: Readable;
 }
 
-export interface PeerGet {
+/** A token, and the dialer that knows to whom it may be sent (D5). */
+export interface PeerAccess {
   readonly token: string;
+  readonly dialer: Dialer;
+}
+
+export interface PeerGet extends PeerAccess {
   readonly signal?: AbortSignal | undefined;
   readonly range?: { readonly start: number } | undefined;
   /** The timeout for the headers, for a file that must be prepared first. */
@@ -28,7 +34,7 @@ export interface PeerGet {
 export async function getFromPeer(
   address: string,
   path: string,
-  { token, signal, range, beginMs = idleMs }: PeerGet,
+  { token, dialer, signal, range, beginMs = idleMs }: PeerGet,
 ): Promise<PeerAnswer> {
   const { statusCode, headers, body } = await request(new URL(path, address), {
     headers: {
@@ -36,11 +42,21 @@ export async function getFromPeer(
       [fromPeerHeader]: "1",
       ...(range && { range: `bytes=${range.start}-` }),
     },
+    dispatcher: poolOf(dialer),
     headersTimeout: beginMs,
     bodyTimeout: idleMs,
     ...(signal && { signal }),
   });
   return { status: statusCode, headers, body };
+}
+
+/** A pool needs no closing: its idle connections time out, and keep no process alive. */
+const pools = new WeakMap<Dialer, Agent>();
+
+function poolOf(dialer: Dialer): Agent {
+  const pool = pools.get(dialer) ?? new Agent({ connect: dialer.connector() });
+  pools.set(dialer, pool);
+  return pool;
 }
 
 /** Returns the body of a successful response, and throws on any other status. */

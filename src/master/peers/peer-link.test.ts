@@ -6,6 +6,7 @@ import { afterEach, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { peerPath } from "../../protocol/routes.ts";
 import { createDoor } from "../api/http/door.ts";
 import { peerDial } from "./peer-link.ts";
@@ -46,7 +47,7 @@ class Master {
       term: () => 1,
       standing: () => ({ applied: 5, watermark: 4, snapshot: 3, doubts: 0 }),
       heard: (workers) => workers,
-      dial: peerDial({ token: given, log: silentLog }),
+      dial: peerDial({ token: given, dialer: new Dialer(), log: silentLog }),
       onLeaderGone: (term) => void this.gone.push(term),
       onBell: (index) => void this.bells.push(index),
       onHello() {},
@@ -129,7 +130,7 @@ test("a port that takes connections and says nothing has not refused", async () 
   await once(mute, "listening");
   const { port } = mute.address() as AddressInfo;
   const ends: DialEnd[] = [];
-  const dial = peerDial({ token, log: silentLog });
+  const dial = peerDial({ token, dialer: new Dialer(), log: silentLog });
   const events = { opened() {}, received() {}, ended: (end: DialEnd) => void ends.push(end) };
   dial(`http://127.0.0.1:${port}`, events).close("it took too long");
   mute.close();

@@ -11,22 +11,25 @@ import { checkToStandby } from "./peer-checks.ts";
 import type { DialEnd, DialEvents, PeerConnection, PeersPorts } from "./peer-ports.ts";
 import { peerWeight } from "./peer-server.ts";
 import { listenTo, Wire } from "../sockets/wire.ts";
+import type { PeerAccess } from "./peer-http.ts";
 
-export interface PeerDialOptions {
-  readonly token: string;
+export interface PeerDialOptions extends PeerAccess {
   readonly log: Log;
 }
 
 /** Implements `PeersPorts.dial` on real sockets. The caller enforces the timeout. */
-export function peerDial({ token, log }: PeerDialOptions): PeersPorts["dial"] {
+export function peerDial({ token, dialer, log }: PeerDialOptions): PeersPorts["dial"] {
   return (address, events) => {
     const target = urlOf(address);
     if (target === undefined) return nowhere(address, events);
+    const unneeded = new AbortController();
     const socket = new WebSocket(target, {
+      createConnection: dialer.connectionTo(target, unneeded.signal),
       headers: { authorization: `Bearer ${token}` },
       perMessageDeflate: false,
       maxPayload: limits.frameBytesMax,
     });
+    socket.once("close", () => unneeded.abort());
     return new Dialled(socket, address, events, log);
   };
 }

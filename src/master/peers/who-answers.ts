@@ -5,10 +5,9 @@ import { connect } from "node:net";
 import type { JournalPosition } from "../../protocol/model.ts";
 import type { StatusView } from "../../protocol/views.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
-import { openFromPeer, peerPositionPath, type PeerGet } from "./peer-http.ts";
+import { openFromPeer, peerPositionPath, type PeerGet, type PeerAccess } from "./peer-http.ts";
 
-export interface Asks {
-  readonly token: string;
+export interface Asks extends PeerAccess {
   /** Masters of other journals are ignored. */
   readonly journalId: string;
   /** The asking process. An address may lead back to it, from a container or through a proxy. */
@@ -27,10 +26,10 @@ const answerMs = 3_000;
 /** Returns the other masters of this journal that answer at these addresses. */
 export async function whoAnswers(
   addresses: readonly string[],
-  { token, journalId, identity }: Asks,
+  { token, dialer, journalId, identity }: Asks,
 ): Promise<readonly Answering[]> {
   const asked = [...new Set(addresses)].map((address) =>
-    ask(address, token).catch(() => undefined),
+    ask(address, { token, dialer }).catch(() => undefined),
   );
   return (await Promise.all(asked)).filter(
     (found) =>
@@ -49,11 +48,11 @@ export async function namesakeAnswers(addresses: readonly string[], asks: Asks):
 /** Returns the newest batch of the master at this address, or undefined if its version is too old. */
 export async function positionAt(
   address: string,
-  token: string,
+  { token, dialer }: PeerAccess,
 ): Promise<JournalPosition | undefined> {
   try {
     const signal = AbortSignal.timeout(answerMs);
-    const { position } = (await readJson(address, peerPositionPath, { token, signal })) as {
+    const { position } = (await readJson(address, peerPositionPath, { token, dialer, signal })) as {
       readonly position?: JournalPosition | null;
     };
     return position ?? undefined;
@@ -62,10 +61,14 @@ export async function positionAt(
   }
 }
 
-async function ask(address: string, token: string): Promise<Answering | undefined> {
+async function ask(address: string, { token, dialer }: PeerAccess): Promise<Answering | undefined> {
   if (!(await listens(new URL(address)))) return undefined;
   const signal = AbortSignal.timeout(answerMs);
-  const status = (await readJson(address, "/v1/status", { token, signal })) as Partial<StatusView>;
+  const status = (await readJson(address, "/v1/status", {
+    token,
+    dialer,
+    signal,
+  })) as Partial<StatusView>;
   const { journal, master } = status;
   if (typeof journal?.id !== "string" || typeof master?.incarnation !== "string") {
     throw new Error(`${address} is not a Skein master`);

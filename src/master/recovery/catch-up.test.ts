@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { openJournal } from "../../journal/engines.ts";
 import { createLog, silentLog } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
 import { loadState } from "./load-state.ts";
@@ -65,7 +66,15 @@ async function submit(): Promise<void> {
 
 function copy(addresses: readonly string[], tryMs = 2_000) {
   const { token } = source;
-  return catchUp({ dir, journal, addresses: () => addresses, token, log, tryMs });
+  return catchUp({
+    dir,
+    journal,
+    addresses: () => addresses,
+    token,
+    dialer: new Dialer(),
+    log,
+    tryMs,
+  });
 }
 
 /** A proxy that cuts the first `times` transfers after `bytesMax` bytes. */
@@ -164,7 +173,14 @@ test("an archive that is here stays as it is", async () => {
 });
 
 test("a master that runs takes a snapshot of another when its own is too old", async () => {
-  const options = { dir, journal, addresses: () => [source.url], token: source.token, log };
+  const options = {
+    dir,
+    journal,
+    addresses: () => [source.url],
+    token: source.token,
+    dialer: new Dialer(),
+    log,
+  };
   await copySnapshot(options);
   expect(await listSnapshots(join(dir, "snapshots"))).toHaveLength(1);
   const nobody = { ...options, addresses: () => [], tryMs: 0 };

@@ -17,19 +17,18 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
-import { openFromPeer, peerFilePaths } from "../peers/peer-http.ts";
+import { openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, readSnapshot, snapshotName } from "../snapshots/snapshots.ts";
 
-export interface CatchUpOptions {
+export interface CatchUpOptions extends PeerAccess {
   /** The master's own directory; nothing in it is open but the journal. */
   readonly dir: string;
   readonly journal: Pick<Journal, "journalId" | "trimmed">;
   /** The addresses of other masters. Called in every round, because they may be starting too. */
   readonly addresses: () => readonly string[];
-  readonly token: string;
   readonly log: Log;
   /** How long to keep trying. */
   readonly tryMs?: number | undefined;
@@ -123,12 +122,12 @@ async function fromAny(
 // ── snapshot ─────────────────────────────────────────────────────────────────────────────
 
 async function takeSnapshot(
-  { dir, journal, token }: CatchUpOptions,
+  { dir, journal, token, dialer }: CatchUpOptions,
   download: PeerDownload,
   address: string,
   trimmed: number,
 ): Promise<void> {
-  const file = await download.get(address, peerFilePaths.snapshot, { token, resume: true });
+  const file = await download.get(address, peerFilePaths.snapshot, { token, dialer, resume: true });
   const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
     await download.discard(file); // otherwise the next try would resume it
     throw error;
@@ -153,11 +152,11 @@ function archiveFile(dir: string): string {
 const archiveBeginMs = 10 * 60_000;
 
 async function takeArchive(
-  { dir, journal, token }: CatchUpOptions,
+  { dir, journal, token, dialer }: CatchUpOptions,
   download: PeerDownload,
   address: string,
 ): Promise<void> {
-  const get = { token, resume: false, beginMs: archiveBeginMs };
+  const get = { token, dialer, resume: false, beginMs: archiveBeginMs };
   const path = await download.get(address, peerFilePaths.archive, get);
   // Opening verifies that the file is an intact archive of this journal.
   const archive = await openArchive({ path, journalId: journal.journalId });
@@ -168,22 +167,22 @@ async function takeArchive(
 // ── history ──────────────────────────────────────────────────────────────────────────────
 
 async function takeHistory(
-  { dir, token }: CatchUpOptions,
+  { dir, token, dialer }: CatchUpOptions,
   download: PeerDownload,
   address: string,
 ): Promise<void> {
   const folder = join(dir, "history");
   const own = await listSegments(folder);
-  for (const { name, first, last } of await historyOf(address, token)) {
+  for (const { name, first, last } of await historyOf(address, { token, dialer })) {
     if (own.some((segment) => segment.first <= last && segment.last >= first)) continue;
     const path = `${peerFilePaths.history}/${name}`;
-    const file = await download.get(address, path, { token, resume: true });
+    const file = await download.get(address, path, { token, dialer, resume: true });
     await keep(file, folder, name);
   }
 }
 
-async function historyOf(address: string, token: string): Promise<readonly HistoryFile[]> {
-  const body = await openFromPeer(address, peerFilePaths.history, { token });
+async function historyOf(address: string, access: PeerAccess): Promise<readonly HistoryFile[]> {
+  const body = await openFromPeer(address, peerFilePaths.history, access);
   const pieces: Uint8Array[] = [];
   for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding
   const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files?: unknown };

@@ -30,12 +30,12 @@ const lookMs = 20;
 
 /** @throws SkeinError `conflict`, which names the other master */
 export async function checkNobodyElse(options: DuplicateCheckOptions): Promise<void> {
-  const { loop, others, identity, token } = options;
+  const { loop, others, identity } = options;
   const addresses = loop.peek(({ leader, masters }) =>
     [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
   );
   for (const found of await whoAnswers([...addresses, ...others], options)) {
-    const position = (await positionAt(found.address, token)) ?? positionOfOlder(found, loop);
+    const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
     if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
     if (found.master.id === identity.id) throw sameId(found);
   }

@@ -3,10 +3,14 @@
 
 import { mkdir, open, rm, stat, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { fileNameHeader, getFromPeer, type PeerAnswer } from "../peers/peer-http.ts";
+import {
+  fileNameHeader,
+  getFromPeer,
+  type PeerAnswer,
+  type PeerAccess,
+} from "../peers/peer-http.ts";
 
-export interface DownloadGet {
-  readonly token: string;
+export interface DownloadGet extends PeerAccess {
   /** Set only if a file with a given name never changes. */
   readonly resume: boolean;
   readonly beginMs?: number;

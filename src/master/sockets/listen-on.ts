@@ -1,0 +1,40 @@
+// Makes a server listen, and explains why it cannot.
+
+import type { AddressInfo, Server } from "node:net";
+import { SkeinError } from "../../protocol/errors.ts";
+
+/** Without a host, the server listens on all addresses of IPv4 and IPv6. */
+export function listenOn(
+  server: Server,
+  host: string | undefined,
+  port: number,
+  backlog?: number,
+): Promise<AddressInfo> {
+  return new Promise((resolve, reject) => {
+    server.once("error", (error) => reject(cannotListen(error, host, port)));
+    server.listen({ host: host?.replace(/^\[|\]$/g, ""), port, backlog }, () => {
+      resolve(server.address() as AddressInfo); // Only a pipe has a string here.
+    });
+  });
+}
+
+export function isPortTaken(error: unknown): boolean {
+  const cause = error instanceof Error ? error.cause : undefined;
+  return cause instanceof Error && "code" in cause && cause.code === "EADDRINUSE";
+}
+
+function cannotListen(cause: NodeJS.ErrnoException, host = "this machine", port: number) {
+  // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
+  if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
+    return new SkeinError("conflict", `${host} is not an address of this machine.`, {
+      hint: `If others reach this machine there, as behind NAT, use \`--listen --advertise ${host}\`.`,
+      cause,
+    });
+  }
+  const isTaken = cause.code === "EADDRINUSE";
+  const message = isTaken
+    ? `Port ${port} on ${host} is in use.`
+    : `Cannot listen: ${cause.message}`;
+  const hint = "Stop what uses it, or choose another with --port (0: any free one).";
+  return new SkeinError("conflict", message, { hint, cause });
+}

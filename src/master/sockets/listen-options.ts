@@ -1,0 +1,107 @@
+// Checks the options that say where a master listens, before the master touches any file.
+
+import { isIP } from "node:net";
+import type { Log } from "../../lib/log.ts";
+import { isLoopback } from "../../lib/tls/dialer.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { inUrl } from "./own-address.ts";
+import { OwnCertificate } from "./own-certificate.ts";
+
+export interface ListenOptions {
+  /** Also serves other machines, by TLS: on this address, or on all addresses if it is true. */
+  readonly listen?: string | boolean | undefined;
+  /** The loopback address for plain HTTP. Any other address means the same as `listen` (D2). */
+  readonly host?: string | undefined;
+  readonly port?: number | undefined;
+  /** Uses the next free port if `port` is taken. */
+  readonly nextPort?: boolean | undefined;
+  /** What others should dial instead of the listening address, as behind NAT or a tunnel. */
+  readonly advertise?: string | undefined;
+  /** The files of a certificate for browsers. */
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+}
+
+export interface ListenPlan {
+  /** Whether the port serves TLS. Otherwise `host` is a loopback address. */
+  readonly hasTls: boolean;
+  /** Undefined stands for all addresses. */
+  readonly host: string | undefined;
+  readonly port: number;
+  readonly nextPort: boolean;
+  /** Returns the URL to advertise, given the port that the master got. */
+  readonly advertise: ((port: number) => string) | undefined;
+  readonly certificate: OwnCertificate | undefined;
+}
+
+export const loopbackNames: readonly string[] = ["127.0.0.1", "localhost", "[::1]", "::1"];
+const defaultPort = 7420;
+
+/** @throws SkeinError `usage` */
+export async function planListening(options: ListenOptions, log: Log): Promise<ListenPlan> {
+  const { host: plain = "127.0.0.1", port = defaultPort, nextPort = false, listen } = options;
+  const other = loopbackNames.includes(plain) ? undefined : plain;
+  const named = typeof listen === "string" ? listen : other;
+  if (other !== undefined && other !== named) {
+    throw usage("--host and --listen name different addresses.", "Leave out --host.");
+  }
+  const hasTls = listen === true || named !== undefined;
+  const host = hasTls ? checkHost(named) : plain;
+  const advertise = hasTls ? secureAddress(options, host) : plainAddress(options);
+  const certificate = await certificateOf(options, hasTls, log);
+  return { hasTls, host, port, nextPort, advertise, certificate };
+}
+
+export function namesLoopback(host: string): boolean {
+  return loopbackNames.includes(host) || isLoopback(host);
+}
+
+function checkHost(named: string | undefined): string | undefined {
+  const host = named?.replace(/^\[(.*)\]$/, "$1");
+  if (host === undefined) return undefined;
+  const isName = /^[\w.-]+$/.test(host) && !/^[\d.]+$/.test(host);
+  if (isName || (isIP(host) !== 0 && !host.includes("%"))) return host;
+  throw usage(
+    `"${named}" is not a valid address to listen on.`,
+    "Name an IP address or a host name, or none for all addresses. The port goes in --port.",
+  );
+}
+
+function plainAddress({ advertise }: ListenOptions): ListenPlan["advertise"] {
+  if (advertise === undefined) return undefined;
+  if (/^https?:/.test(advertise) && URL.canParse(advertise)) return () => advertise;
+  throw notAdvertised(advertise, "Add --listen. For a tunnel, write it as http://host:port.");
+}
+
+function secureAddress({ advertise }: ListenOptions, host = ""): ListenPlan["advertise"] {
+  if (advertise === undefined) return undefined;
+  const hasScheme = advertise.includes("://");
+  const text = hasScheme ? advertise : `https://${inUrl(advertise)}`;
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol !== "https:" || url.href !== `${url.origin}/`) {
+    throw notAdvertised(advertise, "Write it as host, host:port or https://host:port.");
+  }
+  const { hostname, origin } = url;
+  if (["0.0.0.0", "[::]"].includes(hostname) || (namesLoopback(hostname) && !namesLoopback(host))) {
+    const why = "On another machine it means that machine.";
+    throw notAdvertised(advertise, `${why} Name the address by which others reach this one.`);
+  }
+  return (port) => (hasScheme || /:\d+\/?$/.test(text) ? origin : `${origin}:${port}`);
+}
+
+async function certificateOf({ certFile, keyFile }: ListenOptions, hasTls: boolean, log: Log) {
+  if (certFile === undefined && keyFile === undefined) return undefined;
+  if (certFile === undefined || keyFile === undefined) {
+    throw usage("A certificate and its key are both needed.", "Use --cert FILE --key FILE.");
+  }
+  if (!hasTls) throw usage("--cert needs TLS, which is off without --listen.", "Add --listen.");
+  return OwnCertificate.open({ certFile, keyFile }, log);
+}
+
+function notAdvertised(address: string, hint: string): SkeinError {
+  return usage(`"${address}" is not a valid address to advertise.`, hint);
+}
+
+function usage(message: string, hint: string): SkeinError {
+  return new SkeinError("usage", message, { hint });
+}

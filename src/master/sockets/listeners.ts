@@ -1,0 +1,109 @@
+// Opens a master's port, and knows the address that others should dial. Without TLS the API's own server
+// listens, on loopback (D2). With TLS a shared port stands in front of it.
+
+import type { Server } from "node:http";
+import { isIPv4, type AddressInfo } from "node:net";
+import { hostname } from "node:os";
+import { systemClock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { isLoopback } from "../../lib/tls/dialer.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { isPortTaken, listenOn } from "./listen-on.ts";
+import { namesLoopback, type ListenPlan } from "./listen-options.ts";
+import { inUrl, ownAddresses } from "./own-address.ts";
+import type { KeyPair } from "./own-certificate.ts";
+import { SharedPort } from "./shared-port.ts";
+
+export interface ListenersOptions {
+  readonly http: Server;
+  readonly plan: ListenPlan;
+  /** The cluster's key, if the plan has TLS. */
+  readonly tls: KeyPair | undefined;
+  readonly log: Log;
+  /** Called with the new address when this machine has lost the one that was chosen. */
+  readonly onMoved: (address: string) => void;
+}
+
+export interface Listeners {
+  /** The address for programs on this machine: plain HTTP on loopback. */
+  readonly url: string;
+  /** The address for the journal. */
+  readonly address: string;
+  close(): Promise<void>;
+}
+
+/** How often the machine's addresses and the certificate's files are read. */
+const lookMs = 1_000;
+const portsTriedMax = 100;
+
+export async function openListeners(options: ListenersOptions): Promise<Listeners> {
+  const { http, plan, tls, log } = options;
+  if (!tls) return openPlain(options);
+  const shared = new SharedPort({ http, tls, clock: systemClock, log });
+  const { certificate, host } = plan;
+  if (certificate) shared.present(certificate.pair);
+  const bound = await listenOnFree(shared, plan);
+  if (host !== undefined && isLoopback(bound.address) && !namesLoopback(host)) {
+    await shared.close();
+    const message = `${host} means ${bound.address} here, which no other machine can reach.`;
+    throw new SkeinError("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
+  }
+  const { address, look } = addressOf(bound, options);
+  const timer = setInterval(() => {
+    look?.();
+    void certificate?.look().then((isNew) => isNew && shared.present(certificate.pair));
+  }, lookMs).unref();
+  const close = () => {
+    clearInterval(timer);
+    return shared.close();
+  };
+  return { url: `http://127.0.0.1:${bound.port}`, address, close };
+}
+
+async function openPlain({ http, plan }: ListenersOptions): Promise<Listeners> {
+  const { host = "127.0.0.1" } = plan;
+  const { port } = await listenOn(http, host, plan.port);
+  const url = `http://${inUrl(host)}:${port}`;
+  // The API closes its own server.
+  return { url, address: plan.advertise?.(port) ?? url, close: async () => {} };
+}
+
+async function listenOnFree(shared: SharedPort, { host, port, nextPort }: ListenPlan) {
+  for (let tries = 0; ; tries++) {
+    try {
+      return await shared.listen(host, port === 0 ? 0 : port + tries);
+    } catch (error) {
+      // A port that is free on the named address may be taken on loopback.
+      const mayRetry = (nextPort || port === 0) && tries < portsTriedMax && port + tries < 65_535;
+      if (!mayRetry || !isPortTaken(error)) throw error;
+    }
+  }
+}
+
+/** A chosen address is kept for as long as the machine has it, even if a better one appears. */
+function addressOf(
+  { address: bound, port }: AddressInfo,
+  { plan, log, onMoved }: ListenersOptions,
+): { readonly address: string; readonly look?: () => void } {
+  const urlOf = (host: string) => `https://${inUrl(host)}:${port}`;
+  if (plan.advertise) return { address: plan.advertise(port) };
+  if (bound !== "::" && bound !== "0.0.0.0") return { address: urlOf(plan.host ?? bound) };
+  const served = () => ownAddresses().filter((one) => bound === "::" || isIPv4(one));
+  let [chosen = ""] = served();
+  if (chosen === "") {
+    const todo = "Connect it to a network, or name its address with --advertise.";
+    log.warn("this machine has no network address, so its name stands in for one", { todo });
+  }
+  const look = () => {
+    const now = served();
+    if (now[0] === undefined || now.includes(chosen)) return;
+    chosen = now[0];
+    onMoved(urlOf(chosen));
+  };
+  return { address: urlOf(chosen || ownName()), look };
+}
+
+function ownName(): string {
+  const name = hostname().toLowerCase();
+  return /^[a-z][\w.-]*$/.test(name) && !name.startsWith("localhost") ? name : "unknown.invalid";
+}

@@ -1,0 +1,106 @@
+// Counts the connections of a port that strangers can reach, and closes those that stay silent (D6).
+//
+// A connection is silent until the headers of its first request have arrived. One deadline thus covers a
+// missing first byte, a stalled handshake and headers that trickle in. On a full port, a newcomer replaces the
+// oldest silent connection of the address that has the most, so a flood displaces only itself.
+
+import type { Socket } from "node:net";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+
+interface Connection {
+  /** The TCP socket. Destroying it also ends the TLS socket on top of it. */
+  readonly socket: Socket;
+  readonly name: string;
+  readonly from: string;
+  cancelDeadline: CancelTimer;
+}
+
+export class OpenConnections {
+  readonly #clock: Clock;
+  readonly #max: number;
+  readonly #all = new Map<string, Connection>();
+  /** The silent connections by remote address, oldest first. */
+  readonly #silent = new Map<string, Set<Connection>>();
+  /** The silent connections that the HTTP server has, by the socket that it sees. */
+  readonly #awaited = new WeakMap<Socket, Connection>();
+
+  constructor(clock: Clock, max: number) {
+    this.#clock = clock;
+    this.#max = max;
+  }
+
+  /** Returns false if the port is full of connections that have sent requests. */
+  add(socket: Socket): boolean {
+    if (this.#all.size >= this.#max && !this.#makeRoom()) return false;
+    const from = socket.remoteAddress ?? "";
+    const connection = { socket, name: nameOf(socket), from, cancelDeadline() {} };
+    this.#all.set(connection.name, connection);
+    this.#awaitWord(connection);
+    socket.once("close", () => this.#close(connection));
+    return true;
+  }
+
+  /** Notes the socket that the HTTP server gets, which is the TCP socket or a TLS socket on top of it. */
+  handedOn(socket: Socket): void {
+    const connection = this.#all.get(nameOf(socket));
+    if (!connection) return;
+    this.#awaited.set(socket, connection);
+    // After a refusal the server closes only its own half. The other side might never close the rest.
+    socket.once("finish", () => this.#awaitWord(connection));
+  }
+
+  /** Called for every request. */
+  spoke(socket: Socket): void {
+    const connection = this.#awaited.get(socket);
+    if (!connection) return;
+    this.#awaited.delete(socket);
+    this.#stopWaiting(connection);
+  }
+
+  closeSilent(): void {
+    for (const group of this.#silent.values()) for (const one of group) this.#close(one);
+  }
+
+  closeAll(): void {
+    for (const connection of this.#all.values()) this.#close(connection);
+  }
+
+  #awaitWord(connection: Connection): void {
+    const { from, socket } = connection;
+    if (socket.destroyed) return;
+    const group = this.#silent.get(from) ?? new Set();
+    if (group.has(connection)) return;
+    this.#silent.set(from, group.add(connection));
+    // If this process was paused, the request may be waiting. It is read before the immediate runs.
+    const lastLook = () => void (group.has(connection) && this.#close(connection));
+    const late = () => void setImmediate(lastLook);
+    connection.cancelDeadline = this.#clock.after(limits.silentConnectionMs, late);
+  }
+
+  #stopWaiting(connection: Connection): void {
+    connection.cancelDeadline();
+    const group = this.#silent.get(connection.from);
+    group?.delete(connection);
+    if (group?.size === 0) this.#silent.delete(connection.from);
+  }
+
+  #makeRoom(): boolean {
+    let largest = new Set<Connection>();
+    for (const group of this.#silent.values()) if (group.size > largest.size) largest = group;
+    const [oldest] = largest;
+    if (oldest) this.#close(oldest);
+    return oldest !== undefined;
+  }
+
+  #close(connection: Connection): void {
+    this.#stopWaiting(connection);
+    if (this.#all.get(connection.name) === connection) this.#all.delete(connection.name);
+    connection.socket.destroy();
+  }
+}
+
+/** Node has no public way from a TLS socket to its TCP socket, but both report the same ends. */
+function nameOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}

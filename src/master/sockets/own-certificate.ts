@@ -1,0 +1,114 @@
+// The operator's certificate for browsers (--cert and --key). It is read again while the master runs, so a
+// renewal needs no restart.
+//
+// - Unusable files stop a start. Later they are only logged, and the last good pair stays in use.
+// - An expired certificate is logged and stops nothing, because workers and commands do not depend on it.
+
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { createSecureContext } from "node:tls";
+import { asError } from "../../lib/as-error.ts";
+import type { Log } from "../../lib/log.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+
+/** Both are PEM. */
+export interface KeyPair {
+  readonly key: string;
+  readonly certificate: string;
+}
+
+export interface CertificateFiles {
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+export class OwnCertificate {
+  pair: KeyPair;
+  readonly #files: CertificateFiles;
+  readonly #log: Log;
+  #validTo = 0;
+  #failures = 0;
+
+  private constructor(files: CertificateFiles, pair: KeyPair, log: Log) {
+    this.#files = files;
+    this.#log = log;
+    this.#validTo = checkPair(pair, files);
+    this.pair = pair;
+    this.#tellExpired();
+  }
+
+  /** @throws SkeinError `usage` */
+  static async open(files: CertificateFiles, log: Log): Promise<OwnCertificate> {
+    return new OwnCertificate(files, await readPair(files), log);
+  }
+
+  /** Reads the files again. Returns true if `pair` has changed. */
+  async look(): Promise<boolean> {
+    const before = this.pair;
+    try {
+      const pair = await readPair(this.#files);
+      if (pair.key !== before.key || pair.certificate !== before.certificate) {
+        this.#validTo = checkPair(pair, this.#files);
+        this.pair = pair;
+        this.#log.info("a new certificate is in use", { file: this.#files.certFile });
+      }
+      this.#failures = 0;
+    } catch (error) {
+      // A renewal writes one file after the other, so a single failure is normal.
+      const why = asError(error).message;
+      if (++this.#failures === 2) this.#log.error("the earlier certificate stays in use", { why });
+    }
+    this.#tellExpired();
+    return this.pair !== before;
+  }
+
+  #tellExpired(): void {
+    if (Date.now() <= this.#validTo) return;
+    this.#log.error("the certificate has expired, so browsers will warn", {
+      file: this.#files.certFile,
+      expired: new Date(this.#validTo).toISOString(),
+      todo: "Renew it. The master reads the new files without a restart.",
+    });
+    this.#validTo = Infinity; // Once is enough.
+  }
+}
+
+async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPair> {
+  const read = (flag: string, file: string) =>
+    readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
+      // Somebody may have passed the content in place of the file's name.
+      const name = file.includes("-----") ? "that was named" : file;
+      throw new SkeinError("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
+        hint: "Name a file that the user who runs this master may read.",
+      });
+    });
+  return { certificate: await read("--cert", certFile), key: await read("--key", keyFile) };
+}
+
+/** Returns when the certificate expires. */
+function checkPair({ certificate, key }: KeyPair, { certFile, keyFile }: CertificateFiles): number {
+  const leaf = orSay(`${certFile} holds no certificate.`, () => new X509Certificate(certificate));
+  // The empty passphrase keeps OpenSSL from asking for one on the terminal.
+  const secret = orSay(`${keyFile} holds no private key without a passphrase.`, () =>
+    createPrivateKey({ key, passphrase: "" }),
+  );
+  if (!leaf.checkPrivateKey(secret)) {
+    const message = `The key in ${keyFile} does not belong to the first certificate in ${certFile}.`;
+    throw new SkeinError("usage", message, { hint });
+  }
+  orSay(`TLS cannot use ${certFile}: its chain is damaged, or its key is too weak.`, () =>
+    createSecureContext({ cert: certificate, key }),
+  );
+  return Date.parse(leaf.validTo);
+}
+
+const hint =
+  "--cert takes the certificate followed by its chain, and --key takes its private key, both as PEM.";
+
+function orSay<T>(message: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (cause) {
+    throw new SkeinError("usage", message, { hint, cause });
+  }
+}

@@ -1,0 +1,135 @@
+// Serves TLS and plain HTTP on one port (D6). The first byte of a connection tells them apart. Plain HTTP
+// reaches the API only from loopback. Everybody else gets a redirect, from a server that has no routes.
+//
+// Sockets are handed on whole and never piped, so Node's native code reads all later bytes.
+
+import { createServer as createHttpServer, type Server as HttpServer } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { once } from "node:events";
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { createSecureContext, createServer as createTlsServer } from "node:tls";
+import type { Server as TlsServer } from "node:tls";
+import type { Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { fixedServerName } from "../../lib/tls/certificate.ts";
+import { isLoopback } from "../../lib/tls/dialer.ts";
+import { listenOn } from "./listen-on.ts";
+import { OpenConnections } from "./open-connections.ts";
+import { inUrl } from "./own-address.ts";
+import type { KeyPair } from "./own-certificate.ts";
+
+export interface SharedPortOptions {
+  /** The API's server. It does not listen itself. */
+  readonly http: HttpServer;
+  readonly tls: KeyPair;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const handshakeRecord = 0x16;
+/** Probes find the connections of machines that have vanished. */
+const keepAlive = { keepAlive: true, keepAliveInitialDelay: 30_000 };
+/** The grace period for responses in progress when the master stops. */
+const closeMs = 2_000;
+
+export class SharedPort {
+  readonly #options: SharedPortOptions;
+  readonly #connections: OpenConnections;
+  readonly #tls: TlsServer;
+  readonly #redirects = createHttpServer(redirect);
+  readonly #listeners: Server[] = [];
+
+  constructor(options: SharedPortOptions) {
+    const { http, tls, clock } = options;
+    this.#options = options;
+    this.#connections = new OpenConnections(clock, http.maxConnections);
+    const ofCluster = createSecureContext(contextOf(tls));
+    this.#tls = createTlsServer({
+      ...contextOf(tls),
+      ALPNProtocols: ["http/1.1"],
+      SNICallback: (name, use) => use(null, name === fixedServerName ? ofCluster : undefined),
+    });
+    this.#tls.on("secureConnection", (socket) => this.#handOn(socket));
+    const spoke = ({ socket }: IncomingMessage) => this.#connections.spoke(socket);
+    http.prependListener("request", spoke).prependListener("upgrade", spoke);
+    // An HTTP server starts to enforce its timeouts at this event.
+    http.emit("listening");
+  }
+
+  /** Listens on `host`, or on all addresses, and always on 127.0.0.1. */
+  async listen(host: string | undefined, port: number): Promise<AddressInfo> {
+    try {
+      const bound = await this.#listen(host, port);
+      const hasLoopback = ["::", "0.0.0.0", "127.0.0.1"].includes(bound.address);
+      if (!hasLoopback) await this.#listen("127.0.0.1", bound.port);
+      return bound;
+    } catch (error) {
+      for (const listener of this.#listeners.splice(0)) listener.close();
+      throw error;
+    }
+  }
+
+  /** Sets the certificate for clients that do not ask for the cluster's fixed name. */
+  present(pair: KeyPair): void {
+    this.#tls.setSecureContext(contextOf(pair));
+  }
+
+  async close(): Promise<void> {
+    const closed = this.#listeners.splice(0).map((listener) => once(listener.close(), "close"));
+    const closeIdle = () => {
+      this.#connections.closeSilent();
+      this.#options.http.closeIdleConnections();
+    };
+    const idle = setInterval(closeIdle, 20);
+    const late = setTimeout(() => this.#connections.closeAll(), closeMs);
+    await Promise.all(closed);
+    clearInterval(idle);
+    clearTimeout(late);
+  }
+
+  async #listen(host: string | undefined, port: number): Promise<AddressInfo> {
+    const listener = createServer({ noDelay: true, ...keepAlive }, (one) => this.#accept(one));
+    const bound = await listenOn(listener, host, port, this.#options.http.maxConnections);
+    const { log } = this.#options;
+    listener.on("error", (error) => log.warn("a connection could not be accepted", { error }));
+    this.#listeners.push(listener);
+    return bound;
+  }
+
+  #accept(socket: Socket): void {
+    socket.on("error", () => socket.destroy());
+    const from = socket.remoteAddress;
+    if (from === undefined) return void socket.destroy(); // It was reset already.
+    if (!this.#connections.add(socket)) {
+      // Anybody can ask for a probe and then stay. Closing idle connections lets this client's retry in.
+      this.#options.http.closeIdleConnections();
+      return void socket.destroy();
+    }
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first);
+      if (first[0] === handshakeRecord) return void this.#tls.emit("connection", socket);
+      if (isLoopback(from)) this.#handOn(socket);
+      else this.#redirects.emit("connection", socket);
+      socket.resume();
+    });
+  }
+
+  #handOn(socket: Socket): void {
+    this.#connections.handedOn(socket);
+    this.#options.http.emit("connection", socket);
+  }
+}
+
+function contextOf({ key, certificate }: KeyPair) {
+  return { key, cert: certificate, minVersion: "TLSv1.3" } as const;
+}
+
+/** The redirect is temporary, so that browsers do not remember it for whatever uses this port next. */
+function redirect({ headers, url = "", socket }: IncomingMessage, response: ServerResponse): void {
+  const local = (socket.localAddress ?? "").replace(/^::ffff:/, "");
+  const { host = "" } = headers;
+  const place = /^[\w.:[\]-]+$/.test(host) ? host : `${inUrl(local)}:${socket.localPort}`;
+  const location = `https://${place}${/^\/[!-~]*$/.test(url) ? url : "/"}`;
+  response.writeHead(307, { location, connection: "close", "content-type": "text/plain" });
+  response.end(`Plain HTTP is answered on loopback only. Use https://${place}\n`);
+}
