@@ -5,8 +5,9 @@ import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Amounts, Labels } from "../protocol/model.ts";
+import { commandsLabel, type Amounts, type Labels } from "../protocol/model.ts";
 import { originOf } from "./sessions/sessions.ts";
+import { sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
 
 export interface WorkerOptions {
   readonly id: string;
@@ -31,6 +32,8 @@ export interface WorkerOptions {
   readonly listenHost?: string;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number;
+  /** Runs every slot in bubblewrap. */
+  readonly sandbox?: SandboxOptions | undefined;
   readonly log: Log;
 }
 
@@ -38,25 +41,44 @@ const nameRule = "Letters, digits and _ . : @ # -, at most 128.";
 
 /** @throws SkeinError `usage` */
 export function checkOptions(options: WorkerOptions): void {
-  const { id, masters, labels = {}, amounts = {}, pool } = options;
+  const { masters } = options;
   const wrong = masters.find((url) => originOf(url) === undefined);
   if (wrong !== undefined || masters.length === 0) {
     const message =
       wrong === undefined ? "A worker needs a master" : `${wrong} is not a valid address`;
     throw new SkeinError("usage", message, { hint: "Name masters as http://host:7420." });
   }
+  checkOffer(options);
+}
+
+type Offer = Pick<WorkerOptions, "id" | "pool" | "amounts" | "labels" | "sandbox">;
+
+/** Checks what the worker says about itself. @throws SkeinError `usage` */
+export function checkOffer(offer: Offer): void {
+  const { id, labels = {}, amounts = {}, pool } = offer;
   checkName("id", id);
   if (pool !== undefined) checkName("pool", pool);
   for (const name of Object.keys(amounts)) checkName("amount", name);
   for (const name of Object.keys(labels)) checkName("label", name);
-  const names = Object.keys(labels).length;
+  if (labels[sandboxLabel.name] === sandboxLabel.value && !offer.sandbox) {
+    const message = "The label sandbox=on promises a sandbox, and this worker has none.";
+    throw new SkeinError("usage", message, { hint: "Use --sandbox, which sets the label." });
+  }
+  const names = Object.keys(labelsOf(offer)).length;
   if (names > limits.labelsMax) {
-    throw new SkeinError("usage", `A worker has at most ${limits.labelsMax} labels, not ${names}.`);
+    const message = `A worker has at most ${limits.labelsMax} labels, not ${names}.`;
+    throw new SkeinError("usage", message, { hint: "Remove some. Skein's own labels count too." });
   }
   const long = Object.entries(labels).find(([, value]) => value.length > limits.labelBytesMax);
   if (!long) return;
   const message = `Label ${long[0]} has more than ${limits.labelBytesMax} characters.`;
   throw new SkeinError("usage", message, { hint: "Shorten it." });
+}
+
+/** The user's labels, and those that the worker sets itself. */
+export function labelsOf({ labels, sandbox }: Offer): Labels {
+  const boxed = sandbox && { [sandboxLabel.name]: sandboxLabel.value };
+  return { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
 }
 
 function checkName(what: string, name: string): void {

@@ -12,7 +12,7 @@ import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
-import { commandsLabel, type JournalPosition, type WorkerInfo } from "../protocol/model.ts";
+import type { JournalPosition, WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
 import { openExitPort } from "./exit-port.ts";
 import { Health } from "./health.ts";
@@ -21,7 +21,7 @@ import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
 import { detectAmounts, MachineMonitor, warnWithoutInit } from "./machine.ts";
-import { checkOptions, type WorkerOptions } from "./options.ts";
+import { checkOptions, labelsOf, type WorkerOptions } from "./options.ts";
 import { Bundles } from "./payloads/bundles.ts";
 import { busyController } from "./payloads/busy-signal.ts";
 import { fetchPieces, InputResolver } from "./payloads/inputs.ts";
@@ -34,6 +34,7 @@ import { Seen } from "./sessions/seen.ts";
 import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
+import { checkSandbox } from "./slots/parent/sandbox.ts";
 import { lockDataDir } from "./worker-lock.ts";
 
 /** How long a stop waits for killed attempts to be reported and recorded. */
@@ -48,6 +49,7 @@ const lastOutputMs = 2_000;
 /** Resolves once the worker starts connecting. Rejects if the data directory already has a worker. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
+  if (options.sandbox) checkSandbox(options.sandbox);
   const { dataDir, log } = options;
   const onWait = (by: string): void =>
     log.warn("waiting for an earlier worker of this directory, which is ending", { by });
@@ -210,6 +212,7 @@ class WorkerProcess implements Life {
       dataDir,
       workerId: id,
       log,
+      sandbox: this.#o.sandbox,
       bundlePath: (hash) => this.#bundles.path(hash),
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
       storeResult: (source, _encoding, wishes) => this.#results.store(source, wishes),
@@ -358,7 +361,7 @@ function infoOf(options: WorkerOptions, incarnation: string, address: string): W
     address,
     network: networkId(),
     amounts: detectAmounts(options.amounts),
-    labels: { ...options.labels, [commandsLabel.name]: commandsLabel.value },
+    labels: labelsOf(options),
     pool: options.pool ?? "default",
     namespace: options.namespace ?? "default",
     by: options.by ?? "worker",

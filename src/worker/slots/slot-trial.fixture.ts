@@ -1,7 +1,7 @@
 // Drives one slot and records its events, so tests can wait for conditions instead of sleeping.
 
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../lib/log.ts";
@@ -61,7 +61,8 @@ export class Trial {
   #given = 0;
 
   constructor(options: TrialOptions) {
-    const bundle = join(this.dataDir, "bundle.mjs");
+    mkdirSync(join(this.dataDir, "bundles"));
+    const bundle = join(this.dataDir, "bundles", "bundle.mjs");
     writeFileSync(bundle, prelude + (options.module ?? ""));
     this.executor = createExecutor({
       dataDir: this.dataDir,

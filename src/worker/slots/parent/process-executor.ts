@@ -1,6 +1,7 @@
 // Starts slot processes and owns what they share: code, logs, the memory watch, and folders.
 
-import { copyFile, link, mkdir, rename } from "node:fs/promises";
+import { realpathSync } from "node:fs";
+import { copyFile, link, mkdir, realpath, rename } from "node:fs/promises";
 import { extname, join } from "node:path";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -14,6 +15,7 @@ import { ConservativeClock, removeOldLogs } from "../../logs/log-retention.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
+import type { SandboxOptions } from "./sandbox.ts";
 import { killLeftovers } from "./slot-folder.ts";
 import type { ForgetResults, OnUnstored, SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "../shared/wire.ts";
@@ -37,6 +39,7 @@ export interface ExecutorOptions {
   readonly onUnstored?: OnUnstored;
   readonly log: Log;
   readonly clock?: Clock;
+  readonly sandbox?: SandboxOptions | undefined;
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
   /** Attempts after which a slot is replaced. */
@@ -78,7 +81,9 @@ class ProcessExecutor implements SlotExecutor {
   #onEmpty: (() => void) | undefined;
 
   constructor(options: ExecutorOptions) {
-    const { dataDir, workerId, log, storeResult } = options;
+    const { workerId, log, storeResult, sandbox } = options;
+    // A link on the way to the data may itself be hidden, so a sandboxed slot is given real paths.
+    const dataDir = sandbox ? realpathSync(options.dataDir) : options.dataDir;
     const { forgetResults = () => {}, onUnstored = () => {} } = options;
     const clock = options.clock ?? systemClock;
     this.#options = options;
@@ -90,6 +95,7 @@ class ProcessExecutor implements SlotExecutor {
       storeResult,
       forgetResults,
       onUnstored,
+      sandbox,
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),
       pipes: new RealPipes((error) => log.warn(noPipes, { error })),
@@ -173,7 +179,8 @@ class ProcessExecutor implements SlotExecutor {
         () => this.#files.delete(bundle),
       );
     }
-    return { kind: "function", file: await file };
+    const path = await file;
+    return { kind: "function", file: this.#options.sandbox ? await realpath(path) : path };
   }
 
   /** Node picks the module format by file extension, and a payload file has none. */

@@ -22,6 +22,7 @@ import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
 import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
 import { ResultUploads } from "./result-uploads.ts";
+import { sandboxCommand } from "./sandbox.ts";
 import { type ChildExit, SlotChild } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import { SlotKiller } from "./slot-killer.ts";
@@ -93,6 +94,7 @@ export class ProcessSlot implements Slot {
         cookie: this.#cookie,
         heapMiB: this.#heapMiB,
         pipes: support.pipes,
+        sandbox: support.sandbox && sandboxCommand(support.sandbox, support.dataDir, this.#folder),
       },
       {
         onMessages: (messages) => this.#onMessages(messages),
@@ -221,8 +223,7 @@ export class ProcessSlot implements Slot {
       case "dropped":
         return this.#onDropped(message.seqs);
       case "group":
-        this.#killer.commandGroup = message.pid;
-        return;
+        return this.#killer.setCommandGroup(message.pid);
       case "interrupted": {
         const entry = this.#queue.find(message.seq);
         if (entry) entry.interrupted = true;

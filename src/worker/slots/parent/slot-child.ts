@@ -10,6 +10,7 @@ import { passEnvName } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
 import type { Piped, RealPipes } from "../shared/real-pipes.ts";
 import type { FromSlot, ToSlot } from "../shared/wire.ts";
+import { outerPid, signalOfCode } from "./sandbox.ts";
 
 export interface ChildExit {
   readonly code: number | null;
@@ -31,6 +32,8 @@ export interface SlotChildOptions {
   /** MiB of heap; undefined means Node's own limit. */
   readonly heapMiB: number | undefined;
   readonly pipes: RealPipes;
+  /** The command that starts Node in a sandbox, if there is one. */
+  readonly sandbox?: readonly string[] | undefined;
 }
 
 /** How long to drain the pipes after the exit. A grandchild may be holding them open. */
@@ -46,6 +49,7 @@ export class SlotChild {
   readonly pid: number | undefined;
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers;
+  readonly #sandboxed: boolean;
   readonly #pipe: Duplex | undefined;
   /** Empty if the process never started. */
   readonly #streams: readonly Readable[] = [];
@@ -61,6 +65,7 @@ export class SlotChild {
 
   constructor(options: SlotChildOptions, handlers: ChildHandlers) {
     this.#handlers = handlers;
+    this.#sandboxed = options.sandbox !== undefined;
     const { child, stdout, stderr } = startProcess(options);
     this.#child = child;
     this.pid = this.#child.pid;
@@ -72,7 +77,9 @@ export class SlotChild {
     this.#child.on("exit", (code, signal) => {
       // No process in the slot's group may outlive it.
       this.kill();
-      this.#ended({ code, signal, problem: this.#problem });
+      const inner = this.#sandboxed ? signalOfCode(code) : undefined;
+      const how = inner ? { code: null, signal: inner } : { code, signal };
+      this.#ended({ ...how, problem: this.#problem });
     });
     if (this.pid === undefined) return;
     const [pipe, aside] = child.stdio.slice(3) as unknown as [Duplex, Duplex];
@@ -110,6 +117,12 @@ export class SlotChild {
     if (this.pid === undefined) return;
     killGroup(this.pid);
     if (!this.#exit) tryKill(this.pid, "SIGKILL");
+  }
+
+  /** Returns the worker's number for a process group that the slot has reported, or 0 if there is none. */
+  groupOf(reported: number): number {
+    if (!this.#sandboxed || reported === 0) return reported;
+    return this.pid === undefined || this.#exit ? 0 : outerPid(this.pid, reported);
   }
 
   #read(pipe: Duplex, push: (message: FromSlot) => void): void {
@@ -173,13 +186,14 @@ function checked(message: unknown): FromSlot {
   return message as FromSlot;
 }
 
-function startProcess({ folder, cookie, heapMiB, pipes }: SlotChildOptions): Piped {
+function startProcess({ folder, cookie, heapMiB, pipes, sandbox = [] }: SlotChildOptions): Piped {
   const main = runnableFile(new URL("../slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
     heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
-  const args = ["--enable-source-maps", ...heap, main, thread, ...memory];
-  return pipes.spawn(process.execPath, args, {
+  const node = [process.execPath, "--enable-source-maps", ...heap, main, thread, ...memory];
+  const [program = "", ...args] = [...sandbox, ...node];
+  return pipes.spawn(program, args, {
     folder,
     cwd: folder,
     env: slotEnvironment(cookie),

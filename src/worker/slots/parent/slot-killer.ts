@@ -24,14 +24,25 @@ export class SlotKiller {
   #watched: WatchedSlot | undefined;
   /** The attempt that exceeded the memory limit. */
   killedFor: SentAttempt | undefined;
-  /** The process group of the running command, or 0. */
-  commandGroup = 0;
+  /** The process group of the running command as the slot numbers it, or 0. */
+  #reportedGroup = 0;
+  #foundGroup: number | undefined;
 
   constructor(child: SlotChild, queue: AttemptQueue, job: JobDescriptor, support: SlotSupport) {
     this.#child = child;
     this.#queue = queue;
     this.#support = support;
     this.#runsCommands = job.code.kind === "command";
+  }
+
+  setCommandGroup(reported: number): void {
+    this.#reportedGroup = reported;
+    this.#foundGroup = undefined;
+  }
+
+  /** In a sandbox the group must be searched for, and most commands end before anything needs it. */
+  #commandGroup(): number {
+    return (this.#foundGroup ??= this.#child.groupOf(this.#reportedGroup));
   }
 
   /** Asks an attempt to abort, and kills the slot if it outlasts its grace period. */
@@ -69,7 +80,7 @@ export class SlotKiller {
   kill(): void {
     // The slot dies first. Otherwise it could report the killed command as a failure of the task.
     this.#child.kill();
-    killGroup(this.commandGroup);
+    killGroup(this.#commandGroup());
   }
 
   watchMemory(limitMiB: number, onIdleKill: (reason: string) => void): void {
@@ -77,7 +88,7 @@ export class SlotKiller {
     this.#watched = {
       limitMiB,
       // The slot's own 50 MiB do not count against a command.
-      groups: () => [command ? this.commandGroup : (this.#child.pid ?? 0)],
+      groups: () => [command ? this.#commandGroup() : (this.#child.pid ?? 0)],
       onExceeded: (usedMiB) => {
         const entry = this.#queue.head;
         const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
@@ -85,7 +96,7 @@ export class SlotKiller {
         if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
         else onIdleKill(`while idle ${reason}`);
         this.killedFor = entry;
-        if (command) killGroup(this.commandGroup);
+        if (command) killGroup(this.#commandGroup());
         else this.kill();
       },
     };
@@ -96,6 +107,6 @@ export class SlotKiller {
   exited(): void {
     this.#cancelKill?.();
     if (this.#watched) this.#support.memory.remove(this.#watched);
-    killGroup(this.commandGroup);
+    killGroup(this.#commandGroup());
   }
 }

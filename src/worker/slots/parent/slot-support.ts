@@ -9,6 +9,7 @@ import type { ResultSource } from "../../payloads/upload.ts";
 import type { RealPipes } from "../shared/real-pipes.ts";
 import type { SlotCode } from "../shared/wire.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
+import type { SandboxOptions } from "./sandbox.ts";
 
 /** Stores a result or output as a payload. The caller may remove a source file once this resolves. */
 export type StoreResult = (
@@ -34,6 +35,7 @@ export interface SlotSupport {
   readonly logs: AttemptLogs;
   readonly memory: MemoryWatch;
   readonly pipes: RealPipes;
+  readonly sandbox?: SandboxOptions | undefined;
   readonly recycleAfter: number;
   readonly recycleAgeMs: number;
   /** Whether the worker is draining. */
