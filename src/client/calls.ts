@@ -4,6 +4,7 @@
 // - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
 //   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
 //   the call waits for Retry-After or a jittered backoff.
+// - An address that must not get the token is skipped. The call fails at once only if all addresses are such.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
@@ -17,10 +18,11 @@
 
 import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { errorKinds, fromProblem, SkeinError } from "../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/position-text.ts";
-import type { Transport, TransportResponse } from "./transport.ts";
+import { asRefusal, type Transport, type TransportResponse } from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
 import { retryDelayMs, onAbort, pause, abortReason } from "./wait.ts";
 
@@ -75,7 +77,7 @@ export class Caller {
   #isOlderCopy = false;
 
   constructor({ masters, token, transport, retryMs }: CallerOptions) {
-    this.#masters = new MasterList(masters);
+    this.#masters = new MasterList(masters, !isForProxy(token, masters));
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;
@@ -98,10 +100,15 @@ export class Caller {
     const begin = performance.now();
     const retryMs = options.retryMs ?? this.#retryMs;
     let hops = 0;
+    let refusing: Set<string> | undefined;
     for (let tries = 0; ; tries++) {
       if (options.signal?.aborted) throw abortReason(options.signal);
       const tried = await this.#try(request, options, read);
       if (tried.ok) return tried.value;
+      if (tried.refusal) {
+        (refusing ??= new Set()).add(tried.refusal.master);
+        if (refusing.size >= this.#masters.size) throw tried.refusal.error;
+      }
       if (tried.isTold && !resumes(request)) continue;
       if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
       hops = tried.followed ? hops + 1 : 0;
@@ -147,8 +154,13 @@ export class Caller {
       return this.#refused(master, await readProblem(response, this.#masters.size > 1));
     } catch (error) {
       if (signal?.aborted) throw abortReason(signal);
-      if (error instanceof SkeinError) throw error;
+      const refusal = asRefusal(error);
+      if (error instanceof SkeinError && !refusal) throw error;
       this.#masters.leave(master);
+      if (refusal) {
+        const skipped = new SkeinError("unreachable", refusal.message, { hint: refusal.hint });
+        return { ok: false, error: skipped, refusal: { master, error: refusal } };
+      }
       const why = error instanceof Error ? messageOf(error) : String(error);
       const message = `${master} does not answer: ${why}`;
       return { ok: false, error: new SkeinError("unreachable", message, { cause: error }) };
@@ -248,6 +260,13 @@ export class Caller {
   }
 }
 
+/** A token from `--via` has no pin by which to recognize other masters, so it goes only to the given URLs. */
+function isForProxy(token: string | undefined, masters: readonly string[]): boolean {
+  const parts = parseToken(token ?? "");
+  if (!parts || parts.pin !== undefined) return false;
+  return masters.some((url) => /^https:/i.test(url));
+}
+
 /** Whether the request resumes from an earlier position, which a restore may have erased. */
 function resumes({ path }: CallRequest): boolean {
   return /[?&]after=/.test(path);
@@ -281,6 +300,8 @@ type Tried<T> =
       readonly followed?: boolean;
       /** This is the one-time notice that an older copy was restored. */
       readonly isTold?: boolean;
+      /** The transport did not send the token to this address. */
+      readonly refusal?: { readonly master: string; readonly error: SkeinError };
     };
 
 function worthAnotherTry(code: ErrorCode, tries: number): boolean {

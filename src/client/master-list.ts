@@ -3,6 +3,8 @@
 // - Configured addresses are never dropped. A learned address is dropped if it turns out not to be a master
 //   of this cluster, which can happen on the other side of a tunnel.
 // - When several calls fail on the same master, the list advances once rather than once per call.
+// - If the leader's own address fails, the list goes on after the master that named it. The leader may still
+//   be reachable at another configured address, such as a forwarded port.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -11,9 +13,13 @@ export class MasterList {
   #urls: readonly string[];
   readonly #given: ReadonlySet<string>;
   readonly #wrong = new Set<string>();
+  readonly #learns: boolean;
   #current: string;
+  /** The master that named the current one, if the current one is not configured. */
+  #namedBy: string | undefined;
 
-  constructor(given: readonly string[]) {
+  constructor(given: readonly string[], learns = true) {
+    this.#learns = learns;
     this.#urls = [...new Set(given.map(checkOrigin))];
     const [first] = this.#urls;
     if (first === undefined) throw new SkeinError("usage", "A client needs at least one master.");
@@ -32,8 +38,10 @@ export class MasterList {
   /** Moves to the next master, unless another call already has. */
   leave(url: string): void {
     if (url !== this.#current) return;
-    const next = (this.#urls.indexOf(url) + 1) % this.#urls.length;
-    this.#current = this.#urls[next] ?? url;
+    const after = this.#urls.indexOf(this.#namedBy ?? url) + 1;
+    const inTurn = [...this.#urls.slice(after), ...this.#urls.slice(0, after)];
+    this.#current = inTurn.find((one) => one !== url) ?? url;
+    this.#namedBy = undefined;
   }
 
   /** Switches to the leader that `from` named. Returns false if that is `from` itself or is unusable. */
@@ -41,11 +49,13 @@ export class MasterList {
     const [origin] = this.learn([leader]);
     if (origin === undefined || origin === from) return false;
     this.#current = origin;
+    this.#namedBy = this.#given.has(origin) ? undefined : from;
     return true;
   }
 
   /** Adds addresses and returns the usable ones. */
   learn(urls: readonly string[]): readonly string[] {
+    if (!this.#learns) return [];
     const origins = urls.flatMap((url) => originOf(url) ?? []);
     const usable = origins.filter((origin) => !this.#wrong.has(origin));
     this.#urls = [...new Set([...this.#urls, ...usable])].slice(

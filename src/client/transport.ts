@@ -3,6 +3,10 @@
 // - A transport sends a request once. Retrying is up to the caller (calls.ts).
 // - It rejects if there is no response, and the body throws if the response is cut off.
 // - It gives up after `silenceMs` without data, both before and during the response.
+// - If an address must not get the token, it sends nothing and rejects with a refusal (see `asRefusal`).
+
+import { parseToken } from "../protocol/access/token.ts";
+import { SkeinError } from "../protocol/errors.ts";
 
 export interface TransportRequest {
   readonly method: string;
@@ -37,7 +41,35 @@ export interface Transport {
  * Sends with the platform's `fetch`, for browsers and other runtimes. In Node, `fetch` doubles a call's
  * latency, so the SDK uses undici instead.
  */
-export const fetchTransport: Transport = (request) => sendByFetch(request, {});
+export const fetchTransport: Transport = async (request) => {
+  const token = request.headers["authorization"]?.replace("Bearer ", "").trim();
+  if (token !== undefined) checkFetchMayCarry(token, new URL(request.url));
+  return sendByFetch(request, {});
+};
+
+function checkFetchMayCarry(token: string, { protocol, hostname, origin }: URL): void {
+  if (parseToken(token)?.pin !== undefined) {
+    const message = "This token has a pin, which fetch cannot check. The token was not sent.";
+    throw new SkeinError("usage", message, {
+      hint: 'Use `(await connect()).client` from "skein", or a token from `skein token create --via URL`.',
+    });
+  }
+  if (protocol === "https:" || /^((.+\.)?localhost|127(\.\d+){3}|\[::1\])$/.test(hostname)) return;
+  // This layer has no types for Node, and browsers have no `process`.
+  const { process } = globalThis as { process?: { env?: Record<string, string | undefined> } };
+  if (process?.env?.["SKEIN_ALLOW_PLAIN_HTTP"] === "1") return;
+  const message = `${origin} is not a loopback address, and plain HTTP would expose the token. The token was not sent.`;
+  throw new SkeinError("usage", message, {
+    hint: "Use https. If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+  });
+}
+
+/** A refusal is any error with a `hint` and the `code` "other_cluster" or "usage". */
+export function asRefusal(error: unknown): SkeinError | undefined {
+  if (!(error instanceof Error && "code" in error && "hint" in error)) return undefined;
+  if (error.code !== "other_cluster" && error.code !== "usage") return undefined;
+  return new SkeinError(error.code, error.message, { hint: String(error.hint) });
+}
 
 /** A fetch transport for web pages. It sends cookies, even cross-origin, and calls `headers` per request. */
 export function pageTransport(headers: () => Readonly<Record<string, string>>): Transport {

@@ -1,16 +1,22 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
 import { createClient, type Transport } from "../client/index.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
-import { findToken, parseMasters } from "./locate.ts";
+import { urlOfAddress } from "./address.ts";
+import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
+import { parseMasters, type Located } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { Skein } from "./skein.ts";
 
 export interface ConnectOptions {
-  /** Comma-separated master addresses: "http://a:7420,http://b:7420". Defaults to `$SKEIN_URL`. */
+  /**
+   * The name of a cluster from `skein join`, or comma-separated master addresses: "a,b:7422". An address
+   * without a scheme means https and port 7420. Defaults to `$SKEIN_URL`.
+   */
   readonly url?: string | undefined;
-  /** Defaults to `$SKEIN_TOKEN`, then to the file `token` in the data directory. */
+  /** Defaults to `$SKEIN_TOKEN`, then to a joined cluster's token, then to the file `token` in the data directory. */
   readonly token?: string | undefined;
   /** The directory with the token file (default: `$SKEIN_DATA`), or in which a laptop cluster keeps its data. */
   readonly dataDir?: string | undefined;
@@ -33,7 +39,7 @@ const connectMs = 5_000;
  * @example
  * await using skein = await connect();
  * const squares = await (await skein.map(square, [1, 2, 3])).results();
- * @throws SkeinError `inside_task`, `unauthorized`, `unreachable`
+ * @throws SkeinError `inside_task`, `other_cluster`, `unauthorized`, `unreachable`
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const { dataDir, signal, retryMs } = options;
@@ -47,27 +53,51 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     masters.length === 0
       ? await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters })
       : undefined;
-  const { transport, close } = await openNodeTransport();
+  const firstMs = Math.min(retryMs ?? connectMs, connectMs);
+  const cluster: Located = laptop
+    ? { masters: laptop.urls, token: laptop.token, dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()) }
+    : await reached(await locate(masters, options), firstMs, signal);
+  const { transport, close } = await openNodeTransport(cluster.dialer);
   const closeAll = async () => {
     await close();
     await laptop?.close();
   };
   try {
     const client = createClient({
-      masters: laptop?.urls ?? masters,
-      token: laptop?.token ?? (await findToken(options)),
+      masters: cluster.masters,
+      token: cluster.token,
       transport: laptop ? guarded(transport, laptop) : transport,
       retryMs,
     });
     // Report a wrong address or token now rather than at the first submit.
-    await client.version({ signal, retryMs: Math.min(retryMs ?? connectMs, connectMs) });
+    await client.version({ signal, retryMs: firstMs });
     // Learn the other masters now, in case the named one dies. Ignore failure.
-    if (!laptop) await client.masters({ signal, retryMs: 0 }).catch(() => {});
+    const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
+    if (known) cluster.remember?.(known.items.map(({ address }) => address));
     return new Skein(client, closeAll);
   } catch (error) {
     await closeAll();
     throw error;
   }
+}
+
+async function locate(addresses: readonly string[], options: ConnectOptions): Promise<Located> {
+  const { dataDir = defaultDataDir() } = options;
+  if (mayHaveJoined(dataDir, process.env)) {
+    const { chooseJoined } = await import("./choose-joined.ts");
+    const wanted = { named: addresses.join(), token: options.token?.trim() || undefined, dataDir };
+    const joined = await chooseJoined(wanted, process.env);
+    if (joined) return joined;
+  }
+  const masters = addresses.map(urlOfAddress);
+  const token = await findToken(options);
+  return { masters, token, dialer: dialerFor(token, dataDir) };
+}
+
+async function reached(cluster: Located, retryMs: number, signal?: AbortSignal): Promise<Located> {
+  if (!parseToken(cluster.token)) return cluster;
+  const { reach } = await import("./reach.ts");
+  return { ...cluster, masters: await reach(cluster, { retryMs, signal, env: process.env }) };
 }
 
 /** A laptop cluster never comes back after it exits, so calls then fail without retrying. */

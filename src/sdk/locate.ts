@@ -1,16 +1,50 @@
 // Finds the cluster's addresses and token in the options, the environment, or the data directory.
 
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { Dialer } from "../lib/tls/dialer.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Located {
+  readonly masters: readonly string[];
+  readonly token: string;
+  /** Opens the connections on which the token is safe. */
+  readonly dialer: Dialer;
+  /** The addresses come from `skein join`. */
+  readonly isJoined?: boolean;
+  /** Stores the masters' current addresses for the next command. */
+  readonly remember?: ((urls: readonly string[]) => void) | undefined;
+}
 
 /** The first that is set of `$SKEIN_DATA`, `$XDG_STATE_HOME/skein`, and `~/.local/state/skein`. */
 export function defaultDataDir(env: Environment = process.env): string {
   if (env["SKEIN_DATA"]) return env["SKEIN_DATA"];
   return join(env["XDG_STATE_HOME"] || join(homedir(), ".local", "state"), "skein");
+}
+
+/** The folder of the clusters that a person has joined. */
+export function configDir(env: Environment): string {
+  return join(env["XDG_CONFIG_HOME"] || join(env["HOME"] || homedir(), ".config"), "skein");
+}
+
+/** The file of the cluster that a data directory's worker has joined. */
+export function workerFile(dataDir: string): string {
+  return join(dataDir, "joined");
+}
+
+export function mayHaveJoined(dataDir: string, env: Environment): boolean {
+  return existsSync(configDir(env)) || existsSync(workerFile(dataDir));
+}
+
+/** The cluster's own token has no pin, and relies on the certificate in its data directory. */
+export function dialerFor(token: string, dataDir: string): Dialer {
+  const parts = parseToken(token);
+  return new Dialer(parts ? { pin: parts.pin } : { certificateFile: join(dataDir, "tls.pem") });
 }
 
 /** Splits a comma-separated list of addresses. */

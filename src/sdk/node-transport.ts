@@ -1,8 +1,10 @@
 // The HTTP transport for Node: undici with one connection pool per master. The global fetch would double the
 // latency of a call.
 
+import { setMaxListeners } from "node:events";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
+import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 export interface NodeTransport {
@@ -13,15 +15,16 @@ export interface NodeTransport {
 
 /** Connections per master. Further requests are queued. */
 const connectionsMax = 256;
-const connectMs = 5_000;
 const keepAliveMs = 30_000;
 
 /** Creates a transport with its own pools. The caller must close it. */
-export async function openNodeTransport(): Promise<NodeTransport> {
+export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> {
   // Loaded lazily, so that modules that only define tasks do not pay for it.
   const undici = await import("undici");
   const all: Pool[] = [];
-  let closed = false;
+  const closing = new AbortController();
+  // Each connection listens while it opens.
+  setMaxListeners(0, closing.signal);
   const sends = (connections: number): Transport => {
     const pools = new Map<string, Pool>();
     const poolOf = (origin: string): Pool => {
@@ -31,7 +34,7 @@ export async function openNodeTransport(): Promise<NodeTransport> {
         connections,
         pipelining: 1,
         keepAliveTimeout: keepAliveMs,
-        connect: { timeout: connectMs },
+        connect: dialer.connector(closing.signal),
       });
       pools.set(origin, pool);
       all.push(pool);
@@ -39,7 +42,7 @@ export async function openNodeTransport(): Promise<NodeTransport> {
     };
     return async ({ method, url, headers, body, signal, silenceMs }) => {
       // The caller does not retry a SkeinError from the transport.
-      if (closed) throw new SkeinError("unreachable", "The connection to the cluster was closed.");
+      if (closing.signal.aborted) throw new SkeinError("unreachable", "The connection to the cluster was closed.");
       const slash = url.indexOf("/", 8);
       const response = await poolOf(url.slice(0, slash)).request({
         method: method as "GET",
@@ -65,7 +68,7 @@ export async function openNodeTransport(): Promise<NodeTransport> {
   return {
     transport: Object.assign(sends(connectionsMax), { aside: sends(1) }),
     close: async () => {
-      closed = true;
+      closing.abort();
       await Promise.all(all.map((pool) => pool.destroy()));
     },
   };

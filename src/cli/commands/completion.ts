@@ -9,7 +9,7 @@ import { filesMark, scripts, shells, type Shell } from "../completion/scripts.ts
 import { findCluster } from "../connection/connection.ts";
 import { plural, shortId } from "../text/format.ts";
 import { described, showOptions } from "../invocation/options.ts";
-import { httpTransport } from "../connection/http-transport.ts";
+import { httpTransportBy } from "../connection/http-transport.ts";
 
 export function defineCompletion(completion: Command, cli: Cli): void {
   described(
@@ -65,8 +65,8 @@ async function namesOf(
 ): Promise<Candidate[]> {
   try {
     const { env, signal: end } = cli.io;
-    const { masters, token } = await findCluster(place, env);
-    const client = createClient({ masters, token, retryMs: 0, transport: httpTransport });
+    const { masters, token, dialer } = await findCluster(place, env);
+    const client = createClient({ masters, token, retryMs: 0, transport: httpTransportBy(dialer) });
     // SKEIN_COMPLETE_MS is for tests on busy machines. It is not a supported setting.
     const late = AbortSignal.timeout(Number(env["SKEIN_COMPLETE_MS"]) || askMs);
     const all = await asked[kind](client, AbortSignal.any([end, late]));

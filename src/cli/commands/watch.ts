@@ -12,7 +12,7 @@ import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
 import { Screen, sizeOf, type ScreenSize } from "../watch/screen.ts";
-import { httpTransport } from "../connection/http-transport.ts";
+import { httpTransportBy } from "../connection/http-transport.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =
@@ -30,9 +30,9 @@ export function defineWatch(watch: Command, cli: Cli): void {
       jobArgument,
     ),
   ).action(async (job: string | undefined, options: ClusterOptions) => {
-    const { masters, token, hint } = await findCluster(options, cli.io.env);
+    const { masters, token, dialer, hint } = await findCluster(options, cli.io.env);
     // The shared connection prints network errors, but this command draws them, so it needs its own client.
-    const client = createClient({ masters, token, retryMs: askMs, transport: httpTransport });
+    const client = createClient({ masters, token, retryMs: askMs, transport: httpTransportBy(dialer) });
     const source = job === undefined ? ofCluster(client, cli) : ofJob(client, job, cli);
     await follow(source, hint, options, cli);
   });

@@ -1,15 +1,20 @@
 // Finds the cluster and its token. It tries flags, then the environment, then the data directory, where
-// running masters leave their addresses and token.
+// running masters leave their addresses and token, and then the clusters that this machine has joined.
 
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { createClient, type Client, type Transport } from "../../client/index.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
+import { DialRefused } from "../../lib/tls/opening.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { defaultDataDir, findToken, parseMasters } from "../../sdk/locate.ts";
+import { portDefault, urlOfAddress } from "../../sdk/address.ts";
+import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "../../sdk/locate.ts";
+import { parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration } from "../text/format.ts";
-import { httpTransport } from "./http-transport.ts";
+import { httpTransportBy } from "./http-transport.ts";
 import { networkReason } from "./network-reason.ts";
 
 export interface ClusterOptions {
@@ -19,11 +24,11 @@ export interface ClusterOptions {
   readonly json?: boolean | undefined;
 }
 
-export interface Cluster {
-  readonly masters: readonly string[];
-  readonly token: string;
+export interface Cluster extends Located {
   /** The advice to show if no master responds. */
   readonly hint: string;
+  /** The cluster has a key, so its masters may be on other machines. */
+  readonly listens?: boolean;
 }
 
 /** How long to retry a failed connection if no master has responded yet. */
@@ -31,8 +36,8 @@ const firstContactMs = 1_000;
 /** Connection failures are reported once they last this long. */
 const quietMs = 1_000;
 const retryMs = 30_000;
-const portDefault = 7420;
 const startOne = "Start one with `skein up`, or name another with --url or SKEIN_URL.";
+const joinAgain = "If the cluster has moved: `skein join NEW-ADDRESS`.";
 
 /** `say` receives messages about persistent connection failures. */
 export async function connectClient(
@@ -41,29 +46,71 @@ export async function connectClient(
   say: (text: string) => void,
 ): Promise<Client> {
   const cluster = await findCluster(options, env);
+  const client = await clientOf(cluster, env, say);
+  if (cluster.remember) {
+    const { items } = await client.masters();
+    cluster.remember(items.map(({ address }) => address));
+  }
+  return client;
+}
+
+export async function clientOf(
+  cluster: Cluster,
+  env: Io["env"],
+  say: (text: string) => void,
+): Promise<Client> {
+  const send = httpTransportBy(cluster.dialer);
+  const transport = reportingFailures(send, cluster, env, say);
   return createClient({
-    masters: cluster.masters,
+    masters: await answeringFirst(cluster, env),
     token: cluster.token,
     retryMs,
-    transport: reportingFailures(httpTransport, cluster, say),
+    // Another machine can vanish without closing its connections, and only a probe notices that.
+    transport: cluster.listens ? Object.assign(transport, { aside: send }) : transport,
   });
 }
 
-export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
-  const place = await findMasters(options, env);
-  return { ...place, token: await tokenFor(options, env) };
+async function answeringFirst(cluster: Cluster, env: Io["env"]): Promise<readonly string[]> {
+  if (cluster.masters.length === 1 || !isElsewhere(cluster)) return cluster.masters;
+  const { reach } = await import("../../sdk/reach.ts");
+  return reach(cluster, { retryMs: firstContactMs, env });
 }
 
-async function findMasters(
-  { url, data, tokenFile }: ClusterOptions,
-  env: Io["env"],
-): Promise<Omit<Cluster, "token">> {
-  const dir = data ?? defaultDataDir(env);
+function isElsewhere({ masters }: Cluster): boolean {
+  return masters.some((url) => url.startsWith("https:"));
+}
+
+export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
+  const { url, data, tokenFile } = options;
+  const dataDir = data ?? defaultDataDir(env);
   // --data overrides SKEIN_URL only if a master has run there. A remote worker uses --data just for its own
   // files.
+  const isOfMaster = data !== undefined && leftAddresses(data).length > 0;
+  const named = url ?? (isOfMaster ? undefined : env["SKEIN_URL"]);
+  const given = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
+  if (mayHaveJoined(dataDir, env)) {
+    const { chooseJoined } = await import("../../sdk/choose-joined.ts");
+    const wanted = { named, token: given, dataDir, onlyDataDir: data !== undefined };
+    const joined = await chooseJoined(wanted, env);
+    if (joined) return { ...joined, hint: joinAgain, listens: true };
+  }
+  const place = findMasters(named, dataDir, Boolean(tokenFile ?? env["SKEIN_TOKEN"]));
+  // Likewise, prefer the token in --data only if a master has run there.
+  const own = isOfMaster ? await readOwn(dataDir) : undefined;
+  const token = given ?? own ?? (await findToken({ dataDir }, env));
+  const dirs = tokenFile === undefined ? [dataDir] : [dirname(tokenFile), dataDir];
+  const keyDir = dirs.find((dir) => existsSync(join(dir, "tls.pem")));
+  const listens = (parseToken(token)?.pin ?? keyDir) !== undefined;
+  return { ...place, token, dialer: dialerFor(token, keyDir ?? dataDir), listens };
+}
+
+function findMasters(
+  named: string | undefined,
+  dir: string,
+  hasToken: boolean,
+): Pick<Cluster, "masters" | "hint"> {
+  if (named) return { masters: parseMasters(named).map(urlOfAddress), hint: startOne };
   const left = leftAddresses(dir);
-  const named = url ?? (data === undefined || left.length === 0 ? env["SKEIN_URL"] : undefined);
-  if (named) return { masters: parseMasters(named), hint: startOne };
   if (left.length > 0) {
     const gone =
       left.length === 1
@@ -71,7 +118,7 @@ async function findMasters(
         : `The ${left.length} masters that left their addresses in ${dir} are gone: start them`;
     return { masters: left.map((one) => one.url), hint: `${gone} again with \`skein up\`.` };
   }
-  if (tokenFile !== undefined || env["SKEIN_TOKEN"]) {
+  if (hasToken) {
     return { masters: [`http://127.0.0.1:${portDefault}`], hint: startOne };
   }
   throw new SkeinError(
@@ -81,21 +128,14 @@ async function findMasters(
   );
 }
 
-async function tokenFor(options: ClusterOptions, env: Io["env"]): Promise<string> {
-  const { tokenFile, data } = options;
-  if (tokenFile !== undefined) {
-    const text = await readFile(tokenFile, "utf8").catch((cause: unknown) => {
-      throw new SkeinError("unauthorized", `The token file ${tokenFile} cannot be read.`, {
-        cause,
-        hint: "Name a file that holds the cluster's token.",
-      });
+async function readTokenFile(file: string): Promise<string> {
+  const text = await readFile(file, "utf8").catch((cause: unknown) => {
+    throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, {
+      cause,
+      hint: "Name a file that holds the cluster's token.",
     });
-    return text.trim();
-  }
-  // Likewise, prefer the token in --data only if a master has run there.
-  const own =
-    data !== undefined && leftAddresses(data).length > 0 ? await readOwn(data) : undefined;
-  return own ?? findToken({ dataDir: data }, env);
+  });
+  return text.trim();
 }
 
 async function readOwn(data: string): Promise<string | undefined> {
@@ -107,24 +147,31 @@ async function readOwn(data: string): Promise<string | undefined> {
 function reportingFailures(
   transport: Transport,
   cluster: Cluster,
+  env: Io["env"],
   say: (text: string) => void,
 ): Transport {
   let answered = false;
   let troubleSince: number | undefined;
   let told = false;
   return async (request) => {
+    const begin = performance.now();
     try {
       const response = await transport(request);
       if (told) say("The master is responding again.");
       [answered, troubleSince, told] = [true, undefined, false];
       return response;
     } catch (cause) {
-      if (request.signal?.aborted) throw cause;
+      if (request.signal?.aborted || cause instanceof DialRefused) throw cause;
       const why = networkReason(cause);
-      troubleSince ??= performance.now();
+      // A connection that timed out has been failing all the time.
+      const timedOut = cause instanceof Error && "code" in cause && cause.code === "ETIMEDOUT";
+      troubleSince ??= timedOut ? begin : performance.now();
       const spentMs = performance.now() - troubleSince;
       const { host } = new URL(request.url);
       if (!answered && spentMs >= firstContactMs) {
+        if (isElsewhere(cluster)) {
+          throw (await import("../../sdk/reach.ts")).notReached(cluster, [cause], env);
+        }
         const where = cluster.masters.length > 1 ? cluster.masters.join(", ") : host;
         const message = `No master answers at ${where}: ${why} (tried for ${duration(spentMs)}).`;
         throw new SkeinError("unreachable", message, { cause, hint: cluster.hint });

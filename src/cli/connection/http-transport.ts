@@ -2,19 +2,41 @@
 // takes longer than all the rest of `skein status`, and only the SDK needs their speed with many concurrent
 // calls.
 
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/index.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
 
-export const httpTransport: Transport = async (request) => {
-  const { method, url, headers, body, signal } = request;
-  signal?.throwIfAborted();
-  // Since Node 22, importing node:http evaluates all its exports, which loads undici. This call does not.
-  const http = process.getBuiltinModule(url.startsWith("https:") ? "node:https" : "node:http");
-  const call = http.request(url, { method, headers: { ...headers }, ...(signal && { signal }) });
-  const answer = answerTo(call, request);
-  call.end(body);
-  return answer;
-};
+/** How long an unused connection is kept, as by Node's own agent. */
+const idleMs = 5_000;
+
+/** Creates a transport whose connections the dialer opens. Unused connections do not keep the process alive. */
+export function httpTransportBy(dialer: Dialer): Transport {
+  const agents = new Map<string, Agent>();
+  return async (request) => {
+    const { method, headers, body, signal } = request;
+    signal?.throwIfAborted();
+    // Since Node 22, importing node:http evaluates all its exports, which loads undici. This call does not.
+    const http = process.getBuiltinModule("node:http");
+    const url = new URL(request.url);
+    const agent = agents.get(url.origin) ?? new http.Agent({ keepAlive: true, timeout: idleMs });
+    agents.set(url.origin, agent);
+    // If the agent has no free connection, it calls this before `request` returns. The dialer adds TLS.
+    Object.assign(agent, { createConnection: dialer.connectionTo(url, signal) });
+    const call = http.request({
+      agent,
+      method,
+      path: url.pathname + url.search,
+      headers: { host: url.host, ...headers },
+      ...(signal && { signal }),
+    });
+    const answer = answerTo(call, request);
+    call.end(body);
+    return answer;
+  };
+}
+
+/** For the cluster's own token, and masters on this machine. */
+export const httpTransport: Transport = httpTransportBy(new Dialer());
 
 /**
  * As client/transport.ts requires, a broken or silent connection is an error, both before and during the
@@ -26,7 +48,7 @@ function answerTo(
 ): Promise<TransportResponse> {
   return new Promise((resolve, reject) => {
     call.setTimeout(silenceMs, () => call.destroy(new Error(`no byte for ${silenceMs} ms`)));
-    call.once("error", reject);
+    call.on("error", reject);
     call.once("response", (response) => resolve(asAnswer(response)));
   });
 }

@@ -57,7 +57,8 @@ export function describeError(error: unknown, style: Style, debug: boolean): str
   if (error instanceof Quit || error instanceof PipeClosed) return "";
   const lines = linesOf(error, style);
   if (debug) lines.push("", style.dim(stackOf(error)));
-  return lines.map((line) => `${line}\n`).join("");
+  // An error may quote an argument, and the user may have put a token in the wrong place.
+  return lines.map((line) => `${line.replace(/skn_[\w-]{8,}/g, "skn_…")}\n`).join("");
 }
 
 /** Unwraps the original error from the cleanup errors that followed it. */

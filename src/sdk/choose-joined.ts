@@ -1,0 +1,119 @@
+// Decides whether a command or a program means one of the joined clusters, and which. It never guesses.
+// This file is loaded only on a machine that has joined something.
+
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { leftAddresses } from "../lib/master-addresses.ts";
+import { pinOf } from "../lib/tls/certificate.ts";
+import { Dialer } from "../lib/tls/dialer.ts";
+import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { isSameAddress, urlOfAddress } from "./address.ts";
+import { clusterName, isAt, isSameCluster, joinedFiles, personFiles } from "./joined.ts";
+import { readIntact, readJoined, rememberMasters, urlsOf, type Joined } from "./joined.ts";
+import { dialerFor, parseMasters, workerFile, type Environment, type Located } from "./locate.ts";
+
+export interface Wanted {
+  /** A cluster's name, or addresses. */
+  readonly named: string | undefined;
+  /** The token from an option. */
+  readonly token: string | undefined;
+  readonly dataDir: string;
+  /** The user has named the data directory, and so does not mean a person's clusters. */
+  readonly onlyDataDir?: boolean;
+}
+
+export async function chooseJoined(wanted: Wanted, env: Environment): Promise<Located | undefined> {
+  const { named, dataDir } = wanted;
+  const inEnvironment = env["SKEIN_TOKEN"]?.trim() || undefined;
+  const given = { ...wanted, token: wanted.token ?? inEnvironment };
+  const joined = named ? await byName(named, given, env) : await byDefault(given, env);
+  if (!joined) return undefined;
+  // SKEIN_TOKEN may hold the own token of a cluster on this machine, which must not go to a joined one.
+  const token =
+    wanted.token ?? (inEnvironment?.startsWith(tokenPrefix) ? inEnvironment : joined.token);
+  const isByAddress = named && named !== clusterName(joined.file) && parseToken(token)?.pin;
+  const typed = isByAddress ? parseMasters(named).map(urlOfAddress) : [];
+  const learns = joined.role !== "worker" && isSameCluster(token, joined.token);
+  return {
+    masters: [...new Set([...typed, ...urlsOf(joined)])],
+    token,
+    dialer: dialerFor(token, dataDir),
+    isJoined: true,
+    remember: learns ? (urls) => rememberMasters(joined, urls) : undefined,
+  };
+}
+
+async function byName(
+  named: string,
+  { dataDir, token }: Wanted,
+  env: Environment,
+): Promise<Joined | undefined> {
+  const file = personFiles(env).find((one) => clusterName(one) === named);
+  if (file !== undefined) return readJoined(file);
+  // An address and a token of its own say everything.
+  if (token?.startsWith(tokenPrefix)) return undefined;
+  const urls = parseMasters(named).map(urlOfAddress);
+  const all = readIntact(joinedFiles(dataDir, env));
+  const there = all.filter((joined) => urls.some((url) => isAt(joined, url)));
+  const left = leftUrls(dataDir).filter((one) => urls.some((url) => isSameAddress(one, url)));
+  if (there.length === 0 || (await runsHere(left, there, dataDir))) return undefined;
+  const people = there.filter(({ role }) => role !== "worker");
+  if (people.length > 1) throw severalJoined(people.map((joined) => joined.file));
+  return people[0] ?? there.find((worker) => !hasKeyOf(worker, dataDir));
+}
+
+async function byDefault(
+  { dataDir, token, onlyDataDir }: Wanted,
+  env: Environment,
+): Promise<Joined | undefined> {
+  const all = readIntact(joinedFiles(dataDir, env));
+  if (await runsHere(leftUrls(dataDir), all, dataDir)) return undefined;
+  if (token !== undefined) return all.find((joined) => isSameCluster(token, joined.token));
+  const people = onlyDataDir ? [] : personFiles(env);
+  if (people.length > 1) throw severalJoined(people);
+  const [file = workerFile(dataDir)] = people;
+  return existsSync(file) ? readJoined(file) : undefined;
+}
+
+export function severalJoined(files: readonly string[]): SkeinError {
+  const names = files.map(clusterName);
+  return new SkeinError("usage", `Several clusters are joined here: ${names.join(", ")}.`, {
+    hint: `Name one with --url or SKEIN_URL, as in --url ${names[0]}.`,
+  });
+}
+
+function leftUrls(dataDir: string): string[] {
+  return leftAddresses(dataDir).flatMap(({ url }) => (URL.canParse(url) ? url : []));
+}
+
+/** A killed master leaves its address file behind, and its port may since be forwarded to a joined cluster. */
+async function runsHere(
+  left: readonly string[],
+  all: readonly Joined[],
+  dataDir: string,
+): Promise<boolean> {
+  for (const url of left) {
+    const others = all.filter((joined) => isAt(joined, url) && !hasKeyOf(joined, dataDir));
+    const pins = others.flatMap(({ token }) => parseToken(token)?.pin ?? []);
+    const isOther = await Promise.all(pins.map((pin) => opens(new Dialer({ pin }), url)));
+    if (!isOther.includes(true) && (await opens(dialerFor("", dataDir), url))) return true;
+  }
+  return false;
+}
+
+/** Whether a master of the joined cluster uses this data directory. */
+function hasKeyOf({ token }: Joined, dataDir: string): boolean {
+  try {
+    return pinOf(readFileSync(join(dataDir, "tls.pem"), "utf8")) === parseToken(token)?.pin;
+  } catch {
+    return false; // No master has listened here.
+  }
+}
+
+function opens(dialer: Dialer, url: string): Promise<boolean> {
+  return dialer.dial(new URL(url)).then(
+    (socket) => socket.destroy().destroyed,
+    () => false,
+  );
+}

@@ -1,0 +1,120 @@
+// Reads and writes the files in which `skein join` keeps a cluster's addresses and this machine's token.
+//
+// A person has one file for each cluster, `NAME.json` in ~/.config/skein. A worker has the file `joined` in its
+// data directory. Both are JSON with mode 0600. No error quotes their content.
+
+import { existsSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { makeDir } from "../lib/files/make-dir.ts";
+import { syncFolderSync, writeWholeSync } from "../lib/files/whole-file.ts";
+import { parseToken } from "../protocol/access/token.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { isSameAddress } from "./address.ts";
+import { configDir, workerFile, type Environment } from "./locate.ts";
+
+export interface Joined {
+  /** Where this is stored. */
+  readonly file: string;
+  readonly token: string;
+  /** The token's name, which is also a worker's id. */
+  readonly name: string;
+  readonly role: string;
+  /** The URL that the user gave. It is always kept, because it may be a forwarded port. */
+  readonly url: string;
+  /** The URLs that the masters last reported. */
+  readonly masters: readonly string[];
+  /** The hash of the invitation, to recognize a line that is pasted again. */
+  readonly invitation?: string | undefined;
+}
+
+const extension = ".json";
+
+export function personFile(cluster: string, env: Environment): string {
+  return join(configDir(env), cluster + extension);
+}
+
+export function personFiles(env: Environment): string[] {
+  const dir = configDir(env);
+  const names = existsSync(dir) ? readdirSync(dir).toSorted() : [];
+  return names.filter((name) => name.endsWith(extension)).map((name) => join(dir, name));
+}
+
+/** Lists the person's files, and then the worker's. */
+export function joinedFiles(dataDir: string, env: Environment): string[] {
+  return [...personFiles(env), ...[workerFile(dataDir)].filter((file) => existsSync(file))];
+}
+
+/** Returns the name that `--url` takes for a person's file. */
+export function clusterName(file: string): string {
+  return basename(file, extension);
+}
+
+/** @throws SkeinError `usage` if the file is damaged */
+export function readJoined(file: string): Joined {
+  const joined = parseJoined(file, readFileSync(file, "utf8"));
+  if (joined) return joined;
+  throw new SkeinError("usage", `${file} is damaged: it does not hold an address and a token.`, {
+    hint: "Delete the file, and join again with a new line from `skein invite`.",
+  });
+}
+
+/** Skips missing and damaged files, so that one of them does not block the other clusters. */
+export function readIntact(files: readonly string[]): Joined[] {
+  return files.flatMap((file) => {
+    try {
+      return [readJoined(file)];
+    } catch {
+      return []; // A command that needs this very file reports the error.
+    }
+  });
+}
+
+function parseJoined(file: string, text: string): Joined | undefined {
+  try {
+    // The fields are checked below. `trim` removes the byte order mark that some editors add.
+    const joined = { ...(JSON.parse(text.trim()) as Joined), file };
+    const { token, name, role, url, masters } = joined;
+    const hasTexts = [token, name, role].every((field) => typeof field === "string");
+    const hasUrls = [url, ...masters].every((one) => /^https?:$/.test(new URL(one).protocol));
+    return hasTexts && hasUrls && parseToken(token) ? joined : undefined;
+  } catch {
+    return undefined; // The parser's message would quote the token.
+  }
+}
+
+export function writeJoined({ file, ...fields }: Joined): void {
+  makeDir(dirname(file), 0o700);
+  // Several commands may write at once, so each has a draft of its own.
+  const draft = `${file}.${process.pid}`;
+  writeWholeSync(draft, `${JSON.stringify(fields, null, 2)}\n`);
+  renameSync(draft, file);
+  syncFolderSync(dirname(file));
+}
+
+/** Stores the masters' current addresses, unless this machine has left or joined again in the meantime. */
+export function rememberMasters({ file, token }: Joined, urls: readonly string[]): void {
+  const [now] = readIntact([file]);
+  const masters = [...new Set(urls.filter((url) => url.startsWith("https://")))].toSorted();
+  if (now?.token !== token || masters.length === 0) return;
+  try {
+    if (masters.join() !== now.masters.join()) writeJoined({ ...now, masters });
+  } catch {
+    // The disk may be full or read-only. The old addresses are still worth trying.
+  }
+}
+
+/** A token without a pin cannot recognize its cluster, so it goes only to the URL that the user gave. */
+export function urlsOf({ url, masters, token }: Joined): string[] {
+  if (parseToken(token)?.pin === undefined) return [url];
+  return [url, ...masters.filter((master) => !isSameAddress(master, url))];
+}
+
+export function isAt(joined: Joined, url: string): boolean {
+  return urlsOf(joined).some((known) => isSameAddress(known, url));
+}
+
+/** Whether two tokens have the same pin. */
+export function isSameCluster(token: string, other: string): boolean {
+  const pin = parseToken(token)?.pin;
+  return pin !== undefined && pin === parseToken(other)?.pin;
+}

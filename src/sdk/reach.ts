@@ -1,0 +1,84 @@
+// Finds an address of a cluster elsewhere that answers, or explains why none does.
+
+import { delay } from "../lib/abort.ts";
+import { asError } from "../lib/as-error.ts";
+import { DialRefused } from "../lib/tls/opening.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { Environment, Located } from "./locate.ts";
+
+interface ReachOptions {
+  /** How long to retry addresses that fail at once. */
+  readonly retryMs: number;
+  readonly env: Environment;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The head start of each address over the next. */
+const staggerMs = 200;
+
+/**
+ * Returns the masters, beginning with the first that proves to have the cluster's key. The addresses are tried
+ * side by side, because a machine that is off would otherwise cost every command a full timeout.
+ */
+export async function reach(cluster: Located, options: ReachOptions): Promise<string[]> {
+  const { masters, dialer } = cluster;
+  const done = new AbortController();
+  const endAt = performance.now() + options.retryMs;
+  const tries = masters.map(async (url, position) => {
+    const signal = AbortSignal.any([done.signal, ...(options.signal ? [options.signal] : [])]);
+    for (let waitMs = position * staggerMs; ; waitMs = staggerMs) {
+      await delay(waitMs, signal);
+      try {
+        (await dialer.dial(new URL(url), signal)).destroy();
+        return url;
+      } catch (error) {
+        if (error instanceof DialRefused || performance.now() >= endAt) throw error;
+      }
+    }
+  });
+  try {
+    return [...new Set([await Promise.any(tries), ...masters])];
+  } catch (error) {
+    options.signal?.throwIfAborted();
+    throw notReached(cluster, error instanceof AggregateError ? error.errors : [error], options.env);
+  } finally {
+    done.abort();
+  }
+}
+
+/** Takes the errors of the masters' addresses, in their order. */
+export function notReached(
+  { masters, isJoined }: Pick<Located, "masters" | "isJoined">,
+  errors: readonly unknown[],
+  env: Environment,
+): SkeinError {
+  const moved = isJoined ? " If the cluster has moved: `skein join NEW-ADDRESS`." : "";
+  const refused = errors.find((error) => error instanceof DialRefused);
+  if (refused) return new SkeinError(refused.code, refused.message, { hint: refused.hint + moved });
+  const urls = masters.map((url) => new URL(url));
+  const cause = asError(errors[0]);
+  const [why, advice] = explain(cause, urls[0]?.port || "443");
+  // Only the variable's name is shown, because its value may contain a password.
+  const variable = Object.keys(env).find((name) => /^(https?|all)_proxy$/i.test(name) && env[name]);
+  const proxy = variable
+    ? ` ${variable} is set, but Skein does not support HTTP proxies yet: it needs a direct connection.`
+    : "";
+  const message = `Nobody answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
+  return new SkeinError("unreachable", message, { cause, hint: advice + moved + proxy });
+}
+
+function explain({ code = "", message }: NodeJS.ErrnoException, port: string): [string, string] {
+  const firewall = `Does a firewall block TCP port ${port}?`;
+  switch (code) {
+    case "ECONNREFUSED":
+      return ["connection refused", `Does a master run there, with --listen? ${firewall}`];
+    case "ENOTFOUND":
+    case "EAI_AGAIN":
+      return ["the host name cannot be looked up", "Check its spelling, or use the IP address."];
+    case "EHOSTUNREACH":
+    case "ENETUNREACH":
+      return ["no route to that host", `Is it on, and in a network that this machine reaches? ${firewall}`];
+    default:
+      return [message || code, firewall];
+  }
+}
