@@ -22,7 +22,8 @@ export interface LeftBehindOptions {
   /** The worker that is about to start. */
   readonly own: string;
   readonly log: Log;
-  readonly start: (id: string, dataDir: string) => Promise<RunningWorker>;
+  /** Undefined if the token is good for one id only. The outcomes then stay in their folder. */
+  readonly start: ((id: string, dataDir: string) => Promise<RunningWorker>) | undefined;
 }
 
 /** Enough time for reachable masters. Otherwise the spool keeps the outcomes for the next start. */
@@ -64,7 +65,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   } finally {
     lock.release();
   }
-  if (reports === 0) return;
+  if (reports === 0 || !start) return;
   log.info("delivering outcomes that another worker of this directory left", { worker: id });
   const worker = await start(id, dir);
   worker.drain(deliverMs);

@@ -46,7 +46,9 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
 }
 
 export function remoteOf({ socket }: IncomingMessage): string {
-  return `${socket.remoteAddress}:${socket.remotePort}`;
+  // A socket that serves both families reports IPv4 addresses in IPv6 form.
+  const host = String(socket.remoteAddress).replace(/^::ffff:(?=\d+\.)/, "");
+  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
 }
 
 function rejectUpgrade(socket: Duplex, problem: Problem): void {

@@ -24,6 +24,7 @@ export class Wire<Sent, Received> {
   readonly #options: WireOptions<Sent, Received>;
   #sent = 0;
   #received = 0;
+  #pings = 0;
   #queue: Sent[] = [];
   #flushing = false;
   closing = false;
@@ -51,6 +52,28 @@ export class Wire<Sent, Received> {
     this.#socket.close(1000, reason.replace(/[^\x20-\x7e]/g, "?").slice(0, 120));
     // A peer that does not answer the close is cut.
     setTimeout(() => this.#socket.terminate(), 1_000).unref();
+  }
+
+  /** Sends a WebSocket ping. Unlike a frame that was already under way, its pong proves that the peer lives. */
+  ping(withinMs: number, done: (answered: boolean) => void): void {
+    const socket = this.#socket;
+    if (socket.readyState !== WebSocket.OPEN) return done(false);
+    const number = ++this.#pings;
+    let lastLook: NodeJS.Immediate | undefined;
+    const end = (answered: boolean) => {
+      clearTimeout(timer);
+      clearImmediate(lastLook);
+      socket.off("pong", onPong).off("close", giveUp);
+      done(answered);
+    };
+    const giveUp = () => end(false);
+    const onPong = (data: Buffer) => {
+      if (Number(data.toString()) >= number) end(true);
+    };
+    // If this process was stalled, the pong may be waiting. It is read before the immediate runs.
+    const timer = setTimeout(() => (lastLook = setImmediate(giveUp)), withinMs).unref();
+    // Any number of clones may be waiting for this one answer.
+    socket.setMaxListeners(0).on("pong", onPong).on("close", giveUp).ping(String(number));
   }
 
   read(data: Uint8Array): readonly Received[] {

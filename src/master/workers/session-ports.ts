@@ -17,6 +17,8 @@ export interface WorkerConnection {
   readonly remote: string;
   send(messages: readonly MasterMessage[]): void;
   close(reason: string): void;
+  /** Asks the process at the other end for an answer. A connection that cannot ask is judged by its last frame. */
+  ping?(withinMs: number, done: (answered: boolean) => void): void;
 }
 
 export interface SessionsPorts {

@@ -50,14 +50,21 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
   });
   sessions.opened(wire);
   let quiet = 0;
+  let { bytesRead } = request.socket;
+  const heard = () => {
+    quiet = 0;
+    ({ bytesRead } = request.socket);
+    sessions.heard(wire);
+  };
   const stop = keepAlive(clock, pingMs, () => {
+    // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
+    if (request.socket.bytesRead > bytesRead) heard();
     if (++quiet > quietMax) socket.terminate();
     else wire.send([]);
   });
   listenTo(socket, wire, {
     received(taken) {
-      quiet = 0;
-      sessions.heard(wire);
+      heard();
       gate.take(taken);
     },
     failed,

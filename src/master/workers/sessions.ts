@@ -22,6 +22,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
+import { Clones } from "./clones.ts";
 import { Conditions } from "./conditions.ts";
 import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
@@ -39,6 +40,7 @@ export class WorkerSessions {
   readonly #liveness: WorkerLiveness;
   readonly recalls: Recalls;
   readonly #strangers: Strangers;
+  readonly #clones: Clones;
   readonly conditions: Conditions;
   #hints = new Hints();
   #term = 0;
@@ -47,6 +49,7 @@ export class WorkerSessions {
     this.#ports = ports;
     this.recalls = new Recalls(ports.clock);
     this.#strangers = new Strangers(ports);
+    this.#clones = new Clones(ports);
     this.conditions = new Conditions(ports.clock);
     this.#liveness = new WorkerLiveness(ports, {
       isBound: (worker) => this.#bound.has(worker),
@@ -69,6 +72,11 @@ export class WorkerSessions {
     // A standby's sessions are idle, so it knows only whether it hears the worker.
     if (!this.#ports.loop.leads) return this.hears(state, [worker]).length > 0;
     return this.#bound.get(worker)?.phase === "active";
+  }
+
+  /** The address that the worker's session comes from. Only the leader knows it. */
+  remoteOf(worker: number): string | undefined {
+    return this.#bound.get(worker)?.connection.remote;
   }
 
   progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
@@ -249,7 +257,13 @@ export class WorkerSessions {
     session.phase = "greeted";
     const masters = loop.peek(addressesOf);
     session.connection.send([welcome(hello, { ...this.#ports, masters })]);
-    if (loop.leads) this.#strangers.lead(session, this.#term);
+    if (!loop.leads) return;
+    const term = this.#term;
+    const holder = this.#bound.get(loop.peek((state) => state.workerNumbers.get(hello.id) ?? 0));
+    this.#clones.greeted(session, holder, () => {
+      const isDue = session.phase === "greeted" && loop.leads && term === this.#term;
+      if (isDue) this.#strangers.lead(session, term);
+    });
   }
 
   #refuse(session: WorkerSession, code: string, message: string): void {
@@ -268,7 +282,8 @@ export class WorkerSessions {
     const other = this.#bound.get(known);
     const sameLife = other?.incarnation === message.info.incarnation;
     const otherAnswers =
-      other !== undefined && other !== session && !sameLife && this.#liveness.isHeard(known);
+      other !== undefined && other !== session && !sameLife && this.#liveness.isHeard(known) && !this.#clones.isMute(other);
+    this.#clones.registers(session, other);
     session.phase = "registering";
     session.early.length = 0;
     const started = this.#hints.startedBy(known);
@@ -281,7 +296,7 @@ export class WorkerSessions {
       if (session.phase !== "registering") return this.#ousted(info);
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
-        if (answer.code === "worker_id_in_use") this.#refuse(session, answer.code, answer.message);
+        if (answer.code === "worker_id_in_use" && other) this.#clones.refuse(session, other);
         else session.connection.close(answer.message);
         return;
       }

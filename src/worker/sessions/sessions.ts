@@ -64,6 +64,10 @@ const steadyMs = 1_000;
 const mastersMax = 64;
 const endedHint =
   "To join again, run `skein invite` on a machine of the cluster and paste its line here.";
+const cloneHint =
+  "If one machine is a copy of the other, join again on the copy, with a line from `skein invite` and --id NAME. " +
+  "Do not run `skein leave` there, which would end the original too.";
+const doctorHint = "If this goes on, run `skein doctor` on this machine.";
 const unknownHint =
   "If the cluster was restored from a backup, join again with a line from `skein invite`.";
 
@@ -71,6 +75,8 @@ export class MasterConnections {
   readonly #o: MasterConnectionsOptions;
   readonly #masters = new Map<string, Master>();
   readonly #open = new Map<SessionNumber, Master>();
+  /** The worker has a token of its own, not the cluster's. */
+  readonly #isNamed: boolean;
   #lastSession = 0;
   #lastList = "";
   #wasWelcomed = false;
@@ -78,6 +84,7 @@ export class MasterConnections {
 
   constructor(options: MasterConnectionsOptions) {
     this.#o = options;
+    this.#isNamed = parseToken(options.token ?? "") !== undefined;
   }
 
   start(): void {
@@ -105,6 +112,7 @@ export class MasterConnections {
     };
     return [...this.#masters.values()]
       .filter((master) => !master.refused && master.state !== "kept back")
+      .filter(({ url, state }) => state === "open" || !this.#isReachedOtherwise(url))
       .toSorted((a, b) => rank(a) - rank(b))
       .map((master) => master.url);
   }
@@ -240,9 +248,15 @@ export class MasterConnections {
   /** Also logs failed dials, less and less often, so an operator can see why the worker is idle. */
   #tellLost({ url, tries }: Master, reason: string, wasOpen: boolean): void {
     const { log } = this.#o;
-    const tell = tries > 1 && isToldAgain(tries);
-    if (wasOpen) log.warn("lost a master", { url, reason });
-    else log[tell ? "warn" : "debug"]("a master does not answer", { url, reason, tries });
+    const tell = tries > 1 && isToldAgain(tries) && !this.#isReachedOtherwise(url);
+    if (wasOpen) log.warn("lost a master", { url, reason, hint: doctorHint });
+    else log[tell ? "warn" : "debug"]("a master does not answer", { url, reason, tries, hint: doctorHint });
+  }
+
+  /** Whether a master that is connected, say by a forwarded port, has this address. Each names its own first. */
+  #isReachedOtherwise(url: string): boolean {
+    const open = [...this.#open.values()];
+    return open.some(({ welcome }) => originOf(welcome?.masters[0] ?? "") === url);
   }
 
   #dialLater(master: Master): void {
@@ -275,13 +289,13 @@ export class MasterConnections {
     // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
     const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);
-    if (isFinal || isAlone) onRefused({ code, message, ...(hint !== undefined && { hint }) });
+    if (isFinal && this.#isNamed) onRefused({ code, message, hint: cloneHint });
+    else if (isFinal || isAlone) onRefused({ code, message, ...(hint !== undefined && { hint }) });
   }
 
   /** Whether the address has another key or does not know this worker's own token. Both may pass. */
   #isStranger({ refused }: Master): boolean {
-    if (refused !== "unauthorized" && refused !== "other_cluster") return false;
-    return parseToken(this.#o.token ?? "") !== undefined;
+    return this.#isNamed && (refused === "unauthorized" || refused === "other_cluster");
   }
 }
 
