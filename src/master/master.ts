@@ -11,16 +11,18 @@ import type { Log } from "../lib/log.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
+import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
 import { openDataDir, type DataDir } from "./disk/data-dir.ts";
-import { makeKeyFiles, readKeyFiles } from "./disk/key-files.ts";
+import { readKeyFiles } from "./disk/key-files.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
 import { MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
 import { handOver } from "./hand-over.ts";
 import { openHistory } from "./history/history.ts";
+import { replaceSecrets, takeKey, untilKeyIsNoted, workersNeedingTls } from "./keying.ts";
 import { openLogStore } from "./logs/log-store.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
 import { checkNobodyElse, type DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
@@ -38,6 +40,8 @@ export interface MasterOptions extends ListenOptions {
   readonly id?: string;
   /** Defaults to the data directory's token. Masters on several machines must share one. */
   readonly token?: string | undefined;
+  /** Replaces the cluster's key and its own token, and ends all other tokens. */
+  readonly newKey?: boolean | undefined;
   readonly log: Log;
   readonly allowHosts?: readonly string[] | undefined;
   readonly strictQueues?: boolean | undefined;
@@ -58,6 +62,8 @@ export interface RunningMaster extends AsyncDisposable {
   readonly url: string;
   /** The address for other machines, if this master listens for them. */
   readonly address: string | undefined;
+  /** The workers that have joined, but cannot reach this master because it does not listen for them. */
+  readonly shutOut: readonly string[];
   readonly token: string;
   /** Resolves with the reason when the master halts or is told to stop. */
   readonly closed: Promise<string>;
@@ -68,8 +74,59 @@ const defaultId = "m1";
 
 export async function startMaster(options: MasterOptions): Promise<RunningMaster> {
   const plan = await planListening(options, options.log);
-  const { dataDir, id = defaultId, token } = options;
+  const isNew = options.newKey ?? false;
+  if (isNew) await renewSecrets(options);
   await using opening = new Closer();
+  const loaded = await load(options, opening);
+  const { master, dir, halt, stopped } = loaded;
+  const { archive, snapshots, journal, log, token } = master;
+  takeKey(loaded, { hasTls: plan.hasTls, isNew });
+  const { url } = await serve(master, plan, opening);
+  const address = plan.hasTls ? master.identity.addresses[0] : undefined;
+  startParts(master);
+  const publish = () => {
+    dir.publish(url);
+    if (plan.hasTls) dir.neighbors.publish(master.identity);
+  };
+  publish();
+  const folder = new OwnFolder({ dir: dir.own, archive, snapshots, log, halt, publish });
+  master.folder = folder;
+  opening.defer(() => folder.stop());
+  if (isNew) await untilKeyIsNoted(master, options.signal);
+  log.info("master ready", { url, ...(address && { address }), journal: journal.journalId });
+  const closer = opening.move();
+  const stop = async () => {
+    stopped.say("it was told to stop");
+    master.isLeaving = true;
+    await handOver(master);
+    await closer[Symbol.asyncDispose]().catch((error: unknown) => {
+      // The journal is safe at all times, so a failed close deserves only a warning.
+      log.warn("this master could not close all of its files and connections", { error });
+    });
+  };
+  const shutOut = plan.hasTls ? [] : master.loop.peek(workersNeedingTls);
+  const closed = stopped.reason;
+  return { url, address, shutOut, token, closed, stop, [Symbol.asyncDispose]: stop };
+}
+
+/** Loads the master once with the old secrets, because only with those can it find other masters. */
+async function renewSecrets(options: MasterOptions): Promise<void> {
+  if (options.token !== undefined) {
+    throw new SkeinError(
+      "usage",
+      "--new-key makes a new token, but SKEIN_TOKEN would override it.",
+      {
+        hint: "Unset SKEIN_TOKEN. The new token will be in the file `token` of the data directory.",
+      },
+    );
+  }
+  await using opening = new Closer();
+  replaceSecrets(await load(options, opening));
+}
+
+/** Opens the stores and loads the state. The master neither serves nor stands for election yet. */
+async function load(options: MasterOptions, opening: Closer) {
+  const { dataDir, id = defaultId, token } = options;
   const onWait = (by: string) =>
     options.log.warn("waiting for an earlier master of this directory, which is ending", { by });
   const dir = await openDataDir({ root: dataDir, id, token, onWait });
@@ -89,7 +146,8 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
       why,
     });
   }
-  const key = readKeyFiles(dataDir);
+  // This repairs the certificate, by which this master knows the others.
+  if (!options.newKey) readKeyFiles(dataDir);
   const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
   const halt = (why: Error) => {
@@ -99,36 +157,8 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     stopped.say(disk ?? why.message);
   };
   const master = await createMaster(options, dir, stores, halt, opening);
-  await onceEngineAnswers(() => checkNobodyElse(elsewhere(options, dir, master)), options);
-  if (plan.hasTls) master.tls = key ?? makeKeyFiles(dataDir);
-  const { url } = await serve(master, plan, opening);
-  const address = plan.hasTls ? master.identity.addresses[0] : undefined;
-  startParts(master);
-  dir.publish(url);
-  const { archive, snapshots } = stores;
-  const watched = { dir: dir.own, archive, snapshots, log: options.log, halt };
-  const folder = new OwnFolder({ ...watched, publish: () => dir.publish(url) });
-  master.folder = folder;
-  opening.defer(() => folder.stop());
-  options.log.info("master ready", { url, journal: stores.journal.journalId });
-  const closer = opening.move();
-  const stop = async () => {
-    stopped.say("it was told to stop");
-    master.isLeaving = true;
-    await handOver(master);
-    await closer[Symbol.asyncDispose]().catch((error: unknown) => {
-      // The journal is safe at all times, so a failed close deserves only a warning.
-      options.log.warn("this master could not close all of its files and connections", { error });
-    });
-  };
-  return {
-    url,
-    address,
-    token: dir.token,
-    closed: stopped.reason,
-    stop,
-    [Symbol.asyncDispose]: stop,
-  };
+  const check = () => checkNobodyElse(elsewhere(options, dir, master));
+  return { master, dir, halt, stopped, running: await onceEngineAnswers(check, options) };
 }
 
 /** The check must run before this master listens, or its own address would answer. */
@@ -198,6 +228,7 @@ async function createMaster(
     token: dir.token,
     dialer: dir.dialer,
     journalUrl: options.journalUrl ?? `sqlite:${dir.journal}`,
+    neighbors: dir.neighbors,
     others: () => othersNamed(options, dir),
     version,
     stores,

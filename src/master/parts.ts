@@ -10,6 +10,7 @@ import type { Usage } from "./disk/usage-watch.ts";
 import type { History } from "./history/history.ts";
 import type { Hub } from "./hub.ts";
 import type { Absences } from "./leading/absences.ts";
+import type { KeyWatch } from "./leading/key-watch.ts";
 import type { Leadership } from "./leading/leadership.ts";
 import type { StoppedWriters } from "./leading/stopped-writer.ts";
 import type { KeptLogs } from "./logs/kept-logs.ts";
@@ -65,7 +66,11 @@ export interface Master {
   /** Only on SQLite, where a stopped process can hold the journal's lock. */
   readonly stoppedWriters: StoppedWriters | undefined;
   readonly absences: Absences;
+  /** Only in a cluster that has a key. Set before the master serves. */
+  keyWatch?: KeyWatch;
   readonly peers: Peers;
+  /** Turns a master's address in the journal into the one that processes on this machine should dial. */
+  readonly nearest: (address: string) => string;
   /** The payloads of the whole cluster, including those that only other masters have. */
   readonly copies: PayloadCopies;
   /** The files that a new master copies from this one. */

@@ -6,6 +6,7 @@ import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
 import type { Master, Stores } from "./parts.ts";
+import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
 import { handOverIfCutOff } from "./hand-over.ts";
 import { Hub } from "./hub.ts";
@@ -46,6 +47,7 @@ export interface WiringOptions extends Pick<
   readonly loadState: () => Promise<LoadedState>;
   /** The addresses of other masters from outside the state: --join and the data directory. */
   readonly others: () => readonly string[];
+  readonly neighbors?: Neighbors;
   readonly halt: (why: Error) => void;
 }
 
@@ -57,7 +59,10 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const loop = new Loop(await options.loadState(), identity, ports);
   const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
   const peers = wirePeers(options, parts);
-  const others = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
+  const nearest = (address: string) =>
+    loop.peek((state) => options.neighbors?.nearest(address, state, identity) ?? address);
+  const known = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
+  const others = () => [...new Set(known().map(nearest))];
   const master: Master = {
     ...stores,
     identity,
@@ -76,6 +81,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     leadership: wireLeadership(options, loop, parts),
     stoppedWriters: wireStoppedWriters(options, loop, parts),
     peers,
+    nearest,
     copies: new PayloadCopies({
       clock: systemClock,
       log,
@@ -125,6 +131,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     perform(durable) {
       const { loop } = parts();
       perform(parts(), durable, halt);
+      parts().keyWatch?.look();
       loop.peek((state) => {
         metrics.performed(state, durable, loop.leads);
         parts().workerEnds.performed(state, durable.effects);
@@ -158,6 +165,7 @@ async function rebuild(
     const loaded = await loadState();
     loop.adopt(loaded);
     loop.peek((state) => adopted(master, state));
+    master.keyWatch?.look();
   } catch (error) {
     halt(asError(error));
   }
@@ -278,7 +286,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       doubts: parts().loop.doubts,
     }),
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
-    dial: peerDial(options),
+    dial: (address, events) => peerDial(options)(parts().nearest(address), events),
     onLeaderGone: (term) => parts().leadership.gone(term),
     onBell: (index) => {
       if (index > parts().loop.appliedIndex) parts().tail.look();
@@ -292,7 +300,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       stores.snapshots.standbysMoved();
     },
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
-    fetch: (hash, from, done) => parts().copies.fetch(hash, from, done),
+    fetch: (hash, from, done) => parts().copies.fetch(hash, parts().nearest(from), done),
     onRefused: (code, why) => {
       log.error("the leader refuses this master", { code, why });
       parts().leadership.refused();

@@ -49,10 +49,10 @@ test("a second master in a data directory names the first, which works on", asyn
   expect(await skein.run(square, 3)).toBe(9);
 });
 
-test("a master goes nowhere beyond loopback (D2)", async () => {
+test("a master offers no plain HTTP beyond loopback (D2)", async () => {
   const args = ["master", "--data", folder, "--port", "0", "--host", "0.0.0.0"];
-  const { code, stderr } = await ends(args);
-  expect(stderr).toMatch(/no TLS yet[^]*ssh tunnel/);
+  const { code, stderr } = await ends([...args, "--advertise", "http://atlas.invalid:7420"]);
+  expect(stderr).toMatch(/not a valid address to advertise[^]*https:/);
   expect(code).toBe(2);
 });
 

@@ -14,7 +14,7 @@ import {
   listenForShutdown,
 } from "../daemon/daemon.ts";
 import type { LogFlags } from "../daemon/daemon.ts";
-import { listenOptions, type ListenFlags } from "../daemon/listen-flags.ts";
+import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/format.ts";
 import {
@@ -32,6 +32,7 @@ export interface MasterOptions extends LogFlags, ListenFlags {
   readonly host?: string;
   readonly port?: number;
   readonly nextPort?: boolean;
+  readonly newKey?: boolean;
   readonly id?: string;
   readonly journal?: string;
   readonly join?: readonly string[];
@@ -78,6 +79,10 @@ export function defineMaster(master: Command, cli: Cli): void {
           collected,
         )
         .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
+        .option(
+          "--new-key",
+          "after a leak: replace the cluster's key and token, and end all tokens",
+        )
         .option("--strict-queues", "refuse queues that do not exist"),
     ),
   );
@@ -120,15 +125,21 @@ export async function runMaster(
   });
   isStarting = false;
   if (!master) return;
-  const { url, address } = master;
+  const { url, address, shutOut } = master;
+  const warned = shutOut.length > 0 && { shutOut };
   const id = idOf(options);
   if (onReady) onReady(master);
-  else if (options.json) cli.jsonLine({ ready: true, id, url, address, pid: process.pid });
+  else if (options.json)
+    cli.jsonLine({ ready: true, id, url, address, pid: process.pid, ...warned });
   else if (isText) {
     const { symbols } = cli.err;
     const place = homePath(dataDir, cli.io.env["HOME"]);
     cli.say(`${symbols.ok} master ready  ${address ?? url}   (data: ${place})`);
   }
+  // `skein up` owns its masters, and gives this warning itself.
+  if (warned && !options.exitWithStdin) log.warn(shutOutText(shutOut, "master"));
+  if (options.newKey)
+    log.warn("the cluster has a new key, and all earlier tokens have ended", afterNewKey);
   const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
   if (reason !== undefined) {
     if (isText) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
@@ -138,14 +149,18 @@ export async function runMaster(
   await master.stop();
 }
 
+const afterNewKey = {
+  todo: "Invite everybody again. Leave out --new-key at the next start.",
+};
+
 function settingsOf(options: MasterOptions) {
   const { host, port, journal: journalUrl, allowHost: allowHosts, strictQueues } = options;
   const id = idOf(options);
-  const { listen, nextPort, cert: certFile, key: keyFile } = options;
+  const { listen, nextPort, newKey, cert: certFile, key: keyFile } = options;
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
   const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
   const join = options.join?.flatMap(parseMasters);
-  return { ...place, id, journalUrl, join, allowHosts, strictQueues };
+  return { ...place, newKey, id, journalUrl, join, allowHosts, strictQueues };
 }
 
 /** Environment variables that speed up tests. They are not supported settings. */

@@ -12,7 +12,13 @@ import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, homePath, plural } from "../text/format.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
-import { listenOptions, listenWords, type ListenFlags } from "../daemon/listen-flags.ts";
+import {
+  checkSharedFlags,
+  listenOptions,
+  listenWords,
+  shutOutText,
+  type ListenFlags,
+} from "../daemon/listen-flags.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
@@ -73,6 +79,7 @@ class Up {
   readonly #supervisor: Supervisor;
 
   constructor(cli: Cli, options: UpOptions) {
+    checkSharedFlags(options, options.masters);
     this.#cli = cli;
     this.#options = options;
     this.#dataDir = resolve(options.data ?? defaultDataDir(cli.io.env));
@@ -123,6 +130,7 @@ class Up {
   async #start(): Promise<void> {
     const cluster = this.#cluster;
     await cluster.mastersReady();
+    const shutOut = (await cluster.masters[0]?.child.ready)?.shutOut;
     this.#tellMasters((await cluster.leader())?.id);
     const { symbols } = this.#cli.err;
     cluster.startWorkers();
@@ -135,6 +143,7 @@ class Up {
         `skein worker --data ${this.#dataDir} --id ${id}`,
       ]);
     }
+    if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
     this.#tellReady();
   }
 

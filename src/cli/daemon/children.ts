@@ -16,6 +16,8 @@ export interface Ready {
   readonly url?: string;
   /** Where other machines reach a master that listens for them. */
   readonly address?: string;
+  /** The workers that have joined, if a master does not listen for them. */
+  readonly shutOut?: readonly string[];
   readonly amounts?: Readonly<Record<string, number>>;
 }
 

@@ -1,6 +1,7 @@
 // The options with which `skein master` and `skein up` listen for other machines.
 
 import type { Command } from "commander";
+import { SkeinError } from "../../protocol/errors.ts";
 
 export interface ListenFlags {
   readonly listen?: string | true | undefined;
@@ -22,5 +23,21 @@ export function listenWords({ listen, advertise, cert, key }: ListenFlags): stri
   return Object.entries({ listen, advertise, cert, key }).flatMap(([name, value]) => {
     if (value === undefined) return [];
     return value === true ? [`--${name}`] : [`--${name}`, value];
+  });
+}
+
+/** The warning for a master that was started without --listen after workers have joined. */
+export function shutOutText(workers: readonly string[], command: "up" | "master"): string {
+  const more = workers.length > 3 ? ` and ${workers.length - 3} more` : "";
+  const who = `${workers.slice(0, 3).join(", ")}${more} ${workers.length > 1 ? "have" : "has"}`;
+  return `${who} joined and cannot reach this master. Start it with \`skein ${command} --listen\`.`;
+}
+
+/** @throws SkeinError `usage` if several masters would advertise the same port */
+export function checkSharedFlags({ listen, advertise }: ListenFlags, masters: number): void {
+  if (masters === 1 || advertise === undefined) return;
+  if (listen !== undefined && !/:\/\/|^([^:]*|\[.*\]):\d+$/.test(advertise)) return;
+  throw new SkeinError("usage", `${masters} masters cannot all be reached at ${advertise}.`, {
+    hint: "Use --listen, and give --advertise only a host. Each master adds its own port.",
   });
 }

@@ -172,7 +172,7 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     },
     clientErrorHandler,
   });
-  app.setErrorHandler(createErrorHandler(master.log));
+  app.setErrorHandler(createErrorHandler(master.log, master.nearest));
   app.setNotFoundHandler((request, reply) => {
     const message = `There is no route ${request.method} ${request.url.slice(0, 200)}.`;
     const hint = "GET /v1/openapi.json lists all routes.";

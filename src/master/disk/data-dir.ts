@@ -16,6 +16,7 @@ import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { certificateFile } from "./key-files.ts";
+import { Neighbors } from "./neighbors.ts";
 import { ensureToken, type FoundToken } from "./token.ts";
 
 export interface DataDirOptions extends LockWaitOptions {
@@ -33,6 +34,7 @@ export interface DataDir extends FoundToken {
   readonly journal: string;
   /** Opens the connections that carry this directory's token. */
   readonly dialer: Dialer;
+  readonly neighbors: Neighbors;
   /** The addresses that other masters published here. Those masters may have exited since. */
   others(): readonly string[];
   /** Writes this master's address into the directory. */
@@ -92,6 +94,7 @@ function taken(
   return {
     ...dir,
     dialer: new Dialer({ certificateFile: certificateFile(root) }),
+    neighbors: new Neighbors(root),
     others: () =>
       leftAddresses(root)
         .filter((left) => left.id !== id)

@@ -1,6 +1,6 @@
 // The token of a data directory, which grants full access. All masters of the directory share it.
 //
-// - An existing token is never replaced, however weak it is, because other programs have it.
+// - An existing token is replaced only by --new-key, however weak it is, because other programs have it.
 // - An empty file is what a power failure leaves of a token that was never synced, as in versions before 0.1.
 //   It gets a new token, unless another master is still running with the old one.
 
@@ -11,6 +11,7 @@ import { delay } from "../../lib/abort.ts";
 import { takeFileLock, waitForFileLock } from "../../lib/files/file-lock.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { makeWholeSync, writeWholeSync } from "../../lib/files/whole-file.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 export interface FoundToken {
@@ -33,7 +34,7 @@ export async function ensureToken(
   given: string | undefined,
 ): Promise<FoundToken> {
   const file = join(root, "token");
-  const fresh = given ?? randomBytes(32).toString("base64url");
+  const fresh = given ?? newOwnToken();
   if (given !== undefined) checkToken(given, "SKEIN_TOKEN", "Set a longer one.");
   const isNew = !existsSync(file) && makeWholeSync(file, `${fresh}\n`);
   let written = isNew ? fresh : await readFilled(file);
@@ -45,6 +46,10 @@ export async function ensureToken(
     "start makes a new one.";
   checkToken(written, file, todo);
   return { token: written, tokenDiffers: false, tokenRepaired };
+}
+
+export function newOwnToken(): string {
+  return randomBytes(32).toString("base64url");
 }
 
 async function readFilled(file: string): Promise<string> {
@@ -75,21 +80,22 @@ async function repair({ root, id, file, fresh }: Broken): Promise<string> {
   try {
     const written = textOf(file);
     if (written !== "") return written;
-    const living = leftAddresses(root).find((left) => left.id !== id && isHeld(root, left.id));
+    const living = otherRunning(root, id);
     if (living) {
-      throw new SkeinError(
-        "invalid",
-        `The token in ${file} is empty, and master ${living.id} runs.`,
-        {
-          hint: "Stop all masters of this directory and start them again: a new token is then made.",
-        },
-      );
+      throw new SkeinError("invalid", `The token in ${file} is empty, and master ${living} runs.`, {
+        hint: "Stop all masters of this directory and start them again: a new token is then made.",
+      });
     }
     writeWholeSync(file, `${fresh}\n`);
     return fresh;
   } finally {
     if (lock.taken) lock.release();
   }
+}
+
+/** Returns the id of another master that serves from this directory. */
+export function otherRunning(root: string, id: string): string | undefined {
+  return leftAddresses(root).find((left) => left.id !== id && isHeld(root, left.id))?.id;
 }
 
 function isHeld(root: string, id: string): boolean {
@@ -99,6 +105,12 @@ function isHeld(root: string, id: string): boolean {
 }
 
 function checkToken(token: string, where: string, hint: string): void {
+  if (parseToken(token.trim())) {
+    const message = `The token in ${where} is a person's, a program's or a worker's. As this master's own token it would open everything.`;
+    throw new SkeinError("usage", message, {
+      hint: `Remove it from ${where}. To add a master to a cluster, use \`skein invite --role master\`.`,
+    });
+  }
   if (token.length >= tokenCharsMin) return;
   const message = `The token in ${where} has fewer than ${tokenCharsMin} characters.`;
   throw new SkeinError("invalid", message, { hint });

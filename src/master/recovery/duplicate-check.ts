@@ -28,17 +28,21 @@ export interface DuplicateCheckOptions extends Asks {
 const followMs = 5_000;
 const lookMs = 20;
 
-/** @throws SkeinError `conflict`, which names the other master */
-export async function checkNobodyElse(options: DuplicateCheckOptions): Promise<void> {
+/** Returns the other masters that answered. @throws SkeinError `conflict`, which names the other master */
+export async function checkNobodyElse(
+  options: DuplicateCheckOptions,
+): Promise<readonly Answering[]> {
   const { loop, others, identity } = options;
   const addresses = loop.peek(({ leader, masters }) =>
     [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
   );
-  for (const found of await whoAnswers([...addresses, ...others], options)) {
+  const running = await whoAnswers([...addresses, ...others], options);
+  for (const found of running) {
     const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
     if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
     if (found.master.id === identity.id) throw sameId(found);
   }
+  return running;
 }
 
 /** Masters of version 0.1.0 report no incarnation, so assume the one that led that term in this journal. */

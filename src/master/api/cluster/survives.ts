@@ -3,6 +3,10 @@
 import type { Master } from "../../parts.ts";
 import { freshLeader } from "../http/not-leading.ts";
 
+/** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
+const oneDisk =
+  "If the master's disk dies, the cluster is gone: run `skein backup` on another machine, or move the journal to etcd.";
+
 export function survives(master: Master): string {
   const { journal, loop, peers, leadership } = master;
   if (journal.engine === "memory") return "Nothing survives: the journal is in memory.";
@@ -16,6 +20,7 @@ export function survives(master: Master): string {
   const stopped = live > 1 && !leadership.survivesStopped();
   return [
     words,
+    ...(master.keyWatch && journal.engine === "sqlite" ? [oneDisk] : []),
     ...(stopped ? ["The cluster cannot replace a leader that is stopped but not dead."] : []),
     ...(journal.inMemory === undefined
       ? []

@@ -38,7 +38,7 @@ export function sendRawProblem(
 }
 
 /** Fastify's error handler. */
-export function createErrorHandler(log: Log) {
+export function createErrorHandler(log: Log, nearest: (address: string) => string) {
   return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const known = toSkeinError(error);
     if (!known || known.kind.status === 500) {
@@ -47,8 +47,16 @@ export function createErrorHandler(log: Log) {
     }
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
-    sendProblem(reply, known ?? new SkeinError("internal", "The master could not do this."));
+    const told = known ?? new SkeinError("internal", "The master could not do this.");
+    // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
+    sendProblem(reply, request.protocol === "http" ? withLeaderAt(nearest, told) : told);
   };
+}
+
+function withLeaderAt(nearest: (address: string) => string, error: SkeinError): SkeinError {
+  const { code, message, hint, details } = error;
+  if (details.leader === undefined) return error;
+  return new SkeinError(code, message, { ...details, hint, leader: nearest(details.leader) });
 }
 
 function withInstance(error: SkeinError, instance: string): SkeinError {
