@@ -34,6 +34,28 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/worker.ts")).defineWorker,
     },
   ],
+  "Add machines and people:": [
+    {
+      name: "invite",
+      summary: "print a line that adds a machine or a person",
+      load: async () => (await import("./commands/fleet/invite.ts")).defineInvite,
+    },
+    {
+      name: "join",
+      summary: "join a cluster with such a line",
+      load: async () => (await import("./commands/fleet/join.ts")).defineJoin,
+    },
+    {
+      name: "leave",
+      summary: "take this machine out of its cluster",
+      load: async () => (await import("./commands/fleet/leave.ts")).defineLeave,
+    },
+    {
+      name: "token",
+      summary: "create, list, end tokens",
+      load: async () => (await import("./commands/fleet/token.ts")).defineToken,
+    },
+  ],
   "Submit work:": [
     {
       name: "run",

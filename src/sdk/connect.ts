@@ -55,7 +55,11 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
       : undefined;
   const firstMs = Math.min(retryMs ?? connectMs, connectMs);
   const cluster: Located = laptop
-    ? { masters: laptop.urls, token: laptop.token, dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()) }
+    ? {
+        masters: laptop.urls,
+        token: laptop.token,
+        dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()),
+      }
     : await reached(await locate(masters, options), firstMs, signal);
   const { transport, close } = await openNodeTransport(cluster.dialer);
   const closeAll = async () => {

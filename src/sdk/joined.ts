@@ -23,6 +23,7 @@ export interface Joined {
   readonly url: string;
   /** The URLs that the masters last reported. */
   readonly masters: readonly string[];
+  readonly journalId?: string | undefined;
   /** The hash of the invitation, to recognize a line that is pasted again. */
   readonly invitation?: string | undefined;
 }

@@ -42,7 +42,8 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
     };
     return async ({ method, url, headers, body, signal, silenceMs }) => {
       // The caller does not retry a SkeinError from the transport.
-      if (closing.signal.aborted) throw new SkeinError("unreachable", "The connection to the cluster was closed.");
+      if (closing.signal.aborted)
+        throw new SkeinError("unreachable", "The connection to the cluster was closed.");
       const slash = url.indexOf("/", 8);
       const response = await poolOf(url.slice(0, slash)).request({
         method: method as "GET",

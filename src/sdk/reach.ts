@@ -40,7 +40,11 @@ export async function reach(cluster: Located, options: ReachOptions): Promise<st
     return [...new Set([await Promise.any(tries), ...masters])];
   } catch (error) {
     options.signal?.throwIfAborted();
-    throw notReached(cluster, error instanceof AggregateError ? error.errors : [error], options.env);
+    throw notReached(
+      cluster,
+      error instanceof AggregateError ? error.errors : [error],
+      options.env,
+    );
   } finally {
     done.abort();
   }
@@ -77,7 +81,10 @@ function explain({ code = "", message }: NodeJS.ErrnoException, port: string): [
       return ["the host name cannot be looked up", "Check its spelling, or use the IP address."];
     case "EHOSTUNREACH":
     case "ENETUNREACH":
-      return ["no route to that host", `Is it on, and in a network that this machine reaches? ${firewall}`];
+      return [
+        "no route to that host",
+        `Is it on, and in a network that this machine reaches? ${firewall}`,
+      ];
     default:
       return [message || code, firewall];
   }

@@ -32,7 +32,12 @@ export function defineWatch(watch: Command, cli: Cli): void {
   ).action(async (job: string | undefined, options: ClusterOptions) => {
     const { masters, token, dialer, hint } = await findCluster(options, cli.io.env);
     // The shared connection prints network errors, but this command draws them, so it needs its own client.
-    const client = createClient({ masters, token, retryMs: askMs, transport: httpTransportBy(dialer) });
+    const client = createClient({
+      masters,
+      token,
+      retryMs: askMs,
+      transport: httpTransportBy(dialer),
+    });
     const source = job === undefined ? ofCluster(client, cli) : ofJob(client, job, cli);
     await follow(source, hint, options, cli);
   });

@@ -1,0 +1,75 @@
+// skein invite [NAME]: prints the line with which a machine or a person joins.
+
+import type { Command } from "commander";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import { makeInvitation, type Invitation } from "../../connection/invitation.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import {
+  clusterOptions,
+  described,
+  jsonOption,
+  oneOf,
+  wholeNumber,
+} from "../../invocation/options.ts";
+import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
+import { usageError } from "../../text/errors.ts";
+import { between, plural } from "../../text/format.ts";
+
+interface InviteOptions extends ClusterOptions {
+  readonly role?: Invitation["role"];
+  readonly for?: number;
+  readonly uses?: number;
+}
+
+const roles = [...tokenRoles, "master"];
+
+export function defineInvite(invite: Command, cli: Cli): void {
+  described(invite, "Print a line with which a machine or a person joins the cluster.", [
+    "skein invite                            for any number of workers",
+    "skein invite ana                        for Ana, who may then submit",
+    "skein invite ben --role operator --for 1d",
+    "skein invite --role master --uses 2",
+  ]);
+  jsonOption(invite)
+    .argument("[name]", "the person to invite", tokenName)
+    .option(
+      "--role <role>",
+      `${roles.join(", ")} (default: submitter with a name, otherwise worker)`,
+      oneOf(...roles),
+    )
+    .option("--for <time>", "how long the line works (default: 1h)", lifetime)
+    .option(
+      "--uses <n>",
+      "how often it works (default: once, but without limit for workers)",
+      wholeNumber(1, 1_000_000),
+    );
+  clusterOptions(invite).action(async (name: string | undefined, options: InviteOptions) => {
+    const { role = name === undefined ? "worker" : "submitter", uses } = options;
+    if (name === undefined && role !== "worker" && role !== "master") {
+      throw usageError(
+        "An invitation for a person needs a name.",
+        `Run \`skein invite NAME --role ${role}\`.`,
+      );
+    }
+    const client = await cli.client(options);
+    const made = await makeInvitation(client, { name, role, uses, forMs: options.for });
+    if (options.json) cli.json(made);
+    else {
+      const who =
+        name === undefined
+          ? `Paste this line on each new ${role}.`
+          : `With this line, ${name} joins as ${role}.`;
+      const often = made.usesLeft === null ? "any number of uses" : plural(made.usesLeft, "use");
+      cli.say(
+        `${who} It is good for ${often} within ${between(made.created, made.expires, cli.io.now())}.`,
+      );
+      cli.print(`${made.line}\n`);
+    }
+    if (role === "master") {
+      cli.say(
+        `${cli.err.symbols.warn} Whoever uses this line gets the cluster's own token and key.`,
+      );
+    }
+    await warnOfExposedSecrets(role, client, cli);
+  });
+}

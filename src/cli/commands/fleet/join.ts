@@ -1,0 +1,160 @@
+// skein join [ADDRESS] [TOKEN]: joins a cluster, or goes on with the one that this machine has joined.
+
+import { InvalidArgumentError, type Command } from "commander";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { shortAddress } from "../../../sdk/address.ts";
+import { clusterName, rememberMasters, urlsOf, type Joined } from "../../../sdk/joined.ts";
+import { defaultDataDir } from "../../../sdk/locate.ts";
+import { findCluster } from "../../connection/connection.ts";
+import { shellWord } from "../../connection/invitation.ts";
+import { logsAsText, makeLog } from "../../daemon/daemon.ts";
+import { runWorker, workerOptions, type WorkerFlags } from "../../daemon/run-worker.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { described, jsonOption, showOptions } from "../../invocation/options.ts";
+import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
+import { renamed } from "../../joining/place.ts";
+import { clientAt, redeem } from "../../joining/redeem.ts";
+import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
+import { exitCodes } from "../../process/exit-codes.ts";
+import { usageError } from "../../text/errors.ts";
+
+export interface JoinOptions extends WorkerFlags {
+  readonly as?: string;
+}
+
+export function defineJoin(join: Command, cli: Cli): void {
+  described(
+    join,
+    "Join a cluster with a line from `skein invite`.\n" +
+      "The invitation decides whether this machine becomes a worker, a master, or a\nplace where a person works.",
+    [
+      "skein join 10.0.0.5 TOKEN --cpus 4",
+      'SKEIN_JOIN="10.0.0.5 TOKEN" skein join   hide the token from other users',
+      "skein join                               go on after a restart",
+      "skein join 10.0.0.9                      the cluster has moved there",
+    ],
+  );
+  jsonOption(join, "when ready, print one line of JSON")
+    .argument("[address]", "a master's address")
+    .argument("[token]", "an invitation, or a token from `skein token create`")
+    // A token that a line break has split gets a better message than "too many arguments".
+    .allowExcessArguments()
+    .option(
+      "--as <name>",
+      "for a person: the cluster's name in --url (default: its address)",
+      alias,
+    )
+    .option("--data <dir>", "data directory of the worker or master (SKEIN_DATA)");
+  showOptions(workerOptions(join)).action(() => runJoin(join, cli));
+}
+
+function alias(text: string): string {
+  if (/^(?!skn_)\w[\w.-]{0,38}$/.test(text)) return text;
+  throw new InvalidArgumentError("Use a short name of letters, digits, _, . and -.");
+}
+
+async function runJoin(command: Command, cli: Cli): Promise<void> {
+  const options = command.opts<JoinOptions>();
+  const { env } = cli.io;
+  const line = parseJoinLine(command.args.join(" ") || (env["SKEIN_JOIN"] ?? ""));
+  // An option with several values, such as --label, takes the words that follow it.
+  if (/skn_[\w-]{16}/.test(JSON.stringify(options))) {
+    throw usageError(
+      "A token was given as the value of an option.",
+      "Put the options after the address and the token.",
+    );
+  }
+  hideInvitation();
+  const place = { dataDir: options.data ?? defaultDataDir(env), env, as: options.as };
+  if (line.kind === "again") return goOn(await resume(line.address, place, cli), command, cli);
+  const offer = { ...place, ...line, id: options.id };
+  const before = joinedBy(offer);
+  if (before) return goOn(await repeated(before, line.url, cli), command, cli);
+  const redeemed = await redeem(offer, cli);
+  if (redeemed.kind === "master") throw usageError("This version cannot join as a master.");
+  const { joined } = redeemed;
+  await (joined.role === "worker" ? work(joined, command, cli) : welcome(joined, options, cli));
+}
+
+/** An old line, such as one in a unit file, must still work after the cluster has moved away from its address. */
+function repeated(before: Joined, url: string, cli: Cli): Promise<Joined[]> {
+  return moveTo(url, [before], cli).catch((error: unknown) => {
+    if (!(error instanceof SkeinError) || error.kind.exit !== exitCodes.unreachable) throw error;
+    cli.say(
+      `${cli.err.symbols.warn} ${error.message} The address stays ${shortAddress(before.url)}.`,
+    );
+    return [before];
+  });
+}
+
+async function goOn(all: readonly Joined[], command: Command, cli: Cli): Promise<void> {
+  const options = command.opts<JoinOptions>();
+  const worker = all.find(({ role }) => role === "worker");
+  if (worker && (options.id ?? worker.name) !== worker.name) {
+    throw usageError(
+      `This machine has joined as ${worker.name}, and its token is good for that id only.`,
+      `Get a line from \`skein invite\`, and paste it with --id ${options.id}.`,
+    );
+  }
+  if (worker) return work(worker, command, cli);
+  for (const person of all) {
+    await (await clientAt(urlsOf(person), person.token, cli)).whoami();
+    await welcome(
+      all.length === 1 ? renamed(person, options.as, cli.io.env) : person,
+      options,
+      cli,
+    );
+  }
+}
+
+function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
+  const options = command.opts<JoinOptions>();
+  return runWorker({ ...options, id: joined.name }, cli, {
+    masters: urlsOf(joined),
+    token: joined.token,
+    onMasters: (urls) => rememberMasters(joined, urls),
+    onConnected: ({ id, url, offer }) => {
+      const text = `worker ${id} works for ${shortAddress(url)}`;
+      if (!logsAsText(options, cli)) return makeLog(options, cli).info(text);
+      const again = ["skein join", ...lastingOptions(command).map(shellWord)].join(" ");
+      cli.sayNext(`${cli.err.symbols.ok} ${text}   ${offer}`, ["End", "Ctrl-C"], ["Again", again]);
+    },
+  });
+}
+
+/** Returns the options that the next start needs again, because only the id is stored. */
+function lastingOptions(command: Command): string[] {
+  return command.options.flatMap((option) => {
+    const [name, flag] = [option.attributeName(), `--${option.name()}`];
+    if (name === "id" || command.getOptionValueSource(name) !== "cli") return [];
+    const value: boolean | number | string | object = command.getOptionValue(name);
+    if (typeof value === "boolean") return [flag];
+    if (typeof value !== "object") return [flag, String(value)];
+    return Object.entries(value).flatMap(([key, one]) => [
+      flag,
+      Array.isArray(value) ? String(one) : `${key}=${one}`,
+    ]);
+  });
+}
+
+const rights: Readonly<Record<string, string>> = {
+  viewer: "watch",
+  submitter: "submit",
+  operator: "operate the cluster",
+  admin: "manage the cluster",
+};
+
+async function welcome(joined: Joined, { json }: JoinOptions, cli: Cli): Promise<void> {
+  const { name, role, file, url } = joined;
+  if (json) return cli.jsonLine({ ready: true, name, role, cluster: clusterName(file), url, file });
+  const cluster = shellWord(clusterName(file));
+  // The suggested commands must name the cluster if they would otherwise find another one, or several.
+  const usual = await findCluster({}, cli.io.env).catch(() => undefined);
+  const flag = usual?.token === joined.token ? "" : ` --url ${cluster}`;
+  cli.sayNext(
+    `${cli.err.symbols.ok} ${name} may ${rights[role] ?? "work"} from here.`,
+    ["look", `skein status${flag}`],
+    ["dashboard", `skein ui${flag}`],
+    ["program", `SKEIN_URL=${cluster} node main.ts`],
+  );
+}

@@ -1,0 +1,174 @@
+// skein leave: drains this machine's worker, ends its token, and deletes the token here. The file is deleted
+// last, so an interrupted command can be run again.
+
+import { rmSync } from "node:fs";
+import { dirname } from "node:path";
+import type { Command } from "commander";
+import type { Client, WorkerView } from "../../../client/index.ts";
+import { delay } from "../../../lib/abort.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
+import {
+  clusterName,
+  isAt,
+  joinedFiles,
+  readIntact,
+  readJoined,
+  urlsOf,
+  type Joined,
+} from "../../../sdk/joined.ts";
+import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
+import { parseDuration } from "../../../sdk/units.ts";
+import { shellWord } from "../../connection/invitation.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { described, jsonOption, showOptions } from "../../invocation/options.ts";
+import { workerRuns } from "../../joining/place.ts";
+import { clientAt } from "../../joining/redeem.ts";
+import { usageError } from "../../text/errors.ts";
+import { plural } from "../../text/format.ts";
+
+interface LeaveOptions {
+  readonly data?: string;
+  readonly deadline: string;
+  readonly force?: boolean;
+  readonly json?: boolean;
+}
+
+const lookMs = 200;
+/** How long a master may take to notice that a worker has stopped. */
+const noticeMs = 3_000;
+/** How long a drained worker may take to exit. */
+const exitMs = 30_000;
+
+export function defineLeave(leave: Command, cli: Cli): void {
+  described(leave, "Leave a cluster: drain the worker, end this machine's token, and delete it.", [
+    "skein leave",
+    "skein leave film         one of several joined clusters",
+    "skein leave --force      the cluster no longer exists",
+  ]);
+  jsonOption(leave)
+    .argument("[cluster]", "the name or address of a joined cluster")
+    .option(
+      "--deadline <time>",
+      "after this time, kill remaining tasks and restart them elsewhere",
+      "1h",
+    )
+    .option("--force", "delete the token here even if it cannot be ended")
+    .option("--data <dir>", "data directory of the worker that leaves (SKEIN_DATA)");
+  showOptions(leave).action((named: string | undefined, options: LeaveOptions) =>
+    runLeave(named, options, cli),
+  );
+}
+
+async function runLeave(named: string | undefined, options: LeaveOptions, cli: Cli): Promise<void> {
+  const deadlineMs = parseDuration(options.deadline, "--deadline");
+  const file = chooseFile(named, options, cli);
+  const joined = options.force ? readIntact([file])[0] : readJoined(file);
+  const failure = joined && (await endToken(joined, deadlineMs, cli));
+  if (failure && !options.force) {
+    const hint = `${failure.hint} To delete the token here without ending it, add --force.`;
+    throw new SkeinError(failure.code, failure.message, { hint, cause: failure });
+  }
+  rmSync(file);
+  const ended = joined !== undefined && !failure;
+  if (options.json) return cli.json({ name: joined?.name ?? null, file, ended });
+  const { ok, warn } = cli.err.symbols;
+  if (ended)
+    return cli.say(
+      `${ok} ${joined.name} has left ${shortAddress(joined.url)}. The token has ended.`,
+    );
+  cli.say(
+    `${warn} The token is deleted here, but it has not ended. ${failure?.message ?? "Its file was damaged."}`,
+  );
+  cli.say(`An admin can end it with \`skein token end ${joined?.name ?? "NAME"}\`.`);
+}
+
+function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli): string {
+  const dataDir = data ?? defaultDataDir(cli.io.env);
+  const isWorker = (file: string) => file === workerFile(dataDir);
+  const all = joinedFiles(dataDir, cli.io.env).filter(
+    (file) => data === undefined || isWorker(file),
+  );
+  const [file, ...more] = named === undefined ? all : filesNamed(named, all);
+  if (file !== undefined && more.length === 0) return file;
+  const ways = all.map(
+    (one) =>
+      `\`skein leave ${isWorker(one) ? `--data ${shellWord(dataDir)}` : shellWord(clusterName(one))}\``,
+  );
+  const hint =
+    all.length > 0
+      ? `Run ${ways.join(" or ")}.`
+      : "If a worker has joined with --data, give the same directory.";
+  if (file !== undefined) throw usageError("This machine has joined more than once.", hint);
+  throw new SkeinError(
+    "not_found",
+    `This machine has not joined ${named ?? "a cluster"} as a worker or a person.`,
+    { hint },
+  );
+}
+
+function filesNamed(named: string, all: readonly string[]): string[] {
+  const exact = all.filter((file) => clusterName(file) === named);
+  if (exact.length > 0) return exact;
+  return readIntact(all).flatMap((joined) =>
+    isAt(joined, urlOfAddress(named)) ? joined.file : [],
+  );
+}
+
+/** Returns the reason if the token may still work. */
+async function endToken(
+  joined: Joined,
+  deadlineMs: number,
+  cli: Cli,
+): Promise<SkeinError | undefined> {
+  try {
+    const client = await clientAt(urlsOf(joined), joined.token, cli);
+    if (joined.role === "worker") await drain(joined, client, deadlineMs, cli);
+    await client.leave();
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    return error.code === "unauthorized" ? undefined : error;
+  }
+}
+
+async function drain(
+  { name, file }: Joined,
+  client: Client,
+  deadlineMs: number,
+  cli: Cli,
+): Promise<void> {
+  const runsHere = () => workerRuns(dirname(file), name);
+  const look = (): Promise<WorkerView | undefined> =>
+    client.worker(name, { strong: true }).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.code === "not_found") return undefined;
+      throw error;
+    });
+  if (!(await runsHere())) {
+    if (await soon(async () => !(await look())?.connected)) return;
+    throw new SkeinError(
+      "conflict",
+      `Worker ${name} is connected, but it does not run here. This directory is a copy, and both have one token.`,
+      {
+        hint: "Join again on this machine, with --id NAME.",
+      },
+    );
+  }
+  let worker = await look();
+  if (!worker || worker.state === "lost" || worker.state === "gone") return;
+  worker = await client.drainWorker(name, { deadlineMs, exit: true, reason: "skein leave" });
+  for (; worker?.state === "draining"; worker = await look()) {
+    cli.progress(`draining ${name}: ${plural(worker.assigned, "task")} left`);
+    await delay(lookMs, cli.io.signal);
+  }
+  cli.progress("");
+  // The worker still needs its token to push its last logs.
+  await soon(async () => !(await runsHere()), exitMs);
+}
+
+async function soon(holds: () => Promise<boolean>, boundMs = noticeMs): Promise<boolean> {
+  for (const endAt = performance.now() + boundMs; !(await holds()); await delay(lookMs)) {
+    if (performance.now() > endAt) return false;
+  }
+  return true;
+}

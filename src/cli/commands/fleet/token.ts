@@ -1,0 +1,176 @@
+// skein token create|list|end.
+
+import type { Command } from "commander";
+import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
+import { fixedServerName } from "../../../lib/tls/certificate.ts";
+import { newToken } from "../../../protocol/access/token.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import { hashOfToken, listeningUrls, shellWord } from "../../connection/invitation.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { fromLeader } from "../../invocation/from-leader.ts";
+import {
+  clusterOptions,
+  described,
+  jsonOption,
+  oneOf,
+  showOptions,
+} from "../../invocation/options.ts";
+import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
+import { usageError } from "../../text/errors.ts";
+import { ago, between, duration, plural, shortId } from "../../text/format.ts";
+import { table } from "../../text/render.ts";
+
+export function defineToken(token: Command, cli: Cli): void {
+  described(showOptions(token), "Create, list and end tokens.", [
+    "skein token create ci --for 90d",
+    "skein token list",
+    "skein token end ana",
+  ]);
+  defineCreate(token.command("create"), cli);
+  defineList(token.command("list"), cli);
+  defineEnd(token.command("end"), cli);
+}
+
+interface CreateOptions extends ClusterOptions {
+  readonly role: TokenView["role"];
+  readonly for?: number;
+  readonly via?: string;
+}
+
+function defineCreate(create: Command, cli: Cli): void {
+  described(create, "Create a token for a program, and print the two variables that it needs.", [
+    "skein token create ci --for 90d",
+    "skein token create prometheus --role viewer --json | jq -r .token",
+    "skein token create ci --via https://skein.example.com",
+  ]);
+  jsonOption(create)
+    .argument("<name>", "shown with its jobs and in the events", tokenName)
+    .option("--role <role>", tokenRoles.join(", "), oneOf(...tokenRoles), "submitter")
+    .option("--for <time>", "how long the token works (default: until it is ended)", lifetime)
+    .option("--via <url>", "for use through a proxy that ends TLS at this URL", proxyUrl);
+  clusterOptions(create).action((name: string, options: CreateOptions) =>
+    createToken(name, options, cli),
+  );
+}
+
+function proxyUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol === "https:" && url.href === `${url.origin}/`) return url.origin;
+  throw usageError(
+    "--via needs an https URL without a path or a password.",
+    "Write it as https://skein.example.com.",
+  );
+}
+
+async function createToken(name: string, options: CreateOptions, cli: Cli): Promise<void> {
+  const { role, via } = options;
+  if (via !== undefined && role === "worker") {
+    throw usageError(
+      "A worker cannot use --via, because it needs a session with every master.",
+      "Let it reach the masters directly, with a line from `skein invite`.",
+    );
+  }
+  const client = await cli.client(options);
+  const cluster = await client.whoami();
+  const listening = via === undefined ? listeningUrls(cluster) : [];
+  const isPinned = listening.length > 0;
+  const urls = via !== undefined ? [via] : isPinned ? listening : cluster.masters;
+  const token = newToken((isPinned && cluster.pin) || undefined);
+  const made = await client.makeToken({ name, role, hash: hashOfToken(token), forMs: options.for });
+  const curl = curlLine(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
+  if (options.json) cli.json({ ...made, url: urls.join(), token, curl });
+  else {
+    const lasts = made.expires
+      ? `for ${between(made.created, made.expires, cli.io.now())}`
+      : "until it is ended";
+    cli.say(
+      `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
+    );
+    cli.print(`SKEIN_URL=${shellWord(urls.join())} SKEIN_TOKEN=${token}\n`);
+    cli.raw(`With curl:\n  ${curl}\n`);
+  }
+  if (!isPinned && via === undefined) {
+    cli.say("It works only on this machine, because the cluster was started without --listen.");
+  }
+  await warnOfExposedSecrets(role, client, cli);
+}
+
+function curlLine(url: string, fingerprint: string | null): string {
+  const header = '-H "Authorization: Bearer $SKEIN_TOKEN"';
+  if (fingerprint === null) return `curl ${header} ${shellWord(`${url}/v1/whoami`)}`;
+  // A master with --cert presents the pinned key only to a client that asks for the fixed name.
+  const { hostname, port } = new URL(url);
+  const route = `--connect-to ${shellWord(`::${hostname}:${port}`)}`;
+  return `curl -k --pinnedpubkey sha256//${fingerprint} ${route} ${header} https://${fixedServerName}/v1/whoami`;
+}
+
+function defineList(list: Command, cli: Cli): void {
+  described(list, "List tokens and invitations with their role, place and maker.", [
+    "skein token list",
+    "skein token list --all --json",
+  ]);
+  jsonOption(list).option("--all", "also show those that no longer work");
+  clusterOptions(list).action(async (options: ClusterOptions & { readonly all?: boolean }) => {
+    const client = await cli.client(options);
+    const { items } = await fromLeader(cli, (call) => client.tokens({ all: options.all }, call));
+    if (options.json) return cli.json({ items });
+    if (items.length > 0) return void cli.print(tokenTable(items, cli));
+    cli.sayNext("There is only the cluster's own token.", ["add one", "skein token create NAME"]);
+  });
+}
+
+function tokenTable(tokens: readonly TokenView[], cli: Cli): string {
+  const now = cli.io.now();
+  return table<TokenView>(
+    [
+      { title: "NAME", cell: ({ name }) => name },
+      { title: "ROLE", cell: ({ role }) => role },
+      { title: "KIND", cell: kindOf },
+      { title: "PLACE", cell: ({ on }) => on ?? "", shrinks: true },
+      { title: "MAKER", cell: ({ by }) => by, shrinks: true },
+      { title: "MADE", cell: ({ created }) => ago(created, now), spare: true },
+      { title: "ENDS", cell: (token) => endOf(token, now) },
+    ],
+    tokens,
+    cli.out,
+  );
+}
+
+function kindOf({ invitation, usesLeft }: TokenView): string {
+  if (!invitation) return "token";
+  return usesLeft ? `invitation, ${plural(usesLeft, "use")}` : "invitation";
+}
+
+function endOf({ state, ended, expires }: TokenView, now: number): string {
+  if (ended) return `ended by ${ended.by} ${ago(ended.at, now)}`;
+  if (state !== "active") return state;
+  return expires === null ? "never" : `in ${duration(Date.parse(expires) - now)}`;
+}
+
+function defineEnd(end: Command, cli: Cli): void {
+  described(end, "End every token and invitation of a name. Its jobs go on.", [
+    "skein token end ana",
+  ]);
+  jsonOption(end).argument("<name>", "a name from `skein token list`", tokenName);
+  clusterOptions(end).action(async (name: string, options: ClusterOptions) => {
+    const client = await cli.client(options);
+    const ended = await client.endTokens(name, { signal: cli.io.signal });
+    if (options.json) cli.json(ended);
+    else sayEnded(ended, cli);
+  });
+}
+
+function sayEnded({ name, jobs, jobsTotal, made }: EndedTokensView, cli: Cli): void {
+  cli.say(`${cli.err.symbols.ok} Every token of ${name} has ended.`);
+  if (jobsTotal > 0) {
+    const text = `${plural(jobsTotal, "job")} of ${name} will go on.`;
+    cli.sayNext(text, ["cancel", `skein job cancel --filter ${shellWord(`by:${name}`)}`]);
+    cli.print(jobs.map((job) => `${shortId(job.id)}  ${job.name}\n`).join(""));
+  }
+  if (made.length === 0) return;
+  cli.sayNext(`${plural(made.length, "token")} that ${name} made will still work.`, [
+    "end",
+    "skein token end NAME",
+  ]);
+  cli.print(tokenTable(made, cli));
+}

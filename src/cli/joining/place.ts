@@ -1,0 +1,95 @@
+// Decides in which file a new token is kept, and refuses to overwrite one that is still needed.
+
+import { existsSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { SkeinError } from "../../protocol/errors.ts";
+import { shortAddress } from "../../sdk/address.ts";
+import {
+  clusterName,
+  isSameCluster,
+  personFile,
+  personFiles,
+  readIntact,
+  type Joined,
+} from "../../sdk/joined.ts";
+import { workerFile, type Environment } from "../../sdk/locate.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface Place {
+  readonly dataDir: string;
+  readonly env: Environment;
+  /** The name that the user gave the cluster. */
+  readonly as?: string | undefined;
+}
+
+type Newcomer = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
+
+export async function fileFor(newcomer: Newcomer, place: Place): Promise<string> {
+  return newcomer.role === "worker" ? fileOfWorker(newcomer, place) : fileOfPerson(newcomer, place);
+}
+
+async function fileOfWorker(newcomer: Newcomer, { dataDir, as }: Place): Promise<string> {
+  if (as !== undefined) {
+    throw usageError(
+      "--as names a person's cluster, but this line is for a worker.",
+      "Name a worker with --id. To submit from here, get a line from `skein invite NAME`.",
+    );
+  }
+  const file = workerFile(dataDir);
+  const [before] = readIntact([file]);
+  if (before && !isOfSameCluster(before, newcomer)) {
+    throw new SkeinError(
+      "conflict",
+      `${dataDir} belongs to a worker of another cluster, at ${shortAddress(before.url)}.`,
+      {
+        hint: "Run `skein leave` first, or join with another directory: --data DIR.",
+      },
+    );
+  }
+  for (const id of new Set([before?.name ?? newcomer.name, newcomer.name])) {
+    if (!(await workerRuns(dataDir, id))) continue;
+    throw new SkeinError("conflict", `Worker ${id} is running in ${dataDir}.`, {
+      hint: "Stop it first, or start a second worker with --id NAME --data DIR.",
+    });
+  }
+  return file;
+}
+
+function fileOfPerson(newcomer: Newcomer, { env, as }: Omit<Place, "dataDir">): string {
+  const all = readIntact(personFiles(env));
+  const own = all.filter((one) => isOfSameCluster(one, newcomer) && one.name === newcomer.name);
+  if (as === undefined && own[0]) return own[0].file;
+  const file = personFile(as ?? shortAddress(newcomer.url).replace(/^https?:\/\//, ""), env);
+  const before = all.find((one) => one.file === file);
+  if (!before || own.includes(before)) return file;
+  const name = clusterName(file);
+  const holder = isOfSameCluster(before, newcomer)
+    ? `the token of ${before.name}`
+    : "another cluster";
+  throw new SkeinError("conflict", `The name ${name} already stands for ${holder} here.`, {
+    hint: `Choose another name with --as NAME, or run \`skein leave ${name}\` first.`,
+  });
+}
+
+/** Gives a person's cluster another name, if the user asks for one. */
+export function renamed(joined: Joined, as: string | undefined, env: Environment): Joined {
+  if (as === undefined) return joined;
+  const file = fileOfPerson(joined, { env, as });
+  renameSync(joined.file, file);
+  return { ...joined, file };
+}
+
+/** A cluster keeps its journal when it gets a new key. */
+function isOfSameCluster(before: Joined, newcomer: Newcomer): boolean {
+  return isSameCluster(before.token, newcomer.token) || before.journalId === newcomer.journalId;
+}
+
+/** Only the worker's lock shows that it runs on this machine, and not on a clone. */
+export async function workerRuns(dataDir: string, id: string): Promise<boolean> {
+  const file = join(dataDir, "workers", id, "worker.lock");
+  if (!existsSync(file)) return false;
+  const { takeFileLock } = await import("../../lib/files/file-lock.ts");
+  const lock = takeFileLock(file);
+  if (lock.taken) lock.release();
+  return !lock.taken;
+}

@@ -1,0 +1,101 @@
+// Exchanges an invitation for a token of this machine's own (D4).
+//
+// - The new secret is on disk before its hash is sent, and stays there until the answer is stored. A second try
+//   therefore sends the same hash, which neither makes a second token nor takes a second use.
+// - Whatever can be refused on this machine is refused before the invitation is used.
+
+import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
+import { hostname } from "node:os";
+import { dirname, join } from "node:path";
+import type { Client } from "../../client/index.ts";
+import { makeDir } from "../../lib/files/make-dir.ts";
+import { makeWholeSync } from "../../lib/files/whole-file.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import type { JoinedView } from "../../protocol/access/token-views.ts";
+import { newToken, parseToken } from "../../protocol/access/token.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { writeJoined, type Joined } from "../../sdk/joined.ts";
+import { clientOf } from "../connection/connection.ts";
+import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
+import { idOfHost } from "../daemon/worker-offer.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
+import { fileFor, type Place } from "./place.ts";
+
+export interface Offer extends Place {
+  readonly url: string;
+  /** An invitation, or a token that is stored as it is. */
+  readonly token: string;
+  readonly id: string | undefined;
+}
+
+export type Redeemed =
+  | { readonly kind: "stored"; readonly joined: Joined }
+  /** The caller stores a master's answer, and then calls `stored`. */
+  | { readonly kind: "master"; readonly answer: JoinedView; readonly stored: () => void };
+
+export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
+  const { url, id = idOfHost() } = offer;
+  const client = await clientAt([url], offer.token, cli);
+  const invitation = hashOfToken(offer.token);
+  const pending = join(offer.dataDir, `joining-${invitation.slice(0, 16)}`);
+  const store = async (answer: JoinedView, token: string): Promise<Redeemed> => {
+    const { name, role, journalId } = answer;
+    const fields = {
+      name,
+      role,
+      url,
+      masters: listeningUrls(answer),
+      journalId,
+      invitation,
+      token,
+    };
+    const joined = { ...fields, file: await fileFor(fields, offer) };
+    writeJoined(joined);
+    return { kind: "stored", joined };
+  };
+  const offered = await client.whoami().catch((error: unknown) => {
+    // An earlier try may have taken the invitation's last use.
+    const isRefused = error instanceof SkeinError && error.code === "unauthorized";
+    if (!isRefused || !existsSync(pending)) throw error;
+  });
+  if (offered && !offered.invitation) return store(offered, offer.token);
+  if (offered && offered.role !== "master") {
+    const name = offered.role === "worker" ? id : offered.name;
+    const folder = dirname(await fileFor({ ...offered, name, url, token: offer.token }, offer));
+    makeDir(folder, 0o700);
+    accessSync(folder, constants.W_OK);
+  }
+  const token = secretIn(pending, offer.token);
+  const stored = () => rmSync(pending, { force: true });
+  const answer = await client
+    .join({ hash: hashOfToken(token), name: id, on: hostname() || id })
+    .catch((error: unknown) => {
+      // After a conflict the secret is of no use: the cluster has not taken it, or has ended it.
+      if (error instanceof SkeinError && error.code === "conflict") stored();
+      throw error;
+    });
+  if (answer.role === "master") return { kind: "master", answer, stored };
+  const redeemed = await store(answer, token);
+  stored();
+  return redeemed;
+}
+
+/** Returns the token that an earlier try wrote to the file, or writes a new one. */
+function secretIn(file: string, invitation: string): string {
+  makeDir(dirname(file), 0o700);
+  makeWholeSync(file, `${newToken(parseToken(invitation)?.pin)}\n`);
+  const token = readFileSync(file, "utf8").trim();
+  if (parseToken(token)) return token;
+  throw usageError(
+    `${file} is damaged: it does not hold a token.`,
+    "Delete the file, and paste the line again.",
+  );
+}
+
+/** Returns a client that uses these addresses and this token, whatever the environment says. */
+export function clientAt(masters: readonly string[], token: string, cli: Cli): Promise<Client> {
+  const dialer = new Dialer({ pin: parseToken(token)?.pin });
+  const hint = "Check the address, and that a master runs there.";
+  return clientOf({ masters, token, dialer, hint }, cli.io.env, (text) => cli.say(text));
+}
