@@ -1,6 +1,7 @@
 // Passes a batch's effects to the archive and to clients that follow a job. Every master does this, in batch
 // order (A2).
 
+import { keepsAudit } from "../core/commands/audit.ts";
 import type { Effect } from "../core/effect.ts";
 import type { Note } from "../core/note.ts";
 import type { State } from "../core/state.ts";
@@ -31,10 +32,11 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobCreated": {
       const job = state.jobs.get(effect.job);
       if (!job) return undefined;
-      const { number, id, spec, createdWall } = job;
+      const { number, id, spec, createdWall: created } = job;
       const { queue, labels, task, by } = spec;
       const json = encodeJob(job);
-      return { kind: "job", number, id, queue, labels, task, by, created: createdWall, json };
+      const audited = keepsAudit(state);
+      return { kind: "job", number, id, queue, labels, task, by, audited, created, json };
     }
     case "inputs": {
       const { job, first, count, bytes } = effect;

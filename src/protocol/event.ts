@@ -45,6 +45,10 @@ export function isEventKind(text: string): text is EventKind {
   return eventKinds.some((kind) => kind === text);
 }
 
-export function isJobEvent(kind: EventKind): boolean {
-  return jobEventKinds.some((each) => each === kind);
+/** Each group is pruned by itself, so that a flood in one cannot push out another. Archives store the numbers. */
+export const eventGroups = { cluster: 0, jobs: 1, requests: 2 } as const;
+
+export function eventGroupOf(kind: EventKind): number {
+  if (kind === "user.asked") return eventGroups.requests;
+  return jobEventKinds.some((each) => each === kind) ? eventGroups.jobs : eventGroups.cluster;
 }

@@ -34,7 +34,7 @@ export const filterFields = {
   attempts: { state: words(...attemptStates), worker: text, reason: text },
   workers: { state: words(...workerStates), label: labels, pool: text },
   queues: { state: words("paused", "open") },
-  events: { kind: text, job: text, worker: text, queue: text, master: text, at: time },
+  events: { kind: text, job: text, worker: text, queue: text, master: text, by: text, at: time },
 } as const satisfies Record<string, Readonly<Record<string, FieldKind>>>;
 
 export type FilterResource = keyof typeof filterFields;

@@ -330,6 +330,8 @@ export const eventSchema = z.object({
   worker: z.string().optional(),
   queue: z.string().optional(),
   master: z.string().optional(),
+  /** The name of the token that asked for it. */
+  by: z.string().optional(),
 });
 export type EventView = z.infer<typeof eventSchema>;
 

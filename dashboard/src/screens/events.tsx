@@ -21,7 +21,8 @@ const kinds = {
   Failures: kindsOf("attempt."),
   Workers: kindsOf("worker."),
   Queues: kindsOf("queue."),
-  Masters: kindsOf("master.", "cluster.", "snapshot."),
+  Masters: kindsOf("master.", "cluster.", "snapshot.", "journal."),
+  Audit: kindsOf("user.", "token."),
 };
 
 export function Events() {

@@ -28,6 +28,7 @@ export function defineEvents(events: Command, cli: Cli): void {
   described(events, "Show the cluster's events, newest last.", [
     "skein events -f",
     "skein events --worker w3",
+    "skein events --filter by:ana",
     "skein events --filter 'kind:worker.lost at>1d' --json",
   ]);
   const narrowed = jsonOption(events, "print one JSON document; with -f, one line per event")
@@ -35,7 +36,7 @@ export function defineEvents(events: Command, cli: Cli): void {
     .option("--job <id>", "only events about this job", jobArgument)
     .option("--worker <id>", "only events about this worker");
   clusterOptions(
-    filterOption(narrowed, "terms: kind:worker.lost queue:film at>2h").option(
+    filterOption(narrowed, "terms: kind:worker.lost queue:film by:ana at>2h").option(
       "--limit <n>",
       "maximum number of past events",
       wholeNumber(1),
@@ -103,8 +104,8 @@ async function follow(
 
 function valueOf(event: EventView, field: string): string | number | null {
   if (field === "at") return Date.parse(event.at);
-  const { kind, job = null, worker = null, queue = null, master = null } = event;
-  return { kind, job, worker, queue, master }[field] ?? null;
+  const { kind, job = null, worker = null, queue = null, master = null, by = null } = event;
+  return { kind, job, worker, queue, master, by }[field] ?? null;
 }
 
 function show(event: EventView, { json }: EventsOptions, cli: Cli): void {

@@ -47,7 +47,7 @@ export function audited<R extends Audited>(
 }
 
 /** With only the cluster's own token there is nobody to tell apart. Both conditions imply feature level 2. */
-function keepsAudit(state: State): boolean {
+export function keepsAudit(state: State): boolean {
   return state.pin !== null || state.tokens.size > 0;
 }
 

@@ -122,6 +122,8 @@ export interface JobAdded {
   readonly labels: Labels;
   readonly task: string;
   readonly by: string;
+  /** The cluster tells its users apart, so the job's row in the timeline names `by`. */
+  readonly audited?: boolean;
   readonly created: number;
   /** The job's JSON at the time of its creation. See job-json.ts. */
   readonly json: string;
@@ -359,6 +361,8 @@ export interface TimelineEvent {
   readonly worker: string;
   readonly queue: string;
   readonly master: string;
+  /** The name of the token that asked for it. Rows that have it are the audit (D8). */
+  readonly by?: string;
 }
 
 /** `n` counts the rows of a batch from 1. */
@@ -392,7 +396,7 @@ export interface TimelineSpan {
 }
 
 export interface PruneQuery {
-  /** The number of timeline rows to keep. Job events and other events each get this many. */
+  /** The number of timeline rows to keep. Each group of events gets this many. */
   readonly rowsMax?: number;
   /** Deletes retired jobs that ended before this wall clock time. */
   readonly endedBefore?: number;

@@ -1,6 +1,7 @@
 // Conformance cases for an archive's timeline. docs/events.md has the rules.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { parseFilter } from "../../protocol/filter.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive, ArchiveEvent, AttemptEnded, Noted, TimelineRow } from "./archive.ts";
@@ -201,6 +202,35 @@ export const timelineCases: readonly ArchiveCase[] = [
       deepEqual((await all(again)).map(idOf), kept);
       const { floor, total } = await again.timeline({ limit: 1, terms: [] });
       deepEqual([floor, total], [{ index: 8, n: 1 }, 5]);
+    },
+  },
+  {
+    name: "the audit keeps every request, and one name's flood of jobs hides no job of another",
+    async run({ open }) {
+      const most = limits.timelineRowsMax;
+      const jobOf = (by: string, number: number) =>
+        jobEvent(number, { json: JSON.stringify(view), by, audited: true });
+      const asked = { ...noteEvent("w1"), about: "user.asked", by: "bo" } as const;
+      const flood = Array.from({ length: most + 5 }, (_, i) => [jobOf("ci", i + 1), asked]);
+      const archive = await open();
+      archive.add(1, 1, [noteEvent("w1"), ...flood.flat(), jobOf("ana", 0x100), job(0x101)]);
+      await archive.flush();
+      await archive[Symbol.asyncDispose]();
+      await using again = await open();
+      again.add(2, limits.timelineWindowMs, []);
+      const newest = async (filter: string) => {
+        const terms = parseFilter("events", filter, 0);
+        const { rows, total } = await again.timeline({ limit: 1, terms });
+        return [total, rows[0]?.by, rows[0]?.text];
+      };
+      const submitted = 'Job 0000000000000100 "render" was submitted by ana: 3 tasks';
+      deepEqual(await newest("by:ana"), [1, "ana", submitted]);
+      const omitted = "5 more jobs were submitted by ci and are left out here";
+      deepEqual(await newest("by:ci"), [most + 2, "ci", omitted]);
+      deepEqual(await newest("by:bo"), [most + 5, "bo", asked.text]);
+      deepEqual((await newest("!by:ana,bo,ci")).slice(0, 2), [2, undefined]);
+      await again.prune({ rowsMax: 3 });
+      deepEqual([(await newest("by:bo"))[0], (await newest("kind:worker.joined"))[0]], [3, 1]);
     },
   },
   {

@@ -1,7 +1,7 @@
 // The timeline of the reference archive.
 
 import type { Term } from "../../protocol/filter.ts";
-import { isJobEvent } from "../../protocol/event.ts";
+import { eventGroupOf, eventGroups } from "../../protocol/event.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type {
   AddedBatch,
@@ -70,8 +70,8 @@ export class MemoryTimeline {
   }
 
   prune(rowsMax: number): void {
-    for (const many of [true, false]) {
-      const sort = this.#rows.filter(({ kind }) => isJobEvent(kind) === many);
+    for (const group of Object.values(eventGroups)) {
+      const sort = this.#rows.filter(({ kind }) => eventGroupOf(kind) === group);
       for (const { index, n } of sort.slice(0, Math.max(0, sort.length - rowsMax))) {
         this.#disk.pruned.add(`${index}.${n}`);
         this.#disk.floor = higher(this.#disk.floor, { index, n });
@@ -81,7 +81,7 @@ export class MemoryTimeline {
   }
 }
 
-const fields = ["kind", "job", "worker", "queue", "master"] as const;
+const fields = ["kind", "job", "worker", "queue", "master", "by"] as const;
 
 function fits(row: TimelineRow, term: Term): boolean {
   return valueFits(row, term) !== term.not;
@@ -91,7 +91,7 @@ function valueFits(row: TimelineRow, term: Term): boolean {
   if (term.kind !== "is") return term.kind === "after" ? row.wall > term.at : row.wall < term.at;
   const field = fields.find((each) => each === term.field);
   if (!field) throw new TypeError(`no column for ${term.field}`);
-  const value = row[field];
+  const value = row[field] ?? "";
   if (field !== "job") return term.values.includes(value);
   return value !== "" && term.values.some((start) => value.startsWith(start));
 }

@@ -15,7 +15,7 @@ export function message(event: string, data: object, at?: Position): Buffer {
 }
 
 export function eventView(row: TimelineRow): EventView {
-  const { wall, kind, level, text, job, worker, queue, master } = row;
+  const { wall, kind, level, text, job, worker, queue, master, by } = row;
   return {
     id: formatPosition(row),
     at: new Date(wall).toISOString(),
@@ -26,6 +26,7 @@ export function eventView(row: TimelineRow): EventView {
     ...(worker !== "" && { worker }),
     ...(queue !== "" && { queue }),
     ...(master !== "" && { master }),
+    ...(by !== undefined && { by }),
   };
 }
 

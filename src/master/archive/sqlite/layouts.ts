@@ -43,7 +43,7 @@ const first = `
   CREATE INDEX attempts_task ON attempts (job, task);
 `;
 
-/** Adds the timeline. at = index × 2^20 + n. `many` is 1 for job and attempt events, and 0 for the rest. */
+/** Adds the timeline. at = index × 2^20 + n. `many` is the row's group in `eventGroups`. */
 const timeline = `
   ALTER TABLE jobs ADD COLUMN failures INTEGER NOT NULL DEFAULT 0;
   CREATE TABLE timeline (
@@ -78,3 +78,13 @@ const attempts = `
 `;
 
 export const layouts: readonly string[] = [first, timeline, listed, attempts];
+
+/**
+ * Adds who asked for each row of the timeline. It is not a numbered layout, because version 0.1.0 refuses a
+ * higher number but works with the extra column. So a master can go back while an upgrade is half done, and an
+ * old master can copy a new one's archive.
+ */
+export const auditColumn = `
+  ALTER TABLE timeline ADD COLUMN principal TEXT NOT NULL DEFAULT '';
+  CREATE INDEX timeline_principal ON timeline (principal) WHERE principal <> '';
+`;

@@ -2,7 +2,7 @@
 
 import type { Term } from "../../../protocol/filter.ts";
 import type { StatementSyncInstance } from "@photostructure/sqlite";
-import { isJobEvent } from "../../../protocol/event.ts";
+import { eventGroupOf, eventGroups } from "../../../protocol/event.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { single, type ArchiveConnection } from "./connection.ts";
 import { blockAt } from "./task-reads.ts";
@@ -10,9 +10,12 @@ import type { TimelinePage, TimelineQuery, TimelineRow, TimelineSpan } from "../
 import { afterIndex, higher } from "../timeline/timeline-order.ts";
 
 const columns =
-  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master";
+  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master, principal";
 
-type StoredRow = Omit<TimelineRow, "index"> & { readonly idx: number };
+type StoredRow = Omit<TimelineRow, "index" | "by"> & {
+  readonly idx: number;
+  readonly principal: string;
+};
 
 export class TimelineTable {
   readonly #connection: ArchiveConnection;
@@ -36,8 +39,8 @@ export class TimelineTable {
   }
 
   insert(row: TimelineRow): void {
-    const { wall, kind, level, text, job, worker, queue, master } = row;
-    const many = isJobEvent(kind) ? 1 : 0;
+    const { wall, kind, level, text, job, worker, queue, master, by = "" } = row;
+    const many = eventGroupOf(kind);
     this.#statements.insert.run(
       blockAt(row),
       wall,
@@ -49,6 +52,7 @@ export class TimelineTable {
       worker,
       queue,
       master,
+      by,
     );
   }
 
@@ -88,9 +92,9 @@ export class TimelineTable {
     };
   }
 
-  /** Deletes a slice of the oldest job events or other events over `rowsMax`. Returns false when done. */
+  /** Deletes a slice of the oldest rows of a group that is over `rowsMax`. Returns false when done. */
   pruneSlice(rowsMax: number, slice: number): boolean {
-    for (const many of [0, 1]) {
+    for (const many of Object.values(eventGroups)) {
       const { kept } = this.#statements.count.get(many) as { kept: number };
       if (kept <= rowsMax) continue;
       const count = Math.min(kept - rowsMax, slice);
@@ -112,12 +116,12 @@ function parsed(floor: string): Position {
   return { index, n };
 }
 
-function toRow({ idx, ...row }: StoredRow): TimelineRow {
-  return { ...row, index: idx };
+function toRow({ idx, principal, ...row }: StoredRow): TimelineRow {
+  return { ...row, index: idx, ...(principal && { by: principal }) };
 }
 
 /** Columns that a filter may name. */
-const fields = new Set(["kind", "job", "worker", "queue", "master"]);
+const fields = new Set(["kind", "job", "worker", "queue", "master", "by"]);
 
 function whereOf(terms: readonly Term[]): { sql: string; values: (string | number)[] } {
   const values: (string | number)[] = [];
@@ -129,6 +133,7 @@ function whereOf(terms: readonly Term[]): { sql: string; values: (string | numbe
     }
     if (!fields.has(term.field)) throw new TypeError(`no column for ${term.field}`);
     const each = term.values.map((value) => {
+      if (term.field === "by") return values.push(value) && "(principal <> '' AND principal = ?)";
       if (term.field !== "job") return values.push(value) && `${term.field} = ?`;
       // "g" sorts after every hex digit. `job <> ''` lets SQLite use the partial index.
       return values.push(value, `${value}g`) && "(job <> '' AND job >= ? AND job < ?)";
@@ -143,8 +148,8 @@ function prepareAll({ db }: ArchiveConnection) {
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
     insert: prepare(
-      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master) " +
-        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master, principal) " +
+        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
     ),
     after: prepare(`SELECT ${columns} FROM timeline WHERE at > ? ORDER BY at LIMIT ?`),
     count: prepare("SELECT count(*) AS kept FROM timeline WHERE many = ?"),

@@ -14,6 +14,7 @@ import type {
   ArchiveEvent,
   ArchiveReads,
   IndexRange,
+  JobAdded,
   Noted,
   ResultsPage,
   ResultsQuery,
@@ -65,6 +66,7 @@ function writeEvent(writer: ByteWriter, event: ArchiveEvent): void {
   writer.varint(event.kind === "job" ? event.number : event.job);
   switch (event.kind) {
     case "job":
+      writer.byte(event.audited ? 1 : 0);
       for (const field of [event.id, event.queue, event.task, event.by, event.json]) {
         writeText(writer, field);
       }
@@ -104,7 +106,7 @@ function readEvent(reader: ByteReader): ArchiveEvent {
   const job = reader.varint();
   switch (kind) {
     case "job":
-      return readJob(reader, job);
+      return { audited: reader.byte() === 1, ...readJob(reader, job) };
     case "inputs":
       return {
         kind,
@@ -141,7 +143,7 @@ function readEvent(reader: ByteReader): ArchiveEvent {
 function writeNote(writer: ByteWriter, note: Noted): void {
   writer.byte(eventKinds.indexOf(note.about));
   writer.byte(eventLevels.indexOf(note.level));
-  for (const field of [note.text, note.job, note.worker, note.queue, note.master]) {
+  for (const field of [note.text, note.job, note.worker, note.queue, note.master, note.by ?? ""]) {
     writeText(writer, field);
   }
 }
@@ -153,10 +155,11 @@ function readNote(reader: ByteReader): Noted {
   const text = readText(reader);
   const [job, worker] = [readText(reader), readText(reader)];
   const [queue, master] = [readText(reader), readText(reader)];
-  return { kind: "note", about, level, text, job, worker, queue, master };
+  const by = readText(reader);
+  return { kind: "note", about, level, text, job, worker, queue, master, ...(by && { by }) };
 }
 
-function readJob(reader: ByteReader, number: number): ArchiveEvent {
+function readJob(reader: ByteReader, number: number): JobAdded {
   const id = readText(reader);
   const queue = readText(reader);
   const task = readText(reader);

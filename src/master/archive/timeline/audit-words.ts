@@ -32,8 +32,7 @@ export function tokenMadeWords(token: Token) {
 function madeText(token: Token): string {
   const { name, role, by, invitation, untilWall } = token;
   if (token.from !== null) {
-    const inviter = by === ownTokenName ? "the cluster's own token" : by;
-    return `${name} joined as ${role}${placeOf(token)}, invited by ${inviter}`;
+    return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
   if (!invitation) return `${subject(by)} made a token for ${name}: ${role}${until}`;
@@ -47,6 +46,10 @@ export function tokenEndedWords(token: Token, by: string) {
   const what = invitation ? invited : `the token of ${name}${placeOf(token)}`;
   const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} ended`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
+}
+
+export function whom(by: string): string {
+  return by === ownTokenName ? "the cluster's own token" : by;
 }
 
 function subject(by: string): string {

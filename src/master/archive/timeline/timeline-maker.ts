@@ -27,7 +27,10 @@ export interface JobsKnown {
   failedBefore(number: number): number;
 }
 
+/** Each name has its own windows, so that one user's flood of jobs does not hide another's from the audit. */
 interface Window {
+  readonly kind: EventKind;
+  readonly by: string;
   readonly window: number;
   rows: number;
   left: number;
@@ -38,8 +41,8 @@ const retriesShown = 3;
 
 export class TimelineMaker {
   readonly #jobs: JobsKnown;
-  readonly #windows = new Map<EventKind, Window>();
-  /** The number of kinds whose current window has dropped rows. */
+  readonly #windows = new Map<string, Window>();
+  /** The number of windows that have dropped rows. */
   #full = 0;
   #rows: TimelineRow[] = [];
   #at = { index: 0, wall: 0 };
@@ -56,7 +59,8 @@ export class TimelineMaker {
   begin({ index, wall }: Pick<AddedBatch, "index" | "wall">): void {
     this.#rows = [];
     this.#at = { index, wall };
-    if (this.#full > 0) this.#closeWindows();
+    // Only windows of names make the map larger than the list of kinds.
+    if (this.#full > 0 || this.#windows.size > eventKinds.length) this.#closeWindows();
   }
 
   /** Call this after the event is stored, so that its job can be looked up. */
@@ -64,10 +68,15 @@ export class TimelineMaker {
     switch (event.kind) {
       case "note": {
         const { kind: _, about, ...row } = event;
+        // The audit must be complete, so its rows have no rate limit.
+        if (row.by !== undefined) return this.#push({ ...row, kind: about });
         return this.#addRow(about, () => ({ ...row, kind: about }));
       }
-      case "job":
-        return this.#addRow("job.created", () => createdWords(event.id, event.queue, event.json));
+      case "job": {
+        const by = event.audited ? event.by : "";
+        const words = () => createdWords(event.id, event.queue, event.json, by);
+        return this.#addRow("job.created", words, by);
+      }
       case "jobEnded":
         return this.#addRow("job.ended", () => {
           const job = this.#jobs.job(event.job);
@@ -113,12 +122,12 @@ export class TimelineMaker {
   }
 
   /** Adds a row unless its kind is over the rate limit. `words` is called lazily and may decline the row. */
-  #addRow(kind: EventKind, words: () => TimelineEvent | undefined): void {
-    const window = this.#windowOf(kind);
+  #addRow(kind: EventKind, words: () => TimelineEvent | undefined, by = ""): void {
+    const window = this.#windowOf(kind, by);
     if (window.rows >= limits.timelineRowsMax) {
       if (window.left++ > 0) return;
       this.#full++;
-      this.#push(manyWords(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000));
+      this.#push(manyWords(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000, by));
       return;
     }
     const row = words();
@@ -132,23 +141,25 @@ export class TimelineMaker {
     this.#rows.push({ ...row, index, n: this.#rows.length + 1, wall });
   }
 
-  #windowOf(kind: EventKind): Window {
+  #windowOf(kind: EventKind, by: string): Window {
     const window = Math.floor(this.#at.wall / limits.timelineWindowMs);
-    const known = this.#windows.get(kind);
+    const key = by === "" ? kind : `${kind} ${by}`;
+    const known = this.#windows.get(key);
     if (known?.window === window) return known;
-    const made = { window, rows: 0, left: 0 };
-    this.#windows.set(kind, made);
+    const made = { kind, by, window, rows: 0, left: 0 };
+    this.#windows.set(key, made);
     return made;
   }
 
-  /** Reports how many rows each expired window dropped. */
+  /** Forgets the expired windows, and reports how many rows each of them dropped. */
   #closeWindows(): void {
     const now = Math.floor(this.#at.wall / limits.timelineWindowMs);
-    for (const kind of eventKinds) {
-      const window = this.#windows.get(kind);
-      if (!window || window.left === 0 || window.window === now) continue;
-      this.#push(leftWords(kind, window.left));
-      this.#windows.delete(kind);
+    const expired = [...this.#windows].filter(([, { window }]) => window !== now);
+    expired.sort(([, a], [, b]) => eventKinds.indexOf(a.kind) - eventKinds.indexOf(b.kind));
+    for (const [key, { kind, by, left }] of expired) {
+      this.#windows.delete(key);
+      if (left === 0) continue;
+      this.#push(leftWords(kind, left, by));
       this.#full--;
     }
   }
@@ -156,21 +167,22 @@ export class TimelineMaker {
   // ── saving and restoring the windows ─────────────────────────────────────────────────────
 
   memory(): string {
-    return JSON.stringify([...this.#windows].map(([kind, w]) => [kind, w.window, w.rows, w.left]));
+    return JSON.stringify([...this.#windows].map(([key, w]) => [key, w.window, w.rows, w.left]));
   }
 
   recall(memory: string): void {
     this.#windows.clear();
     this.#full = 0;
     // `memory()` wrote this JSON, possibly in a version with other event kinds.
-    for (const [kind, window, rows, left] of JSON.parse(memory) as [
+    for (const [key, window, rows, left] of JSON.parse(memory) as [
       string,
       number,
       number,
       number,
     ][]) {
+      const [kind = "", by = ""] = key.split(" ");
       if (!isEventKind(kind)) continue;
-      this.#windows.set(kind, { window, rows, left });
+      this.#windows.set(key, { kind, by, window, rows, left });
       if (left > 0) this.#full++;
     }
   }

@@ -7,7 +7,7 @@ import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
-import { askedWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
+import { askedWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -136,12 +136,13 @@ function atMost(limit: number): string {
 
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
 
-export function createdWords(id: string, queue: string, json: string): TimelineEvent {
+/** `by` is empty in a cluster that keeps no audit. */
+export function createdWords(id: string, queue: string, json: string, by: string): TimelineEvent {
   const record: Partial<JobRecord> = decodeJob(json);
   const many = record.open ? "open for more tasks" : counted(record.tasks ?? 0, "task");
   const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
-  const text = `Job ${id} "${record.task ?? ""}" was submitted: ${many}${again}`;
-  return { ...nobody, kind: "job.created", level: "info", text, job: id, queue };
+  const text = `Job ${id} "${record.task ?? ""}" was submitted${by && ` by ${whom(by)}`}: ${many}${again}`;
+  return { ...nobody, kind: "job.created", level: "info", text, job: id, queue, ...(by && { by }) };
 }
 
 export function endedWords(
@@ -207,16 +208,25 @@ const names: Partial<Record<EventKind, string>> = {
   "attempt.failed": "attempts failed",
 };
 
-export function manyWords(kind: EventKind, most: number, seconds: number): TimelineEvent {
-  const what = names[kind] ?? `"${kind}" events occurred`;
+export function manyWords(
+  kind: EventKind,
+  most: number,
+  seconds: number,
+  by: string,
+): TimelineEvent {
+  const what = omitted(kind, by);
   const text = `More than ${most} ${what} within ${seconds} s: the rest are left out`;
-  return { ...nobody, kind, level: "info", text };
+  return { ...nobody, kind, level: "info", text, ...(by && { by }) };
 }
 
-export function leftWords(kind: EventKind, left: number): TimelineEvent {
-  const what = names[kind] ?? `"${kind}" events occurred`;
+export function leftWords(kind: EventKind, left: number, by: string): TimelineEvent {
+  const what = omitted(kind, by);
   const text = `${left.toLocaleString("en-US")} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
-  return { ...nobody, kind, level: "info", text };
+  return { ...nobody, kind, level: "info", text, ...(by && { by }) };
+}
+
+function omitted(kind: EventKind, by: string): string {
+  return (names[kind] ?? `"${kind}" events occurred`) + (by && ` by ${whom(by)}`);
 }
 
 function counted(count: number, what: string): string {
