@@ -2,6 +2,7 @@
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { version } from "../lib/version.ts";
 import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
 import type { Io, Sink } from "./process/io.ts";
@@ -212,7 +213,7 @@ export function fakeWorker(more: Partial<WorkerView> = {}): WorkerView {
     state: "active",
     hostname: "laptop",
     pid: 4711,
-    version: "0.1.0",
+    version,
     node: "v20.20.2",
     address: "127.0.0.1:40001",
     pool: "default",

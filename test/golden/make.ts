@@ -59,7 +59,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
-  add(term, { kind: "featureLevel", v: 1, level: 1 });
+  add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };

@@ -9,7 +9,12 @@ import type { StartedAttempt } from "../../src/core/commands/worker.ts";
 import type { PartInput } from "../../src/core/commands/submit.ts";
 import type { Request, AnswerOf } from "../../src/core/machine.ts";
 import { attemptOf } from "../../src/core/columns.ts";
-import { endReasons, type QueueSettings } from "../../src/protocol/model.ts";
+import {
+  endReasons,
+  ownTokenName,
+  tokenRoles,
+  type QueueSettings,
+} from "../../src/protocol/model.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 import { parseDuration, parseTasks, type Command } from "./script.ts";
@@ -37,6 +42,12 @@ export const requests: ReadonlyMap<string, Verb> = new Map(
     resume: (world, command) => setQueue(world, command, false),
     drain: (world, command) => drainWorker(world, command, false),
     undrain: (world, command) => drainWorker(world, command, true),
+    token: (world, command) => makeToken(world, command, false),
+    invite: (world, command) => makeToken(world, command, true),
+    join: joinCluster,
+    end: (world, { words: [name = ""] }) => ask(world, { kind: "endTokens", name, asker: own }),
+    key: (world, { words: [pin = "", how] }) =>
+      ask(world, { kind: "setKey", pin, replace: how === "new" }),
     snapshot: noteSnapshot,
     trim: (world, { words }) => ask(world, { kind: "trim", below: Number(words[0]) }),
   } satisfies Record<string, Verb>),
@@ -47,6 +58,7 @@ export const controls: ReadonlyMap<string, Verb> = new Map(
     advance: (world, { words }) => world.clock.pass(parseDuration(words[0] ?? "")),
     restart: (world, { words }) => world.restart(words[0] === "journal" ? "journal" : "snapshot"),
     explain: explainTask,
+    as: (world, { words: [name = "", hash] }) => void (world.asker = { name, hash }),
     state: sayState,
     journal: (world, { words }) => void world.journal.faults.push(words[0] as JournalFault),
     dispatch: (world, { words }) => void (world.dispatchMax = Number(words[0])),
@@ -61,7 +73,8 @@ function ask<R extends Request>(
   request: R,
   done: (answer: Yes<R>) => void = () => {},
 ): void {
-  world.loop.request(request, 64, (answer) => {
+  const { asker = request.asker } = world;
+  world.loop.request<R>({ ...request, asker }, 64, (answer) => {
     const given: Answer = answer;
     if (given.ok) return done(answer as Yes<R>); // its `ok` is true
     const again = given.retryAfter === undefined ? "" : ` (again in ${given.retryAfter} s)`;
@@ -324,6 +337,28 @@ function drainWorker(world: World, { words, options }: Command, undo: boolean): 
     exit: words.includes("exit"),
     undo,
   });
+}
+
+// ── tokens ───────────────────────────────────────────────────────────────────────────────
+
+const own = { name: ownTokenName };
+
+/** "token h1 ci role=viewer" or "invite h2 uses=2 for=1h". A short word stands for the hash. */
+function makeToken(world: World, { words, options }: Command, invitation: boolean): void {
+  const [hash = "", name] = words;
+  const role = tokenRoles.find((one) => one === options.get("role")) ?? "worker";
+  const uses = options.has("uses") ? Number(options.get("uses")) : undefined;
+  const forMs = parseDuration(options.get("for") ?? "0s");
+  ask(world, { kind: "makeToken", asker: own, hash, name, role, invitation, uses, forMs });
+}
+
+/** "join h2 h3 atlas" uses the invitation h2 to make the token h3. */
+function joinCluster(world: World, { words }: Command): void {
+  const [invitation = "", hash = "", name = ""] = words;
+  const connected = words.includes("connected");
+  ask(world, { kind: "join", invitation, hash, name, on: name, connected }, ({ token }) =>
+    world.say(`== ${token.hash} is ${token.name}, ${token.role}`),
+  );
 }
 
 // ── questions ────────────────────────────────────────────────────────────────────────────

@@ -2,6 +2,8 @@
 // replays it. After every block, both states must agree, every counter must match a recount, and every
 // waiting task must have a reason (P6).
 
+import type { Asker } from "../../src/core/commands/audit.ts";
+import { featureLevels } from "../../src/core/commands/feature-level.ts";
 import { encodeState, decodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
 import { decodeBatch } from "../../src/journal/batch.ts";
@@ -36,6 +38,8 @@ export class World {
   readonly recalls = new Map<number, number>();
   /** The dispatch limit, which drops as the journal fills up. */
   dispatchMax = 100_000;
+  /** Who sends the requests, after the command `as`. */
+  asker: Asker | undefined;
   #lines: string[] = [];
   #loop: Loop;
   #lives = 0;
@@ -155,7 +159,7 @@ export class World {
       id: "m1",
       incarnation: String(++this.#lives),
       addresses: ["http://m1"],
-      levels: [1, 1] as const,
+      levels: featureLevels,
     };
     let batches = 0;
     const loop = new Loop(grounded, identity, {

@@ -18,7 +18,11 @@ import { taskState } from "../../src/protocol/model.ts";
 
 /** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
 export function digestOf(state: State): string {
-  const touched = { jobs: new Set(state.jobs.keys()), workers: new Set(state.workers.keys()) };
+  const touched = {
+    jobs: new Set(state.jobs.keys()),
+    workers: new Set(state.workers.keys()),
+    tokens: new Set(state.tokens.keys()),
+  };
   return digest({ ...state, touched }, createDigestMemory());
 }
 

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { createState } from "../state.ts";
+import { featureLevels, levelRaise } from "./feature-level.ts";
+
+function raised(known: Readonly<Record<string, number>>, featureLevel = 1): number[] {
+  const state = { ...createState("test"), featureLevel };
+  for (const [id, top] of Object.entries(known)) {
+    state.masters.set(id, { id, incarnation: "1", addresses: [], levels: [1, top], process: null });
+  }
+  return levelRaise(state, { id: "m1", levels: featureLevels }).map(({ level }) => level);
+}
+
+test("a lone master raises the level once, also if its earlier life ran an old version", () => {
+  expect([raised({}), raised({ m1: 1 }), raised({ m1: 2 }, 2)]).toEqual([[2], [2], []]);
+});
+
+test("an election raises the level only if no other master is old", () => {
+  expect([raised({ m1: 1, m2: 2, m3: 1 }), raised({ m1: 1, m2: 2, m3: 3 })]).toEqual([[], [2]]);
+});
