@@ -55,7 +55,8 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     const held = run(cluster, "run", "--", "sh", "-c", "echo held; exit 5");
     const said = "Worker w1 can start nothing now: its disk is full";
     await until(async () => (await skein.client.status()).verdict.includes(said));
-    expect((await job.view()).counts).toMatchObject({ ready: 4, failed: 0 });
+    // The worker's complaint is shown at once. The tasks that it gives back need a commit first.
+    await expect.poll(async () => (await job.view()).counts).toMatchObject({ ready: 4, failed: 0 });
     disk?.free();
     expect(await job.results()).toEqual([1, 4, 9, 16]);
     const { child, stdout } = await held;

@@ -51,8 +51,8 @@ test.skipIf(!mayBoot || !mayPlugIn)(
     expect([await check.ended(180_000), check.stderr]).toEqual([0, ""]);
     // Any other output would mean that a job is missing or has changed.
     expect(check.stdout).toMatch(/^\d{3,} jobs, all as they were\n$/);
-    const status = await second.skein("status", "--data", data);
-    expect(status.stdout).toMatch(/^Healthy: 1 worker, 0 tasks running/);
+    const status = async () => (await second.skein("status", "--data", data)).stdout;
+    await expect.poll(status).toMatch(/^Healthy: 1 worker, 0 tasks running/);
 
     const at = ["--data", data];
     const list = await second.skein("job", "list", "--filter", "task:seq", "--json", ...at);

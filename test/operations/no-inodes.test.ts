@@ -33,6 +33,6 @@ test.skipIf(!mayMount)(
     const job = await mapped;
     expect(await job.results()).toEqual(inputs.map((n) => n * n));
     expect((await held).stdout).toBe("held\n");
-    expect((await skein.client.status()).verdict).toMatch(/^Healthy/);
+    await expect.poll(async () => (await skein.client.status()).verdict).toMatch(/^Healthy/);
   },
 );

@@ -19,7 +19,8 @@ test.skipIf(!mayBoot)(
     const run = await machine.skein("run", "--data", data, "--", "hostname");
     expect([run.child.exitCode, run.stdout]).toEqual([0, "box\n"]);
     await machine.powerOff();
-    expect(processesIn(data)).toEqual([]);
+    // `nsenter` runs outside the machine, and exits a moment later.
+    await expect.poll(() => processesIn(data)).toEqual([]);
     rmSync(data, { recursive: true });
   },
 );

@@ -28,9 +28,11 @@ test("Node is upgraded under a worker: it says so, and a sound one runs its work
     /^Worker old can start nothing now: .*node is gone/.test(await verdictOf(skein)),
   );
   const { items } = await skein.client.jobs();
-  const why = await skein.client.why(items[0]?.id ?? "", 0);
-  expect(why).toMatchObject({ state: "ready", stuck: true });
-  expect(why.verdict).toContain("old: it can start nothing now");
+  // The worker's complaint is shown at once. The task that it gives back needs a commit first.
+  const verdict = expect.stringContaining("old: it can start nothing now");
+  await expect
+    .poll(() => skein.client.why(items[0]?.id ?? "", 0))
+    .toMatchObject({ state: "ready", stuck: true, verdict });
   cluster.startWorker("sound");
   expect((await held).stdout).toBe("done\n");
   await endProcess(old, "SIGKILL");
@@ -61,6 +63,8 @@ test.skipIf(!mayPlugIn)(
       (await verdictOf(skein)).startsWith("Healthy: 1 worker, 0 tasks running"),
     );
     await large;
-    expect((await skein.client.job(id)).counts).toMatchObject({ cancelled: 1, assigned: 0 });
+    await expect
+      .poll(async () => (await skein.client.job(id)).counts)
+      .toMatchObject({ cancelled: 1, assigned: 0 });
   },
 );
