@@ -22,6 +22,7 @@ import { checkLayers } from "./layers.ts";
 import { checkLengths, checkNames } from "./lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./modules.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
+import { checkCertificateChecks } from "./tls.ts";
 import { tokensOf } from "./tokens.ts";
 import { checkLock, checkMachinePaths, checkNotes, checkSkippedTests } from "./words.ts";
 
@@ -347,4 +348,11 @@ describe("folders", () => {
       "src/a:1 src/a → src/b → src/a, by imports in src/a/one.ts, src/b/deep/three.ts.",
     ]);
   });
+});
+
+it("one connection in one file may go without a certificate check", () => {
+  const [on, off] = ["f({ rejectUnauthorized: true });\n", "f({ rejectUnauthorized: false });\n"];
+  const files = { "src/lib/tls/pinned.ts": off + on + off, "src/sdk/a.ts": on + off };
+  const places = found(checkCertificateChecks, files).map((finding) => finding.split(" ")[0]);
+  expect(places).toEqual(["src/lib/tls/pinned.ts:3", "src/sdk/a.ts:2"]);
 });

@@ -1,0 +1,30 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { formatToken, newToken, parseToken } from "./token.ts";
+
+const half = fc.uint8Array({ minLength: 16, maxLength: 16 });
+
+test("a token is its secret and its pin in base64url, and reads back", () => {
+  const holds = fc.property(half, half, (secret, pinBytes) => {
+    const pin = pinBytes.some(Boolean) ? Buffer.from(pinBytes).toString("hex") : undefined;
+    const text = formatToken({ secret, pin });
+    expect(text).toBe(`skn_${Buffer.concat([secret, pinBytes]).toString("base64url")}`);
+    expect(parseToken(text)).toEqual({ secret, pin });
+  });
+  fc.assert(holds, { seed: 1 });
+});
+
+test("a token with a changed character is either refused or has exactly that spelling", () => {
+  const token = formatToken({ secret: new Uint8Array(16).fill(7), pin: "ab".repeat(16) });
+  const holds = fc.property(fc.nat(token.length), fc.string({ maxLength: 2 }), (at, put) => {
+    const text = token.slice(0, at) + put + token.slice(at + 1);
+    const parts = parseToken(text);
+    return parts === undefined || formatToken(parts) === text;
+  });
+  fc.assert(holds, { seed: 1, numRuns: 2_000 });
+});
+
+test("new tokens differ, and a pin of zeros means none", () => {
+  expect(newToken(undefined)).not.toBe(newToken(undefined));
+  expect(parseToken(newToken(undefined))).toMatchObject({ pin: undefined });
+});
