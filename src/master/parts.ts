@@ -4,6 +4,7 @@ import type { Journal } from "../journal/journal.ts";
 import type { Log } from "../lib/log.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
+import type { RefusalLog } from "./access/refusal-log.ts";
 import type { Archive } from "./archive/archive.ts";
 import type { ClusterKey } from "./disk/key-files.ts";
 import type { Usage } from "./disk/usage-watch.ts";
@@ -88,6 +89,7 @@ export interface Master {
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly metrics: Metrics;
+  readonly refusals: RefusalLog;
 }
 
 export type Stores = Pick<

@@ -27,6 +27,7 @@ export function adopted({ leadership, peers, sessions, hub }: PerformingParts, s
   leadership.rebuilt(state);
   peers.followed(state.leader);
   sessions.mastersChanged(addressesOf(state));
+  sessions.tokensChanged(state);
   hub.missed();
 }
 
@@ -49,6 +50,7 @@ export function perform(
       // The previous leader may have died between appending a trim and carrying it out.
       if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }
+    if (rare.some(({ kind }) => kind === "tokensEnded")) sessions.tokensChanged(state);
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
@@ -64,7 +66,7 @@ export function perform(
 /** Effects on masters and their files. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
-  { readonly kind: "elected" | "resigned" | "masters" | "payloadsFreed" | "trim" }
+  { readonly kind: "elected" | "resigned" | "masters" | "payloadsFreed" | "trim" | "tokensEnded" }
 >;
 
 function isRare(effect: Effect): effect is Rare {
@@ -74,6 +76,7 @@ function isRare(effect: Effect): effect is Rare {
     case "masters":
     case "payloadsFreed":
     case "trim":
+    case "tokensEnded":
       return true;
     default:
       return false;

@@ -5,6 +5,7 @@ import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
+import { RefusalLog } from "./access/refusal-log.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
@@ -107,6 +108,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(systemClock),
     metrics,
+    refusals: new RefusalLog({ log, metrics }, systemClock),
   };
   stores.journal.follow?.(() => master.tail.look());
   stores.snapshots.serve(loop, { live: () => peers.live(), addresses: others });
@@ -256,6 +258,8 @@ function wireSessions(
     headTerm: (done) => headTerm(stores.journal, done),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
+    onForbidden: (detail, from) =>
+      parts().refusals.add({ code: "forbidden", detail }, { what: "hello", ...from }),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),
     onWorkerGone: (worker) => logs.gone(worker),
   });

@@ -1,4 +1,4 @@
-// Field schemas shared by the API's routes.
+// The schemas of fields and lists that are shared by the API's routes.
 
 import { z } from "zod";
 import { hashPattern, jobPrefixPattern, namePattern } from "./ids.ts";
@@ -17,3 +17,33 @@ export const milliseconds = z
   .max(10 ** 12);
 export const hash = z.string().regex(hashPattern, "64 lower-case hex digits");
 export const jobRef = z.string().regex(jobPrefixPattern, "a job id, or at least 4 digits of one");
+
+export const page = <T extends z.ZodType>(items: T) =>
+  z.object({
+    items: z.array(items),
+    /** The number of matching items on all pages. */
+    total: z.int(),
+    nextCursor: z.string().nullable(),
+    /** The reason that the items or the total are incomplete. */
+    partial: z.string().optional(),
+  });
+/** A page of a list whose total may be unknown. */
+export const uncountedPage = <T extends z.ZodType>(items: T) =>
+  page(items).extend({ total: z.int().nullable() });
+export const pageQuery = {
+  limit: z.coerce.number().int().min(1).max(1000).default(100),
+  cursor: z.string().optional(),
+  /** Space-separated terms (see `filter.ts`). */
+  filter: z.string().optional(),
+  /** Comma-separated names of the fields to return. Defaults to all. */
+  fields: z.string().max(1_000).optional(),
+};
+/** Rejects unknown parameters, because a misspelled one would silently list everything. */
+export const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z.strictObject(shape, {
+    error: (issue) =>
+      issue.code === "unrecognized_keys"
+        ? `there is no parameter ${issue.keys.join(", ")} here; there are ${Object.keys(shape).join(", ")}, ` +
+          "and a list is narrowed by ?filter=NAME:VALUE"
+        : undefined,
+  });

@@ -201,6 +201,10 @@ export const limits = {
   /** The lifetime of a one-time login code (`skein ui`), and how many may be valid at once. */
   loginCodeMs: 60_000,
   loginCodesMax: 64,
+  /** How long a master waits for the journal to check a token that it has not seen before. */
+  tokenCheckMs: 3_000,
+  /** The refused requests that a master logs per minute and reason. */
+  refusalsLoggedMax: 20,
   /** A browser's session. */
   loginMs: 7 * 24 * 3_600_000,
   /** Tokens and invitations in the state, ended ones included. Workers cannot take the reserved places. */

@@ -4,7 +4,16 @@
 import { z } from "zod";
 import { may } from "./access/may.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
-import { hash, jobRef, milliseconds, name } from "./fields.ts";
+import {
+  hash,
+  jobRef,
+  listQuery,
+  milliseconds,
+  name,
+  page,
+  pageQuery,
+  uncountedPage,
+} from "./fields.ts";
 import { submitSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { pictureRoutes } from "./picture-routes.ts";
@@ -27,37 +36,8 @@ import {
   workerSchema,
 } from "./views.ts";
 
-const page = <T extends z.ZodType>(items: T) =>
-  z.object({
-    items: z.array(items),
-    /** The number of matching items on all pages. */
-    total: z.int(),
-    nextCursor: z.string().nullable(),
-    /** The reason that the items or the total are incomplete. */
-    partial: z.string().optional(),
-  });
-/** A page of a list whose total may be unknown. */
-const uncountedPage = <T extends z.ZodType>(items: T) =>
-  page(items).extend({ total: z.int().nullable() });
-const pageQuery = {
-  limit: z.coerce.number().int().min(1).max(1000).default(100),
-  cursor: z.string().optional(),
-  /** Space-separated terms (see `filter.ts`). */
-  filter: z.string().optional(),
-  /** Comma-separated names of the fields to return. Defaults to all. */
-  fields: z.string().max(1_000).optional(),
-};
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();
-/** Rejects unknown parameters, because a misspelled one would silently list everything. */
-const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
-  z.strictObject(shape, {
-    error: (issue) =>
-      issue.code === "unrecognized_keys"
-        ? `there is no parameter ${issue.keys.join(", ")} here; there are ${Object.keys(shape).join(", ")}, ` +
-          "and a list is narrowed by ?filter=NAME:VALUE"
-        : undefined,
-  });
 /** Changes all jobs that match the filter, provided that their number is as expected. */
 const bulkBody = {
   filter: z.string().min(1),

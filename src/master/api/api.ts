@@ -1,16 +1,19 @@
 // The HTTP API of a master. A request passes the door (http/door.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
-//   cluster, events, logs, pictures → tasks → jobs → http
+//   cluster, events, logs, pictures, tokens → tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the door has admitted it.
+// - Every route says which roles may use it (http/guard.ts).
 // - A response reports only durable state: handlers reach the state through `ask` and `look`.
 // - Every error is a problem document with the request's id. Unexpected errors are also logged.
 
 import { fastify, type FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { SkeinError, type Problem } from "../../protocol/errors.ts";
+import { Bearers } from "../access/bearers.ts";
+import { JournalEnd } from "../access/journal-end.ts";
 import type { Master } from "../parts.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
 import { Overview } from "./cluster/overview.ts";
@@ -20,7 +23,9 @@ import { createHandlers } from "./handlers.ts";
 import { bindRoutes } from "./http/bind.ts";
 import { addCompression } from "./http/compression.ts";
 import { Dashboard } from "./http/dashboard.ts";
-import { createDoor, createOuterDoor, handleCors, turnAway, type CheckDoor } from "./http/door.ts";
+import { createDoor, createOuterDoor, handleCors, turnAway } from "./http/door.ts";
+import type { CheckDoor, CheckOuterDoor } from "./http/door.ts";
+import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { Login } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
@@ -29,6 +34,7 @@ import { createProbes, type AnswerProbe } from "./http/probes.ts";
 import { createErrorHandler, sendProblem } from "./http/problems.ts";
 import { Reads } from "./http/reads.ts";
 import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";
+import { TokenRequests } from "./http/token-requests.ts";
 import { ClientWatch } from "./jobs/client-watch.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
 
@@ -36,6 +42,8 @@ export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkDoor`. */
   readonly server: Server;
   readonly checkDoor: CheckDoor;
+  /** Every route behind the door, as "METHOD /path". */
+  readonly routes: readonly string[];
   /** Ends streams and long polls, and closes the server. */
   close(): Promise<void>;
 }
@@ -52,44 +60,53 @@ export interface ApiOptions {
 export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { clock = systemClock, answerMs = answerMsDefault } = options;
   const newId = requestIds(master.identity.incarnation);
-  const { token, settings } = master;
+  const { token, settings, loop, refusals } = master;
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });
   const login = new Login({ token, clock });
   const others = () => otherOrigins(master);
-  const door = { token, allowedHosts: settings.allowedHosts, newId, login, others };
-  const checkDoor = counted(createDoor(door), master);
+  const journalEnd = new JournalEnd(master, clock);
+  const bearers = new Bearers({ loop, clock, journalEnd });
+  const { allowedHosts } = settings;
+  const door = { token, allowedHosts, newId, login, bearers, refusals, others };
+  const checkDoor = createDoor(door);
   const dashboard = new Dashboard({ dir: options.dashboardDir, others });
   const context: ApiContext = {
     master,
     clock,
     login,
     watch,
+    bearers,
+    journalEnd,
+    requests: new TokenRequests(master, clock),
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
     reads: new Reads(master, clock),
   };
-  const checkOuter = counted(createOuterDoor(door), master);
+  const checkOuter = createOuterDoor(door);
   const answerProbe = createProbes(master);
   const app = createApp(master, { checkOuter, checkDoor, answerProbe, login, dashboard }, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
   addCompression(app);
-  bindMetrics(app, context);
+  const router = createRouter(app, context.requests);
+  bindMetrics(app, router, context);
   const handlers = createHandlers(master.version, overview, streams);
-  bindRoutes(app, context, handlers, { submitBytesMax, answerMs });
-  bindPeerRoutes(app, context);
-  bindPeerLogRoutes(app, context);
+  bindRoutes(app, context, handlers, { router, submitBytesMax, answerMs });
+  bindPeerRoutes(router, context);
+  bindPeerLogRoutes(router, context);
   const { server } = app;
   return {
     server,
     checkDoor,
+    routes: router.all,
     async close() {
       watch.stop();
       streams.stop();
       context.open.close();
       await closeServer(server);
+      context.requests.stop();
       await app.close();
     },
   };
@@ -111,16 +128,16 @@ function otherOrigins({ loop, identity }: Master): readonly string[] {
 }
 
 interface Front {
-  readonly checkOuter: CheckDoor;
+  readonly checkOuter: CheckOuterDoor;
   readonly checkDoor: CheckDoor;
   readonly answerProbe: AnswerProbe;
   readonly login: Login;
   readonly dashboard: Dashboard;
 }
 
-/** Runs the checks of door.ts and serves the paths that bypass routing. Returns true if it responded. */
+/** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
 function answerAtDoor(
-  { checkOuter, checkDoor, answerProbe, login, dashboard }: Front,
+  { checkOuter, answerProbe, login, dashboard }: Front,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
@@ -132,20 +149,7 @@ function answerAtDoor(
   response.setHeader("x-content-type-options", "nosniff");
   if (answerProbe(request, response, false)) return true;
   if (handleCors(request, response)) return true;
-  if (dashboard.serve(request, response) || login.serve(request, response, newId)) return true;
-  const problem = checkDoor(request);
-  if (!problem) return answerProbe(request, response, true);
-  turnAway(request, response, problem);
-  return true;
-}
-
-/** Wraps a check so that its refusals are counted in the metrics. */
-function counted(check: CheckDoor, { metrics }: Master): CheckDoor {
-  return (request) => {
-    const problem = check(request);
-    if (problem) metrics.turnedAway(problem.code);
-    return problem;
-  };
+  return dashboard.serve(request, response) || login.serve(request, response, newId);
 }
 
 function createApp(master: Master, front: Front, newId: () => string): FastifyInstance {
@@ -154,6 +158,19 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
       let ready = false;
       const listener: RequestListener = (request, response) => {
         if (answerAtDoor(front, newId, request, response)) return;
+        const verdict = front.checkDoor(request);
+        if (!(verdict instanceof Promise)) return enter(verdict, request, response);
+        void verdict.then((problem) => {
+          // A stream would never notice that its client left during the wait.
+          if (!request.destroyed) enter(problem, request, response);
+        });
+      };
+      const enter = (
+        problem: Problem | undefined,
+        ...[request, response]: Parameters<RequestListener>
+      ) => {
+        if (problem) return turnAway(request, response, problem);
+        if (front.answerProbe(request, response, true)) return;
         if (ready) return handle(request, response);
         whenReady().then(() => handle(request, response), logFailure);
       };
@@ -172,7 +189,7 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     },
     clientErrorHandler,
   });
-  app.setErrorHandler(createErrorHandler(master.log, master.nearest));
+  app.setErrorHandler(createErrorHandler(master, master.nearest));
   app.setNotFoundHandler((request, reply) => {
     const message = `There is no route ${request.method} ${request.url.slice(0, 200)}.`;
     const hint = "GET /v1/openapi.json lists all routes.";

@@ -41,8 +41,9 @@ import { handleFindTasks } from "./tasks/find.ts";
 import { handleTask } from "./tasks/get.ts";
 import { handleTasks } from "./tasks/list.ts";
 import { handleWhy } from "./tasks/why.ts";
-
-const notYet = () => Promise.reject(new Error("this master has no tokens"));
+import { handleJoin } from "./tokens/join.ts";
+import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
+import { handleWhoami } from "./tokens/whoami.ts";
 
 export function createHandlers(
   version: string,
@@ -98,12 +99,12 @@ export function createHandlers(
     overview: () => handleOverview(overview),
     series: handleSeries,
 
-    whoami: notYet,
-    join: notYet,
-    leave: notYet,
-    tokens: notYet,
-    makeToken: notYet,
-    endTokens: notYet,
+    whoami: handleWhoami,
+    join: handleJoin,
+    leave: handleLeave,
+    tokens: handleTokens,
+    makeToken: handleMakeToken,
+    endTokens: handleEndTokens,
 
     loginCode: handleLoginCode,
     openapi: handleOpenapi(version),

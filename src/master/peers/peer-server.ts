@@ -2,6 +2,7 @@
 
 import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
+import { may } from "../../protocol/access/may.ts";
 import type { FromStandby, ToStandby } from "../../protocol/peer-messages.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import { checkFromStandby } from "./peer-checks.ts";
@@ -15,7 +16,7 @@ export interface PeerServerOptions {
 }
 
 export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
-  return (socket, request) => {
+  const serve: ServeSocket["serve"] = (socket, request) => {
     const remote = remoteOf(request);
     const check = checkFromStandby;
     const wire = new Wire<ToStandby, FromStandby>(socket, { remote, check, weight: peerWeight });
@@ -33,6 +34,7 @@ export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
       closed: () => peers.closed(wire),
     });
   };
+  return { may: may.replicate, act: "connect as a master", serve };
 }
 
 export function peerWeight(message: FromStandby | ToStandby): number {

@@ -5,13 +5,20 @@ import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { SkeinError, toProblem, type Problem } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import type { Access } from "../access/bearer.ts";
 
-export type ServeSocket = (socket: WebSocket, request: IncomingMessage) => void;
+/** Like a route, a socket must say who may use it (D7). */
+export interface ServeSocket extends Access {
+  readonly serve: (socket: WebSocket, request: IncomingMessage) => void;
+}
 
 export interface UpgradesOptions {
   readonly server: Server;
   /** The same token, Host and Origin checks as for any other request (D1). */
-  readonly checkDoor: (request: IncomingMessage) => Problem | undefined;
+  readonly checkDoor: (
+    request: IncomingMessage,
+    access?: Access,
+  ) => Problem | undefined | Promise<Problem | undefined>;
   readonly paths: Readonly<Record<string, ServeSocket>>;
 }
 
@@ -25,19 +32,21 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
   });
   options.server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     socket.on("error", () => socket.destroy());
-    const problem = options.checkDoor(request);
-    if (problem) return rejectUpgrade(socket, problem);
-    const serve = paths.get(new URL(request.url ?? "/", "http://host").pathname);
-    if (!serve) {
-      return rejectUpgrade(
-        socket,
-        toProblem(new SkeinError("not_found", "There is no WebSocket endpoint at this path.")),
-      );
-    }
-    sockets.handleUpgrade(request, socket, head, (webSocket) => {
-      request.socket.setNoDelay(true);
-      serve(webSocket, request);
-    });
+    const endpoint = paths.get(request.url?.split("?", 1)[0] ?? "");
+    const enter = (problem: Problem | undefined) => {
+      if (problem) return rejectUpgrade(socket, problem);
+      if (!endpoint) {
+        const error = new SkeinError("not_found", "There is no WebSocket endpoint at this path.");
+        return rejectUpgrade(socket, toProblem(error));
+      }
+      sockets.handleUpgrade(request, socket, head, (webSocket) => {
+        request.socket.setNoDelay(true);
+        endpoint.serve(webSocket, request);
+      });
+    };
+    const verdict = options.checkDoor(request, endpoint);
+    if (verdict instanceof Promise) void verdict.then(enter);
+    else enter(verdict);
   });
   return () => {
     for (const client of sockets.clients) client.terminate();
@@ -59,5 +68,6 @@ function rejectUpgrade(socket: Duplex, problem: Problem): void {
     "Content-Type: application/problem+json",
     `Content-Length: ${Buffer.byteLength(body)}`,
   ];
-  socket.end(`${head.join("\r\n")}\r\n\r\n${body}`);
+  // No timeout of the server covers this socket anymore, so it must not wait for the other side to close.
+  socket.end(`${head.join("\r\n")}\r\n\r\n${body}`, () => socket.destroy());
 }

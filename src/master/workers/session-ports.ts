@@ -36,6 +36,8 @@ export interface SessionsPorts {
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
   /** Called once per brake (L8), with the workers that went silent. */
   onBraked?(silent: readonly number[]): void;
+  /** Called when a worker says hello under an id that is not its token's. */
+  onForbidden?(why: string, from: { readonly remote: string; readonly by: string }): void;
   onLogChunk(worker: number, chunk: LogChunk): void;
   onWorkerGone(worker: number): void;
 }
@@ -43,6 +45,8 @@ export interface SessionsPorts {
 /** The state of one connection. */
 export interface WorkerSession {
   readonly connection: WorkerConnection;
+  /** The hash of the token that opened it. The cluster's own token has none. */
+  readonly token: string | undefined;
   hello: WorkerHello | null;
   worker: number;
   incarnation: string;

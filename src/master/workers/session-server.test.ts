@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { decode, encode } from "@msgpack/msgpack";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -10,6 +10,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { sessionPath } from "../../protocol/routes.ts";
+import { ownBearer, setBearer } from "../access/bearer.ts";
 import { serveSessions } from "./session-server.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { serveUpgrades } from "../sockets/upgrades.ts";
@@ -35,7 +36,7 @@ beforeEach(async () => {
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
   } as unknown as WorkerSessions;
-  const checkDoor = () => undefined;
+  const checkDoor = (request: IncomingMessage) => void setBearer(request, ownBearer);
   const copies = {
     areSecure: (hashes: readonly string[]) => hashes.every((hash) => secured.has(hash)),
     secure: () => new Promise<void>((resolve) => void securing.push(resolve)),

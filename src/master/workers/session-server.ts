@@ -5,10 +5,12 @@ import type { WebSocket } from "ws";
 import { asError } from "../../lib/as-error.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
+import { may } from "../../protocol/access/may.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
+import { bearerOf } from "../access/bearer.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";
 import { PayloadGate } from "../payloads/payload-gate.ts";
@@ -30,7 +32,11 @@ const pingMs = 1_000;
 const quietMax = limits.lostAfterMs / pingMs;
 
 export function serveSessions(options: SessionServerOptions): ServeSocket {
-  return (socket, request) => serve(socket, request, options);
+  return {
+    may: may.work,
+    act: "run tasks",
+    serve: (socket, request) => serve(socket, request, options),
+  };
 }
 
 function serve(socket: WebSocket, request: IncomingMessage, options: SessionServerOptions): void {
@@ -48,7 +54,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     pass: (message) => sessions.received(wire, message),
     failed,
   });
-  sessions.opened(wire);
+  sessions.opened(wire, bearerOf(request).hash);
   let quiet = 0;
   let { bytesRead } = request.socket;
   const heard = () => {

@@ -7,7 +7,9 @@
 // - Orders go only to a session that has completed its registration in this term. The verdict resends
 //   whatever was decided earlier (W3), so no order is lost.
 // - At most one session is bound to a worker. A newer registration replaces the older one.
+// - A worker's token holds sessions only under its own name, and only until it ends (D9).
 
+import { checkToken } from "../../core/commands/token-table.ts";
 import type { StartedAttempt } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
@@ -79,6 +81,12 @@ export class WorkerSessions {
     return this.#bound.get(worker)?.connection.remote;
   }
 
+  /** Whether a worker of this id was recently heard, even if it has not registered with this leader yet. */
+  hearsId(id: string): boolean {
+    const since = this.#ports.clock.now() - limits.suspectAfterMs;
+    return [...this.#sessions.values()].some((one) => one.hello?.id === id && one.heardAt >= since);
+  }
+
   progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
     return this.#hints.progressOf(job, task);
   }
@@ -129,6 +137,33 @@ export class WorkerSessions {
     for (const { hello, connection } of this.#sessions.values()) {
       if (hello !== null) connection.send([{ kind: "masters", masters }]);
     }
+  }
+
+  /** Cuts the sessions whose tokens have ended. The worker dials again, and the door tells it why. */
+  tokensChanged(state: State): void {
+    for (const session of this.#sessions.values()) {
+      if (!this.#isAdmitted(state, session)) this.#cut(session);
+    }
+  }
+
+  #isAdmitted(state: State, { token }: WorkerSession): boolean {
+    return token === undefined || !checkToken(state.tokens.get(token), this.#ports.clock.wall());
+  }
+
+  /** No entry records that an end date has passed, and a token may end between the door and the hello. */
+  #cutIfSpent(session: WorkerSession): void {
+    const isAdmitted = (state: State) => this.#isAdmitted(state, session);
+    this.#ports.loop.read(isAdmitted, (admitted) => (admitted ? undefined : this.#cut(session)));
+  }
+
+  /** The worker cannot come back, so its tasks need not wait for its silence to run out. */
+  #cut(session: WorkerSession): void {
+    const { connection, worker, incarnation } = session;
+    const reason = "its token has ended";
+    if (this.#bound.get(worker) === session)
+      this.#liveness.lose(worker, incarnation, reason, "goodbye");
+    this.closed(connection, reason);
+    connection.close(reason);
   }
 
   /** Returns those of the workers that were recently heard on any session. */
@@ -190,9 +225,10 @@ export class WorkerSessions {
 
   // ── messages from workers ──────────────────────────────────────────────────────────────
 
-  opened(connection: WorkerConnection): void {
+  opened(connection: WorkerConnection, token?: string): void {
     this.#sessions.set(connection, {
       connection,
+      token,
       hello: null,
       worker: 0,
       incarnation: "",
@@ -206,6 +242,7 @@ export class WorkerSessions {
   heard(connection: WorkerConnection): void {
     const session = this.#sessions.get(connection);
     if (!session) return;
+    if (session.token !== undefined) this.#cutIfSpent(session);
     session.heardAt = this.#ports.clock.now();
     if (session.phase === "registering") {
       const look = (state: State) => numberOf(state, session.hello?.id ?? "", session.incarnation);
@@ -250,6 +287,14 @@ export class WorkerSessions {
 
   #greet(session: WorkerSession, hello: WorkerHello): void {
     const { journalId, loop } = this.#ports;
+    const { token, connection } = session;
+    const by =
+      token === undefined ? hello.id : loop.peek(({ tokens }) => tokens.get(token)?.name ?? "");
+    if (by !== hello.id) {
+      const why = `This token is for the worker ${by}, not for ${hello.id}.`;
+      this.#ports.onForbidden?.(why, { remote: connection.remote, by });
+      return this.#refuse(session, "forbidden", `${why} Start it with --id ${by}, or join again.`);
+    }
     const refusal = checkHello(hello, journalId);
     if (refusal) return this.#refuse(session, refusal.code, refusal.message);
     session.hello = hello;
@@ -282,7 +327,11 @@ export class WorkerSessions {
     const other = this.#bound.get(known);
     const sameLife = other?.incarnation === message.info.incarnation;
     const otherAnswers =
-      other !== undefined && other !== session && !sameLife && this.#liveness.isHeard(known) && !this.#clones.isMute(other);
+      other !== undefined &&
+      other !== session &&
+      !sameLife &&
+      this.#liveness.isHeard(known) &&
+      !this.#clones.isMute(other);
     this.#clones.registers(session, other);
     session.phase = "registering";
     session.early.length = 0;

@@ -1,6 +1,6 @@
 // Who may use a route or a socket (D7). Each of them names one of these lists, or a list of its own.
 
-type Role = "viewer" | "submitter" | "operator" | "admin" | "worker";
+import type { Role } from "../model.ts";
 
 /** A token's role, an invitation, or "master": the cluster's own token, which is also an admin. */
 export type Party = Role | "invitation" | "master";

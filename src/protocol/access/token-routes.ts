@@ -51,13 +51,13 @@ export const tokenRoutes = {
     method: "POST",
     path: "/v1/tokens",
     may: may.operate,
-    only: "An operator may only invite workers.",
+    only: "An operator may only invite workers. A browser session cannot make tokens.",
     status: 201,
     summary: "Register a token or an invitation by its hash; a repeat changes nothing",
     body: z.strictObject({
       /** The SHA-256 of the new token's secret. */
       hash,
-      /** Only an invitation for workers or masters needs no name. */
+      /** Only an invitation may have no name. Then each machine that joins chooses its own. */
       name: name.optional(),
       role: roleSchema,
       invitation: z.boolean().default(false),
@@ -71,7 +71,7 @@ export const tokenRoutes = {
   endTokens: {
     method: "DELETE",
     path: "/v1/tokens/:name",
-    may: [...may.view, "worker"],
+    may: may.view,
     only: "Only an admin may end the tokens of another name.",
     summary: "End all tokens of a name, and list the jobs and tokens that it leaves behind",
     params: z.object({ name }),

@@ -1,9 +1,10 @@
 // What the API says about tokens. No view contains a token or its hash, except the answer to a new master.
 
 import { z } from "zod";
+import { tokenRoles } from "../model.ts";
 
 /** Only an invitation can have the role "master". */
-export const roleSchema = z.enum(["viewer", "submitter", "operator", "admin", "worker", "master"]);
+export const roleSchema = z.enum(tokenRoles);
 
 export const tokenSchema = z.object({
   name: z.string(),
@@ -52,7 +53,7 @@ export type JoinedView = z.output<typeof joinedSchema>;
 
 export const endedTokensSchema = z.object({
   name: z.string(),
-  /** The tokens and invitations of this name. All of them have ended. */
+  /** The tokens and invitations that ended. A repeated request lists the same ones. */
   ended: z.array(tokenSchema),
   /** The newest unfinished jobs of this name, which go on. `jobsTotal` counts all of them. */
   jobs: z.array(z.object({ id: z.string(), name: z.string() })),

@@ -69,7 +69,7 @@ function standbyView(standby: Standby, { index }: State) {
 
 export async function handleStepDown(
   { master }: ApiContext,
-  { body }: Call<"stepDown">,
+  { bearer, body }: Call<"stepDown">,
 ): Promise<RouteResponse<"stepDown">> {
   const { loop, identity } = master;
   if (!loop.leads) {
@@ -84,10 +84,14 @@ export async function handleStepDown(
   }
   const to = checkedTarget(master, body.to);
   await new Promise<void>((resolve, reject) => {
-    master.leadership.stepDown(to, (answer) => {
-      if (answer.ok) resolve();
-      else reject(toError(answer));
-    });
+    master.leadership.stepDown(
+      to,
+      (answer) => {
+        if (answer.ok) resolve();
+        else reject(toError(answer));
+      },
+      bearer,
+    );
   });
   return { id: identity.id, term, to, done: true };
 }

@@ -1,4 +1,4 @@
-// The routes by which a new master copies another master's files (A6). They need the token. Clients do not
+// The routes by which a new master copies another master's files (A6). They need an admin. Clients do not
 // use them, so they are not in the route table or the OpenAPI document.
 //
 //   GET /v1/peer/snapshot       the newest valid snapshot; a range resumes an interrupted copy
@@ -7,28 +7,36 @@
 //   GET /v1/peer/history/:file  one of those files
 //   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
 
-import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { createReadStream } from "node:fs";
 import { positionOf } from "../../../core/elections.ts";
+import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { look } from "../../loop/ask.ts";
 import { fileNameHeader, peerFilePaths, peerPositionPath } from "../../peers/peer-http.ts";
 import type { PeerFile } from "../../recovery/peer-files.ts";
+import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { parseRange } from "../jobs/payloads.ts";
 
-export function bindPeerRoutes(app: FastifyInstance, context: ApiContext): void {
+/** A backup consists of the same files. */
+const backup = { may: may.administer, act: "make a backup" };
+const position = { may: may.replicate, act: "compare journals" };
+
+export function bindPeerRoutes(router: Router, context: ApiContext): void {
   const { files } = context.master;
-  app.get(peerFilePaths.snapshot, async (request, reply) => {
+  router.get(peerFilePaths.snapshot, backup, async (request, reply) => {
     return send(context, await files.snapshot(), request, reply);
   });
-  app.get(peerFilePaths.archive, async (request, reply) => {
+  router.get(peerFilePaths.archive, backup, async (request, reply) => {
     return send(context, await files.archive(), request, reply);
   });
-  app.get(peerFilePaths.history, async () => ({ files: await files.history() }));
-  app.get(peerPositionPath, async () => ({ position: await look(context.master, positionOf) }));
-  app.get(`${peerFilePaths.history}/:file`, async (request, reply) => {
+  router.get(peerFilePaths.history, backup, async () => ({ files: await files.history() }));
+  router.get(peerPositionPath, position, async () => ({
+    position: await look(context.master, positionOf),
+  }));
+  router.get(`${peerFilePaths.history}/:file`, backup, async (request, reply) => {
     const { file } = request.params as { file: string };
     return send(context, await files.historyFile(file), request, reply);
   });

@@ -56,14 +56,15 @@ function noSuchQueue(name: string): SkeinError {
 
 export async function handleSetQueue(
   { master }: ApiContext,
-  { params, body }: Call<"setQueue">,
+  { bearer, params, body }: Call<"setQueue">,
 ): Promise<QueueView> {
   const { paused, pausedReason = "", ...settings } = body;
   await ask(master, {
     kind: "setQueue",
     name: params.queue,
     namespace: "default",
-    by: "token",
+    by: bearer.name,
+    asker: bearer,
     settings: given(settings),
     paused: paused ?? null,
     pausedReason,

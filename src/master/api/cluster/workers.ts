@@ -4,8 +4,10 @@ import { isAway, shownState } from "../../../core/commands/worker.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
+import { may } from "../../../protocol/access/may.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
+import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { ask, look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -47,8 +49,9 @@ function valueOf(worker: Worker, field: string): string | undefined {
 
 export async function handleWorker(
   { master }: ApiContext,
-  { params }: Call<"worker">,
+  { bearer, params }: Call<"worker">,
 ): Promise<WorkerDetailView> {
+  if (params.worker !== bearer.name) requireAccess(bearer, { may: may.view, act: "read this" });
   return look(master, (state) => {
     const found = state.workers.get(state.workerNumbers.get(params.worker) ?? 0);
     if (!found) throw noSuchWorker(params.worker);
@@ -68,23 +71,27 @@ export async function handleWorker(
 
 export async function handleDrainWorker(
   { master }: ApiContext,
-  { params, body }: Call<"drainWorker">,
+  { bearer, params, body }: Call<"drainWorker">,
 ): Promise<WorkerView> {
-  return drain(master, params.worker, body);
+  if (body.undo || params.worker !== bearer.name) {
+    const act = body.undo ? "undo a drain" : "drain another worker";
+    requireAccess(bearer, { may: may.operate, act });
+  }
+  return drain(master, params.worker, { ...body, asker: bearer });
 }
 
 /** A cordon is a drain without a deadline, after which the worker keeps running. */
 export async function handleCordonWorker(
   { master }: ApiContext,
-  { params, body }: Call<"cordonWorker">,
+  { bearer, params, body }: Call<"cordonWorker">,
 ): Promise<WorkerView> {
-  return drain(master, params.worker, { ...body, deadlineMs: 0, exit: false });
+  return drain(master, params.worker, { ...body, deadlineMs: 0, exit: false, asker: bearer });
 }
 
 async function drain(
   master: Master,
   id: string,
-  how: Call<"drainWorker">["body"],
+  how: Call<"drainWorker">["body"] & { readonly asker: Bearer },
 ): Promise<WorkerView> {
   const number = await numberOf(master, id);
   await ask(master, { kind: "drain", worker: number, ...how });
@@ -98,10 +105,10 @@ async function drain(
 
 export async function handleForgetWorker(
   { master }: ApiContext,
-  { params }: Call<"forgetWorker">,
+  { bearer, params }: Call<"forgetWorker">,
 ): Promise<RouteResponse<"forgetWorker">> {
   const id = params.worker;
-  await ask(master, { kind: "forgetWorker", worker: await numberOf(master, id) });
+  await ask(master, { kind: "forgetWorker", worker: await numberOf(master, id), asker: bearer });
   return { id, done: true };
 }
 

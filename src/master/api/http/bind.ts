@@ -6,7 +6,9 @@ import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
+import { bearerOf } from "../../access/bearer.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
+import { acts, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
 import { parseJson, schemaError } from "./validation.ts";
@@ -16,6 +18,7 @@ const jsonBytesMax = 64 * 1024;
 const jsonType = "application/json; charset=utf-8";
 
 export interface BindOptions {
+  readonly router: Router;
   readonly submitBytesMax: number;
   /** A request times out after this long, plus any wait that it asked for (P6). */
   readonly answerMs: number;
@@ -28,7 +31,7 @@ export function bindRoutes(
   app: FastifyInstance,
   context: ApiContext,
   handlers: Handlers,
-  { submitBytesMax, answerMs }: BindOptions,
+  { router, submitBytesMax, answerMs }: BindOptions,
 ): void {
   addParsers(app);
   app.addHook("onSend", async (_request, reply) => void reply.headers(context.reads.headers()));
@@ -39,7 +42,8 @@ export function bindRoutes(
   // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
     const route: Route = routes[name];
-    app.route({
+    const access = { may: route.may, act: acts[name] ?? "do this" };
+    router.route(access, {
       method: route.method,
       // The router needs a literal colon doubled, as in jobs:cancel.
       url: route.path.replace(/(?<!\/):/g, "::"),
@@ -100,6 +104,7 @@ async function handle(
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
   const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
+    bearer: bearerOf(request.raw),
     params: parse(route.params, request.params, "bad_request", "The address"),
     query,
     body:

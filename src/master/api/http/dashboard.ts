@@ -25,7 +25,7 @@ const types: Readonly<Record<string, string>> = {
 const screens = new Set(["", "login", "jobs", "workers", "queues", "masters", "events"]);
 
 /** The first path segments that belong to the API, the probes and the assets. */
-const notScreens = new Set(["v1", "metrics", "livez", "readyz", "assets"]);
+const notScreens = new Set(["v1", "metrics", "livez", "readyz", "leaderz", "assets"]);
 
 interface File {
   readonly type: string;

@@ -96,18 +96,21 @@ describe("the door", () => {
     expect(answer.toLowerCase()).toContain("connection: close");
   });
 
-  test("checks upgrades as it checks unsafe methods", () => {
-    const upgrade = (headers: Record<string, string>) =>
-      world.api.checkDoor({
-        method: "GET",
-        headers: { host: "127.0.0.1", upgrade: "websocket", ...headers },
-      } as never)?.status;
+  test("checks upgrades as it checks unsafe methods", async () => {
+    const upgrade = async (headers: Record<string, string>) =>
+      (
+        await world.api.checkDoor({
+          socket: {},
+          method: "GET",
+          headers: { host: "127.0.0.1", upgrade: "websocket", ...headers },
+        } as never)
+      )?.status;
     const authorization = `Bearer ${token}`;
-    expect(upgrade({ authorization })).toBeUndefined();
-    expect(upgrade({})).toBe(401);
-    expect(upgrade({ authorization, "sec-fetch-site": "cross-site" })).toBe(403);
-    expect(upgrade({ authorization, origin: "https://evil.example" })).toBe(403);
-    expect(upgrade({ authorization, host: "evil.example" })).toBe(421);
+    expect(await upgrade({ authorization })).toBeUndefined();
+    expect(await upgrade({})).toBe(401);
+    expect(await upgrade({ authorization, "sec-fetch-site": "cross-site" })).toBe(403);
+    expect(await upgrade({ authorization, origin: "https://evil.example" })).toBe(403);
+    expect(await upgrade({ authorization, host: "evil.example" })).toBe(421);
   });
 });
 

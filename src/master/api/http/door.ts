@@ -1,11 +1,12 @@
 // The door decides which requests are admitted (D1). It runs before routing, so it also covers unknown routes
 // and upgrades. It reads only headers: the body of a refused request is never read.
 //
-// 1. The Host header must be on the allow-list. This defeats DNS rebinding.
+// 1. Over plain HTTP, the Host header must be on the allow-list. This defeats DNS rebinding. TLS needs no such
+//    list, because a rebound page has neither a token nor a page key (D10).
 // 2. Requests from foreign web pages are refused, whatever credentials they carry. Another master's dashboard
 //    is not foreign, because the journal lists its origin. Only those origins get CORS headers.
-// 3. Every request, even a GET, needs the token or a browser session (both cookie and page key, see
-//    login.ts). Upgrades and new login codes always need the token.
+// 3. Every request, even a GET, needs a token or a browser session (both cookie and page key, see
+//    login.ts). Upgrades and new login codes always need a token.
 // 4. The only exceptions are the dashboard's files (dashboard.ts), login (login.ts) and the one-word probes
 //    (probes.ts). They are matched by exact URL before anything is decoded, so no other spelling of a route
 //    can pass as one of them.
@@ -15,7 +16,20 @@
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { hashOfSecret } from "../../../lib/tls/certificate.ts";
+import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
+import { routes } from "../../../protocol/routes.ts";
+import {
+  checkAccess,
+  ownBearer,
+  setBearer,
+  type Access,
+  type Bearer,
+} from "../../access/bearer.ts";
+import type { Bearers } from "../../access/bearers.ts";
+import type { RefusalLog } from "../../access/refusal-log.ts";
+import { unknownToken } from "../../access/token-refusal.ts";
 import { pageKeyHeader, type Login } from "./login.ts";
 
 export interface DoorOptions {
@@ -24,50 +38,76 @@ export interface DoorOptions {
   readonly allowedHosts: readonly string[];
   readonly newId: () => string;
   /** If this is omitted, browser sessions are not accepted. */
-  readonly login?: Pick<Login, "isOpen">;
+  readonly login?: Pick<Login, "sessionOf">;
+  /** If this is omitted, only the cluster's own token is accepted. */
+  readonly bearers?: Bearers;
+  readonly refusals?: RefusalLog;
   /** The origins of the other masters. Defaults to none. */
   readonly others?: () => readonly string[];
 }
 
-export type CheckDoor = (request: IncomingMessage) => Problem | undefined;
+/**
+ * Returns the problem for a refused request. Otherwise `bearerOf(request)` says who came. The result is a
+ * promise only if a named token has to wait for the journal, and that promise never rejects. A socket passes
+ * its `access`; that of a route is checked after routing (guard.ts).
+ */
+export type CheckDoor = (
+  request: IncomingMessage,
+  access?: Access,
+) => Problem | undefined | Promise<Problem | undefined>;
+
+export type CheckOuterDoor = (request: IncomingMessage) => Problem | undefined;
 
 const safeMethods = new Set(["GET", "HEAD", "OPTIONS"]);
 
-/** Creates the full check, which returns the problem for a refused request and otherwise undefined. */
 export function createDoor(options: DoorOptions): CheckDoor {
   const checkPlace = createOuterDoor(options);
   const token = Buffer.from(options.token);
-  const { login } = options;
-  return (request) => {
+  const admit = (request: IncomingMessage, found: Bearer | SkeinError, access?: Access) => {
+    if (found instanceof SkeinError) return refuse(request, found, options);
+    setBearer(request, found);
+    const refusal = access && checkAccess(found, access);
+    return refusal && refuse(request, refusal, options, found.name);
+  };
+  return (request, access) => {
     const outside = checkPlace(request);
     if (outside) return outside;
-    const why = checkToken(request, token, login);
-    return why && problemOf(why, options);
+    const found = identify(request, token, options);
+    if (found instanceof Promise) return found.then((late) => admit(request, late, access));
+    return admit(request, found, access);
   };
 }
 
 /** Creates a check of only Host and Origin, for requests that need no token. */
-export function createOuterDoor(options: DoorOptions): CheckDoor {
+export function createOuterDoor(options: DoorOptions): CheckOuterDoor {
   const hosts = new Set(options.allowedHosts.map((host) => host.toLowerCase()));
   const { others = () => [] } = options;
   return (request) => {
     const why = checkHost(request, hosts) ?? checkOrigin(request, others);
-    return why && problemOf(why, options);
+    return why && refuse(request, new SkeinError(why.code, why.message), options);
   };
 }
 
-function problemOf({ code, message }: Why, { newId }: DoorOptions): Problem {
-  return toProblem(new SkeinError(code, message, { instance: newId() }));
+function refuse(
+  request: IncomingMessage,
+  error: SkeinError,
+  options: DoorOptions,
+  by?: string,
+): Problem {
+  const problem = { ...toProblem(error), instance: options.newId() };
+  options.refusals?.request(request, problem, by);
+  return problem;
 }
 
 interface Why {
-  readonly code: "wrong_host" | "forbidden_origin" | "unauthorized";
+  readonly code: "wrong_host" | "forbidden_origin";
   readonly message: string;
 }
 
 function checkHost(request: IncomingMessage, hosts: ReadonlySet<string>): Why | undefined {
   const { host } = request.headers;
   if (host !== undefined && hosts.has(hostname(host))) return undefined;
+  if ("encrypted" in request.socket) return undefined;
   return {
     code: "wrong_host",
     message: `The Host header ${shown(host)} is not a name of this master.`,
@@ -94,20 +134,37 @@ function originHost(origin: string): string | undefined {
   return URL.canParse(origin) ? new URL(origin).host : undefined;
 }
 
-function checkToken(
-  request: IncomingMessage,
-  token: Uint8Array,
-  login: DoorOptions["login"],
-): Why | undefined {
+type Identified = Bearer | SkeinError | Promise<Bearer | SkeinError>;
+
+function identify(request: IncomingMessage, own: Uint8Array, options: DoorOptions): Identified {
   const { authorization, upgrade } = request.headers;
   if (!authorization) {
-    if (upgrade === undefined && login?.isOpen(request)) return undefined;
-    return { code: "unauthorized", message: "The request carries no token." };
+    const session = upgrade === undefined ? options.login?.sessionOf(request) : undefined;
+    if (!session) return new SkeinError("unauthorized", "The request carries no token.");
+    return session.hash === undefined ? ownBearer : byHash(request, session.hash, options);
   }
+  const text = bearer.exec(authorization)?.[1] ?? "";
   // The token's length is not secret. Its characters are compared in constant time.
-  const given = Buffer.from(bearer.exec(authorization)?.[1] ?? "");
-  if (given.length === token.length && timingSafeEqual(given, token)) return undefined;
-  return { code: "unauthorized", message: "The request's token is not this cluster's." };
+  const given = Buffer.from(text);
+  if (given.length === own.length && timingSafeEqual(given, own)) return ownBearer;
+  const named = parseToken(text);
+  return named ? byHash(request, hashOfSecret(named.secret), options) : unknownToken();
+}
+
+/** The lookup is by hash, so its timing reveals nothing about a secret. */
+function byHash(
+  { method, url }: IncomingMessage,
+  hash: string,
+  { bearers }: DoorOptions,
+): Identified {
+  if (!bearers) return unknownToken();
+  const isJoin = method === routes.join.method && url === routes.join.path;
+  return bearers.known(hash) ?? bearers.find(hash, isJoin).catch(asRefusal);
+}
+
+function asRefusal(cause: unknown): SkeinError {
+  if (cause instanceof SkeinError) return cause;
+  return new SkeinError("internal", "The master could not check the token.", { cause });
 }
 
 const bearer = /^Bearer +(\S+)$/i;
@@ -150,6 +207,7 @@ export function turnAway(
   const { "content-length": length = "0", "transfer-encoding": chunked } = request.headers;
   if (length !== "0" || chunked !== undefined) response.setHeader("connection", "close");
   if (problem.status === 401) response.setHeader("www-authenticate", 'Bearer realm="skein"');
+  if (problem.status === 503) response.setHeader("retry-after", 1);
   response.setHeader("content-type", "application/problem+json");
   response.statusCode = problem.status;
   response.end(JSON.stringify(problem));

@@ -4,16 +4,23 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import type { Bearers } from "../../access/bearers.ts";
+import type { JournalEnd } from "../../access/journal-end.ts";
 import type { Master } from "../../parts.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
 import type { Reads } from "./reads.ts";
+import type { TokenRequests } from "./token-requests.ts";
 
 export interface ApiContext {
   readonly master: Master;
   readonly clock: Clock;
   readonly login: Login;
+  readonly bearers: Bearers;
+  readonly journalEnd: JournalEnd;
+  readonly requests: TokenRequests;
   /** Tracks whether the clients of open jobs are alive (jobs/client-watch.ts). */
   readonly watch: {
     opened(job: number): void;
@@ -33,6 +40,8 @@ type Parsed<Name extends RouteName, Part extends "params" | "query" | "body"> =
     : undefined;
 
 export interface Call<Name extends RouteName> {
+  /** Who sent the request. The route admits their role. */
+  readonly bearer: Bearer;
   readonly params: Parsed<Name, "params">;
   readonly query: Parsed<Name, "query">;
   /** Undefined for `rawRoutes`, whose handlers parse `bytes` themselves. */

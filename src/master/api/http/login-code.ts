@@ -6,16 +6,17 @@ import type { ApiContext, Call, RouteResponse } from "./handler.ts";
 
 export async function handleLoginCode(
   { login, clock }: ApiContext,
-  { request, reply }: Call<"loginCode">,
+  { bearer, request, reply }: Call<"loginCode">,
 ): Promise<RouteResponse<"loginCode">> {
   const { authorization, host = "" } = request.headers;
   if (!authorization) {
     const message = "A browser session cannot create login codes.";
     throw new SkeinError("unauthorized", message, { hint: "Run `skein ui`, which has the token." });
   }
-  const code = login.newCode();
+  const code = login.newCode(bearer.hash);
   reply.header("cache-control", "no-store");
   const expires = new Date(clock.wall() + limits.loginCodeMs).toISOString();
   // Use the request's own host, which is known to reach this master.
-  return { code, url: `http://${host}/login#${code}`, expires };
+  const scheme = "encrypted" in request.socket ? "https" : "http";
+  return { code, url: `${scheme}://${host}/login#${code}`, expires };
 }

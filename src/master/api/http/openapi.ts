@@ -5,6 +5,7 @@ import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
+import { partyWords } from "../../access/bearer.ts";
 import { JsonText, type Handler } from "./handler.ts";
 import { problemType } from "./problems.ts";
 
@@ -45,6 +46,9 @@ function operation(name: RouteName, route: Route): Json {
   return {
     operationId: name,
     summary: route.summary,
+    description: whoMay(route),
+    // OpenAPI 3.1 allows roles here. One entry of the list is enough.
+    security: route.may.map((role) => ({ token: [role] })),
     parameters: [
       ...parametersIn("path", route.params),
       ...parametersIn("query", route.query, listTexts),
@@ -64,6 +68,11 @@ function operation(name: RouteName, route: Route): Json {
       },
     },
   };
+}
+
+function whoMay({ may, only }: Route): string {
+  const who = `Allowed for: ${may.map((party) => partyWords[party]).join(", ")}.`;
+  return only === undefined ? who : `${who} ${only}`;
 }
 
 const listTexts: Readonly<Record<string, string>> = {
@@ -195,6 +204,7 @@ const problemSchema: Json = {
     leader: { type: "string", description: "For not_leading: the leader's address" },
     job: { type: "string", description: "For key_reused: the job that the key stands for" },
     bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
+    ended: { type: "boolean", description: "For unauthorized: the token has ended or expired" },
     errors: {
       type: "array",
       items: {

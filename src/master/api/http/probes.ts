@@ -1,15 +1,18 @@
-// GET /livez and /readyz, for supervisors. They are served before routing, so they depend only on this
+// The probes for supervisors and load balancers. They are served before routing, so they depend only on this
 // process and their headers reveal nothing about the cluster.
 //
 //   /livez    the event loop is running
 //   /readyz   the master leads or follows a leader, is up to date, can write its archive, and is not stopping
+//   /leaderz  the master leads, has heard from the journal within its lease, and is not stopping
 //
 // A probe without a token gets a one-word response, because a supervisor usually has no token. If a token is
-// sent, it must be valid, and /readyz then lists the failed checks. With a token and ?verbose, both probes
+// sent, it must be valid, and /readyz then lists the failed checks. With a token and ?verbose, the probes
 // list all checks.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { may } from "../../../protocol/access/may.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { bearerOf, isAmong } from "../../access/bearer.ts";
 import type { Master } from "../../parts.ts";
 import { freshLeader } from "./not-leading.ts";
 
@@ -32,11 +35,12 @@ export function createProbes(master: Probed): AnswerProbe {
   return (request, response, isKnown) => {
     if (isKnown ? !isProbe(request) : !isBare(request)) return false;
     const url = request.url ?? "";
-    const isReadiness = url.startsWith("/readyz");
-    const checks = isReadiness ? readiness(master) : [{ name: "loop", trouble: undefined }];
+    const probe = probes.find(({ path }) => url.startsWith(path)) ?? probes[0];
+    const checks: readonly Check[] = probe.check(master);
     const wrong = checks.filter(({ trouble }) => trouble !== undefined);
-    const word = wrong.length > 0 ? "unready" : isReadiness ? "ready" : "alive";
-    const shown = !isKnown ? [] : isVerbose(url) ? checks : wrong;
+    const word = wrong.length > 0 ? probe.bad : probe.good;
+    const mayView = isKnown && isAmong(bearerOf(request), may.view);
+    const shown = !mayView ? [] : isVerbose(url) ? checks : wrong;
     const lines = [word, ...shown.map(({ name, trouble }) => `${name}: ${trouble ?? "good"}`)];
     response.statusCode = wrong.length > 0 ? 503 : 200;
     response.setHeader("content-type", "text/plain; charset=utf-8");
@@ -65,11 +69,34 @@ function readiness(master: Probed): Check[] {
   ];
 }
 
+/** A leader that is cut off from the journal cannot learn that it was deposed, so its lease counts too. */
+function leading({ loop, leadership, isLeaving }: Probed): Check[] {
+  const isFresh = leadership.newsAgeMs() <= limits.leaseMs;
+  return [
+    {
+      name: "leads",
+      trouble: loop.leads && !loop.halted ? undefined : "this master does not lead",
+    },
+    { name: "lease", trouble: isFresh ? undefined : "the journal has not answered in time" },
+    { name: "leaving", trouble: isLeaving ? "this master is being stopped" : undefined },
+  ];
+}
+
 function isVerbose(url: string): boolean {
   return new URLSearchParams(url.split("?", 2)[1]).has("verbose");
 }
 
-const paths = ["/livez", "/readyz"];
+const probes = [
+  {
+    path: "/livez",
+    good: "alive",
+    bad: "dead",
+    check: () => [{ name: "loop", trouble: undefined }],
+  },
+  { path: "/readyz", good: "ready", bad: "unready", check: readiness },
+  { path: "/leaderz", good: "leader", bad: "standby", check: leading },
+] as const;
+const paths: readonly string[] = probes.map(({ path }) => path);
 
 function isProbe({ method, url = "" }: IncomingMessage): boolean {
   if (method !== "GET" && method !== "HEAD") return false;

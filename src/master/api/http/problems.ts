@@ -3,8 +3,9 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
-import type { Log } from "../../../lib/log.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { bearerOf } from "../../access/bearer.ts";
+import type { Master } from "../../parts.ts";
 
 export const problemType = "application/problem+json";
 
@@ -38,12 +39,19 @@ export function sendRawProblem(
 }
 
 /** Fastify's error handler. */
-export function createErrorHandler(log: Log, nearest: (address: string) => string) {
+export function createErrorHandler(
+  { log, refusals }: Pick<Master, "log" | "refusals">,
+  nearest: (address: string) => string,
+) {
   return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const known = toSkeinError(error);
     if (!known || known.kind.status === 500) {
       const { id: requestId, method, url } = request;
       log.error("a request failed", { requestId, method, url, error: known?.cause ?? error });
+    }
+    if (known?.code === "forbidden" || known?.code === "unauthorized") {
+      const refused = { code: known.code, detail: known.message, instance: request.id };
+      refusals.request(request.raw, refused, bearerOf(request.raw).name);
     }
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");

@@ -2,6 +2,7 @@
 // policy forbids scripts and external resources.
 
 import { hash } from "node:crypto";
+import { tokenRoutes } from "../../../protocol/access/token-routes.ts";
 import { errorCauses } from "../../../protocol/error-causes.ts";
 import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
 import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
@@ -14,6 +15,7 @@ import { referenceStyle } from "./reference-style.ts";
 interface Operation {
   readonly operationId: string;
   readonly summary: string;
+  readonly description: string;
   readonly parameters: readonly Parameter[];
   readonly requestBody?: { readonly content: Content };
   readonly responses: Readonly<Record<string, Response>>;
@@ -94,7 +96,8 @@ function grouped(entries: readonly Entry[]): ReadonlyMap<string, readonly Entry[
     )
       ? first
       : "cluster";
-    groups.set(title, [...(groups.get(title) ?? []), entry]);
+    const group = entry.operation.operationId in tokenRoutes ? "tokens" : title;
+    groups.set(group, [...(groups.get(group) ?? []), entry]);
   }
   return groups;
 }
@@ -113,7 +116,8 @@ function about(version: string): string {
 <h2 id="s-about-title">About</h2>
 <p>Version ${escape(version)}. Every master answers every route; a change that reaches a standby is answered with
 the leader's address. For programs: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
-<p>Every request carries the cluster's token. Response headers show how fresh the data is: <code>Skein-Term</code>,
+<p>Every request carries a token, and each route says which roles may use it. The cluster's own token is an admin.
+Response headers show how fresh the data is: <code>Skein-Term</code>,
 <code>Skein-Index</code>, <code>Skein-Age-Ms</code>; a GET can ask for fresher data with <code>atLeast=INDEX</code> or
 <code>strong=true</code>. Its <code>ETag</code> sent back as <code>If-None-Match</code> makes it answer 304 when
 nothing has changed.</p>
@@ -162,7 +166,7 @@ ${entries.map(article).join("\n")}</section>`;
 }
 
 function article({ method, path, operation }: Entry): string {
-  const { operationId, summary, parameters, requestBody, responses } = operation;
+  const { operationId, summary, description, parameters, requestBody, responses } = operation;
   const shown = escape(path).replace(/\{(\w+)\}/g, "<i>{$1}</i>");
   const bodies = Object.entries(requestBody?.content ?? {}).map(
     ([type, { schema }]) => `<h4>Body: ${escape(type)}</h4>${schemaHtml(schema)}`,
@@ -176,6 +180,7 @@ function article({ method, path, operation }: Entry): string {
     );
   return `<article id="${operationId}" aria-labelledby="${operationId}-title">
 <h3 id="${operationId}-title">${badge(method)} <code>${shown}</code></h3><p>${escape(summary)}.</p>
+<p>${escape(description)}</p>
 ${parameterTable(parameters)}${bodies.join("")}${answers.join("")}</article>`;
 }
 

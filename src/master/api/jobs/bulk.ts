@@ -1,14 +1,18 @@
 // POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter. The jobs are listed once,
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
-// each failure, and the request can be repeated.
+// each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
 
+import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { parseFilter } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
+import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { listJobs, liveStates } from "./list.ts";
+import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
@@ -18,22 +22,28 @@ const retriesAtOnce = 4;
 
 export async function handleCancelJobs(
   context: ApiContext,
-  { body }: Call<"cancelJobs">,
+  { bearer: asker, body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  const fitting = await fittingJobs(context, body, liveStates);
+  const fitting = await fittingJobs(context, asker, body, liveStates);
   if (body.dryRun) return planned(fitting);
   return changeAll(fitting, atOnce, async ({ number }) => {
-    await ask(master, { kind: "cancelJob", job: number, reason: "cancelled", said: body.reason });
+    await ask(master, {
+      kind: "cancelJob",
+      job: number,
+      reason: "cancelled",
+      said: body.reason,
+      asker,
+    });
     return {};
   });
 }
 
 export async function handleRetryJobs(
   context: ApiContext,
-  { body, request }: Call<"retryJobs">,
+  { bearer: asker, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const fitting = await fittingJobs(context, body, ["failed", "cancelled"]);
+  const fitting = await fittingJobs(context, asker, body, ["failed", "cancelled"]);
   if (body.dryRun) return planned(fitting);
   const { traceparent: trace } = request.headers;
   return changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
@@ -44,13 +54,14 @@ export async function handleRetryJobs(
       const text = key.kind === "user" ? key.key : `${key.client}:${key.n}`;
       return { kind: "user", key: `${scope} all/${text}/${id}`, fingerprint: key.fingerprint };
     };
-    const { id: job } = await retry(context, number, { keyOf, trace });
+    const { id: job } = await retry(context, number, { asker, keyOf, trace });
     return { job };
   });
 }
 
 async function fittingJobs(
   context: ApiContext,
+  bearer: Bearer,
   {
     filter,
     expectedCount,
@@ -62,10 +73,17 @@ async function fittingJobs(
       hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
     });
   }
+  // "No job matches" would mislead a submitter who asks for the jobs of another name.
+  for (const term of parseFilter("jobs", filter, context.clock.wall())) {
+    if (term.kind !== "is" || term.field !== "by" || term.not) continue;
+    for (const owner of term.values) requireOwner(bearer, owner);
+  }
+  const byName = { kind: "is", field: "by", not: false, values: [bearer.name] } as const;
+  const own = isAmong(bearer, may.operate) ? [] : [byName];
   const fitting: JobView[] = [];
   let cursor: string | undefined;
   do {
-    const page = await listJobs(context, { filter, limit: 1_000, cursor }, states);
+    const page = await listJobs(context, { filter, limit: 1_000, cursor }, states, own);
     if (cursor === undefined) checkCount(page.total, expectedCount);
     fitting.push(...page.items);
     cursor = page.nextCursor ?? undefined;

@@ -3,7 +3,8 @@
 import type { JobView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, retiredView, seeJob } from "./lookup.ts";
+import { retiredView, seeJob } from "./lookup.ts";
+import { findOwnJob } from "./owner.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export async function handleCancelJob(
@@ -11,9 +12,10 @@ export async function handleCancelJob(
   call: Call<"cancelJob">,
 ): Promise<JobView> {
   const { master } = context;
-  const job = await findJob(context, call.params.job);
+  const job = await findOwnJob(context, call);
   const retired = await retiredView(context, job);
   if (retired) return retired;
-  await ask(master, { kind: "cancelJob", job, reason: "cancelled", said: call.body.reason });
+  const { bearer: asker, body } = call;
+  await ask(master, { kind: "cancelJob", job, reason: "cancelled", said: body.reason, asker });
   return seeJob(context, job, jobView, viewOfRow);
 }

@@ -5,6 +5,7 @@ import type { FastifyRequest } from "fastify";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/request-key.ts";
+import { bearerOf } from "../../access/bearer.ts";
 
 const keyCharsMax = 255;
 const reserved = `An Idempotency-Key of your own may not begin with "${clientKeyPrefix}".`;
@@ -23,12 +24,15 @@ export function requestKey({ request, own, scope, content }: KeySource): Request
   const header = headerKey(request);
   if (own === undefined && header === undefined) return null;
   const fingerprint = hash("sha256", content);
+  // Each name has its own keys (D8). Those of the cluster's own token keep the form that older journals have.
+  const { party, name } = bearerOf(request.raw);
+  const owner = party === "master" ? "" : `${name}>`;
   if (own === undefined && header?.startsWith(clientKeyPrefix)) {
     const key = parseClientKey(header);
     if (!key) throw new SkeinError("bad_request", reserved);
-    return { kind: "client", ...key, fingerprint };
+    return { kind: "client", client: owner + key.client, n: key.n, fingerprint };
   }
-  return { kind: "user", key: `${scope}/${own ?? header}`, fingerprint };
+  return { kind: "user", key: `${owner}${scope}/${own ?? header}`, fingerprint };
 }
 
 function headerKey(request: FastifyRequest): string | undefined {

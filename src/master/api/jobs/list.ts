@@ -26,12 +26,13 @@ export async function listJobs(
   context: ApiContext,
   query: ListQuery,
   onlyStates: readonly JobState[] = jobStates,
+  onlyTerms: readonly Term[] = [],
 ): Promise<ListPage<JobView>> {
   const wall = context.clock.wall();
   const listing = readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
   const { limit, place } = listing;
   const order = query.sort === "created" ? "oldest" : "newest";
-  const { terms, states } = splitStates(listing.terms, onlyStates);
+  const { terms, states } = splitStates([...listing.terms, ...onlyTerms], onlyStates);
   const asked = {
     limit: limit + 1,
     order,

@@ -7,7 +7,8 @@ import type { JobView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
-import { checkArchived, findJob, retiredView, seeJob } from "./lookup.ts";
+import { checkArchived, retiredView, seeJob } from "./lookup.ts";
+import { findOwnJob } from "./owner.ts";
 import { checkCapacity, securePayloads } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
@@ -28,9 +29,9 @@ export async function handlePart(
   }
   await securePayloads(master, payloads);
   const input = toPart(bytes, payloads);
-  const job = await findJob(context, params.job);
+  const job = await findOwnJob(context, call);
   try {
-    const request = { kind: "part", job, part: params.part, input } as const;
+    const request = { kind: "part", job, part: params.part, input, asker: call.bearer } as const;
     const { tasks } = await ask(master, request, bytes.length + 256);
     return { tasks };
   } catch (error) {
@@ -59,10 +60,10 @@ async function archivedPart(
 }
 
 export async function handleClose(context: ApiContext, call: Call<"close">): Promise<JobView> {
-  const job = await findJob(context, call.params.job);
+  const job = await findOwnJob(context, call);
   const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
-  await ask(context.master, { kind: "close", job, parts });
+  await ask(context.master, { kind: "close", job, parts, asker: call.bearer });
   return seeJob(context, job, jobView, viewOfRow);
 }

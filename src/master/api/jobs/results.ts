@@ -17,6 +17,7 @@ import { streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { outcomeError, outcomeReason, storedOf } from "./outcome-json.ts";
 import { viewOfRow } from "./view.ts";
+import { requireNeeded } from "./worker-reads.ts";
 
 const pageBytes = 512 * 1024;
 /** The first page is short, because a client may want only one result. */
@@ -30,7 +31,8 @@ export async function handleResults(
   context: ApiContext,
   call: Call<"results">,
 ): Promise<RouteResponse<"results">> {
-  const { params, query, reply } = call;
+  const { bearer, params, query, reply } = call;
+  if (bearer.party === "worker") await requireNeeded(context, bearer.name, params.job);
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
   return streamResponse(context, { reply, type: "application/x-ndjson" }, async (body) => {

@@ -11,12 +11,14 @@ import { isReferenceLine, splitLines, type ReferenceLine } from "../../../protoc
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
+import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../archive/archive.ts";
 import { ask, look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { checkArchived, findJob, seeJob } from "./lookup.ts";
+import { checkArchived, seeJob } from "./lookup.ts";
+import { findOwnJob } from "./owner.ts";
 import { piecesOf } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId, securePayloads } from "./submit.ts";
@@ -35,16 +37,18 @@ export async function handleRetryJob(
   context: ApiContext,
   call: Call<"retryJob">,
 ): Promise<JobView> {
-  const number = await findJob(context, call.params.job);
-  const { request } = call;
+  const number = await findOwnJob(context, call);
+  const { request, bearer: asker } = call;
   const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
-  return retry(context, number, { keyOf, trace: request.headers["traceparent"] });
+  return retry(context, number, { asker, keyOf, trace: request.headers["traceparent"] });
 }
 
 /** Returns the request's idempotency key for a scope and content. */
 export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
 
 export interface RetryRequest {
+  /** The new job belongs to whoever asks for the retry. */
+  readonly asker: Bearer;
   readonly keyOf: KeyOf;
   /** The new job belongs to this request's trace, not to the failed job's. */
   readonly trace: TraceHeader;
@@ -81,7 +85,7 @@ export async function retry(
   }
   const decision = await decisionFor(context, request, source, { first, open: !first.done });
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
-  const { job } = await ask(master, decision, bytes);
+  const { job } = await ask(master, { ...decision, asker: request.asker }, bytes);
   // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
   return seeJob(context, job, jobView, viewOfRow);
@@ -93,7 +97,7 @@ function isOpen({ master }: ApiContext, job: number): Promise<boolean> {
 
 async function decisionFor(
   context: ApiContext,
-  { keyOf, trace }: RetryRequest,
+  { asker, keyOf, trace }: RetryRequest,
   { id, spec }: Source,
   { first, open }: { readonly first: Some; readonly open: boolean },
 ): Promise<SubmitRequest> {
@@ -111,7 +115,7 @@ async function decisionFor(
   return {
     kind: "submit",
     id: own,
-    spec: { ...traced, after, by: "token", retryOf: id },
+    spec: { ...traced, after, by: asker.name, retryOf: id },
     open,
     key: keyOf(scope, content),
     parts: first.items,

@@ -3,7 +3,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";
-import { commandsLabel, type Code, type JobSpec } from "../../../protocol/model.ts";
+import { commandsLabel, ownTokenName, type Code, type JobSpec } from "../../../protocol/model.ts";
 import { parseJson, schemaError } from "../http/validation.ts";
 
 export interface SubmitHead {
@@ -26,23 +26,26 @@ const headsMax = 256;
 const headCharsMax = 16 * 1024;
 
 /**
- * A cache of parsed heads, by their text. All submits of one task definition have the same head, so they
- * share one JobSpec, which must not be modified.
+ * A cache of parsed heads, by submitter and text. All submits of one task definition have the same head, so
+ * they share one JobSpec, which must not be modified.
  */
 const heads = new Map<string, SubmitHead>();
 
-export function readSubmit(bytes: Uint8Array, isLines: boolean): SubmitBody {
-  if (!isLines) return fromJson(bytes);
+export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): SubmitBody {
+  if (!isLines) return fromJson(bytes, by);
   const end = bytes.indexOf(newline);
   const line = end < 0 ? bytes : bytes.subarray(0, end);
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
   // Latin-1 decodes quickly and keeps every byte, which is all that a cache key needs.
-  const name = Buffer.from(line.buffer, line.byteOffset, line.byteLength).toString("latin1");
-  return { head: heads.get(name) ?? remember(name, parseHead(parseJson(line))), lines };
+  const name = cacheKey(
+    by,
+    Buffer.from(line.buffer, line.byteOffset, line.length).toString("latin1"),
+  );
+  return { head: heads.get(name) ?? remember(name, parseHead(parseJson(line), by)), lines };
 }
 
 /** Converts an array of inputs to lines, so that later code handles only one format. */
-function fromJson(bytes: Uint8Array): SubmitBody {
+function fromJson(bytes: Uint8Array, by: string): SubmitBody {
   const body = parseJson(bytes);
   if (typeof body !== "object" || body === null || Array.isArray(body)) {
     throw new SkeinError("invalid", "The body must be a JSON object with a spec.");
@@ -52,13 +55,18 @@ function fromJson(bytes: Uint8Array): SubmitBody {
     const fields = [{ pointer: "/inputs", detail: "an array of inputs" }];
     throw new SkeinError("invalid", "The body: inputs must be an array.", { fields });
   }
-  const name = JSON.stringify(rest);
-  const head = heads.get(name) ?? remember(name, parseHead(rest));
+  const name = cacheKey(by, JSON.stringify(rest));
+  const head = heads.get(name) ?? remember(name, parseHead(rest, by));
   const text = inputs.map((input) => `${JSON.stringify(input)}\n`).join("");
   return { head, lines: Buffer.from(text) };
 }
 
-function parseHead(value: unknown): SubmitHead {
+/** A head never contains a newline, so no head can pose as that of another name. */
+function cacheKey(by: string, head: string): string {
+  return by === ownTokenName ? head : `${by}\n${head}`;
+}
+
+function parseHead(value: unknown, by: string): SubmitHead {
   const parsed = headSchema.safeParse(value);
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
   const { spec, key, open } = parsed.data;
@@ -68,7 +76,7 @@ function parseHead(value: unknown): SubmitHead {
   }
   const payloads = [...parsed.data.payloads, ...pieces];
   return {
-    spec: { ...spec, by: "token", retryOf: null, needs: needsOf(spec) },
+    spec: { ...spec, by, retryOf: null, needs: needsOf(spec) },
     key,
     open,
     payloads,

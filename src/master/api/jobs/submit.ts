@@ -5,6 +5,7 @@
 import { randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { SubmitRequest } from "../../../core/commands/submit.ts";
+import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -26,11 +27,11 @@ import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
   const { master } = context;
-  const { bytes, request, query } = call;
+  const { bearer, bytes, request, query } = call;
   checkCapacity(master);
   context.poisoned.check(bytes);
   const isLines = request.headers["content-type"]?.includes("ndjson") ?? false;
-  const { head, lines } = readSubmit(bytes, isLines);
+  const { head, lines } = readSubmit(bytes, isLines, bearer.name);
   const { spec } = head;
   const { code } = spec;
   const named = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
@@ -41,8 +42,9 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
   const scope = spec.namespace;
   const id = newJobId();
   const { spec: traced, span } = traceSubmit(request.headers["traceparent"], spec, id);
-  const decision: SubmitRequest = {
+  const decision: SubmitRequest & Request = {
     kind: "submit",
+    asker: bearer,
     id,
     spec: after.length === 0 ? traced : { ...traced, after },
     open: head.open,
@@ -211,7 +213,7 @@ async function submitError(
   ).catch(() => undefined); // The job has left the archive too, so there are no details.
   if (!known) return toError(refusal);
   const { code } = known.spec;
-  const own = JSON.stringify(key.key.slice(spec.namespace.length + 1));
+  const own = JSON.stringify(key.key.slice(key.key.indexOf("/") + 1));
   const since = ago(context.clock.wall() - known.created);
   const what = difference(known.spec, spec);
   const message = `The key ${own} stands for job ${known.id.slice(0, 8)}, submitted ${since} with ${what}.`;

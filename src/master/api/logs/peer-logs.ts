@@ -4,11 +4,12 @@
 //   GET /v1/peer/log-lines?ask=        a page of a job's lines
 //   GET /v1/peer/given-log-lines?ask=  which of these lines a follower already got from this master
 
-import type { FastifyInstance } from "fastify";
 import { z } from "zod";
+import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { peerLogPaths } from "../../peers/peer-http.ts";
+import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { cursorShape } from "./job-logs-cursor.ts";
 
@@ -25,8 +26,10 @@ const linesAsk = z.object({
 });
 const givenAsk = z.object({ job, lines: z.array(z.string()), from: cursorShape.from });
 
-export function bindPeerLogRoutes(app: FastifyInstance, { master }: ApiContext): void {
-  app.get(peerLogPaths.bytes, async (request, reply) => {
+const access = { may: may.replicate, act: "read the logs on one master's disk" };
+
+export function bindPeerLogRoutes(router: Router, { master }: ApiContext): void {
+  router.get(peerLogPaths.bytes, access, async (request, reply) => {
     const found = await master.keptLogs.store.read(parse(bytesAsk, request.query));
     if (!found) throw new SkeinError("not_found", "This master has no part of this log.");
     reply.header("content-type", "application/octet-stream");
@@ -34,11 +37,11 @@ export function bindPeerLogRoutes(app: FastifyInstance, { master }: ApiContext):
     if (found.end !== null) reply.header("skein-log-end", found.end);
     return reply.send(Buffer.from(found.bytes));
   });
-  app.get(peerLogPaths.lines, async (request, reply) => {
+  router.get(peerLogPaths.lines, access, async (request, reply) => {
     const page = await master.keptLogs.ownLines(parse(linesAsk, request.query));
     return reply.header("content-type", "application/json").send(JSON.stringify(page));
   });
-  app.get(peerLogPaths.given, async (request, reply) => {
+  router.get(peerLogPaths.given, access, async (request, reply) => {
     const given = await master.keptLogs.ownGiven(parse(givenAsk, request.query));
     return reply.header("content-type", "application/json").send(JSON.stringify(given));
   });

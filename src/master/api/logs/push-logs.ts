@@ -3,14 +3,16 @@
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { ownPieces } from "./own-pieces.ts";
 
 /** Limits all workers together to 500 pushes per second. */
 const msPerWorker = 2;
 
 export async function handlePushLogs(
-  { master }: ApiContext,
-  { request }: Call<"pushLogs">,
+  context: ApiContext,
+  call: Call<"pushLogs">,
 ): Promise<RouteResponse<"pushLogs">> {
+  const { master } = context;
   const { store } = master.keptLogs;
   // Logs are refused long before submits, because they are the least valuable data on the disk.
   const { share } = master.usage();
@@ -24,7 +26,8 @@ export async function handlePushLogs(
       retryAfter: 1,
     });
   }
-  const body = await bodyOf(request.raw);
+  const sent = await bodyOf(call.request.raw);
+  const body = call.bearer.party === "worker" ? await ownPieces(context, call, sent) : sent;
   const { pieces } = await store.add(body);
   return { pieces, afterMs: pushPauseMs(master) };
 }

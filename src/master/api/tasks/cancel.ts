@@ -5,16 +5,17 @@ import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { findOwnJob } from "../jobs/owner.ts";
 import { endedTaskView, liveTaskView, noSuchTask } from "./view.ts";
 
 export async function handleCancelTask(
   context: ApiContext,
-  { params, body }: Call<"cancelTask">,
+  { bearer, params, body }: Call<"cancelTask">,
 ): Promise<TaskView> {
   const { master } = context;
   const { task } = params;
-  const job = await findJob(context, params.job);
+  const job = await findOwnJob(context, { bearer, params });
   const see = () =>
     seeJob(
       context,
@@ -27,7 +28,13 @@ export async function handleCancelTask(
     );
   const before = await see();
   if (before.over) return before.view;
-  await ask(master, { kind: "cancelTask", job, task, error: cancelError(body.reason) });
+  await ask(master, {
+    kind: "cancelTask",
+    job,
+    task,
+    error: cancelError(body.reason),
+    asker: bearer,
+  });
   return (await see()).view;
 }
 

@@ -1,0 +1,83 @@
+// Who sent a request, and whether a route or a socket admits them (D7).
+
+import type { IncomingMessage } from "node:http";
+import { hostname } from "node:os";
+import { present } from "../../core/invariants.ts";
+import type { May, Party } from "../../protocol/access/may.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { ownTokenName } from "../../protocol/model.ts";
+
+export interface Bearer {
+  /** The token's hash. The cluster's own token has none. */
+  readonly hash: string | undefined;
+  readonly name: string;
+  readonly party: Party;
+}
+
+export const ownBearer: Bearer = { hash: undefined, name: ownTokenName, party: "master" };
+
+export interface Access {
+  readonly may: May;
+  /** The words that complete "only an operator can …". */
+  readonly act: string;
+}
+
+export function isAmong({ party }: Bearer, may: May): boolean {
+  return may.includes(party) || (party === "master" && may.includes("admin"));
+}
+
+export function checkAccess(bearer: Bearer, { may, act }: Access): SkeinError | undefined {
+  if (isAmong(bearer, may)) return undefined;
+  const { name, party } = bearer;
+  const [weakest] = may;
+  if (party === "invitation") {
+    return new SkeinError("forbidden", "This is an invitation, which is good only for joining.", {
+      hint: "Run `skein join ADDRESS INVITATION` to get a token of your own.",
+    });
+  }
+  if (party === "worker" && (weakest === "viewer" || weakest === "submitter")) {
+    return new SkeinError("forbidden", `${name} has joined as a worker.`, {
+      hint: `To submit from here: \`skein invite NAME\` on ${hostname()}.`,
+    });
+  }
+  const who = party === "master" ? "This" : name;
+  const message = `${who} is ${partyWords[party]}; only ${partyWords[weakest]} can ${act}.`;
+  return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
+}
+
+/** @throws SkeinError `forbidden` */
+export function requireAccess(bearer: Bearer, access: Access): void {
+  const refusal = checkAccess(bearer, access);
+  if (refusal) throw refusal;
+}
+
+export const partyWords: Readonly<Record<Party, string>> = {
+  viewer: "a viewer",
+  submitter: "a submitter",
+  operator: "an operator",
+  admin: "an admin",
+  worker: "a worker",
+  invitation: "an invitation",
+  master: "the cluster's own token",
+};
+
+function howToBecome(party: Party): string {
+  if (party === "master") return "To add a master: `skein invite --role master`.";
+  if (party === "worker" || party === "invitation") {
+    return "Run `skein invite` on a machine of the cluster, and run the line that it prints here.";
+  }
+  return `Ask an admin for that role: \`skein invite NAME --role ${party}\`.`;
+}
+
+// A property on the request is cheaper than a WeakMap, and every request pays for it.
+const admitted = Symbol("bearer");
+type Admitted = IncomingMessage & { [admitted]?: Bearer };
+
+export function setBearer(request: Admitted, bearer: Bearer): void {
+  request[admitted] = bearer;
+}
+
+/** Throws for a request that has not passed the door, so that such a bug opens nothing. */
+export function bearerOf(request: Admitted): Bearer {
+  return present(request[admitted], "the request's bearer");
+}

@@ -1,0 +1,63 @@
+// Finds the bearer of a token in this master's own state (D9).
+//
+// - The first use of a token waits until its entry is durable, and so does every refusal. Later uses wait for
+//   nothing, so a named token costs one hash and two lookups.
+// - A token is unknown only after this master has read the journal to its end.
+
+import { tokenStatus } from "../../core/commands/token-table.ts";
+import type { Token } from "../../core/state.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { look } from "../loop/ask.ts";
+import type { Loop } from "../loop/loop.ts";
+import type { Bearer } from "./bearer.ts";
+import { inTime, type JournalEnd } from "./journal-end.ts";
+import { tokenRefusal, unknownToken } from "./token-refusal.ts";
+
+export interface BearersPorts {
+  readonly loop: Loop;
+  readonly clock: Clock;
+  readonly journalEnd: JournalEnd;
+}
+
+export class Bearers {
+  readonly #ports: BearersPorts;
+  /** The records that are known to be durable. The core replaces a record whenever it changes. */
+  readonly #durable = new WeakMap<Token, Bearer>();
+
+  constructor(ports: BearersPorts) {
+    this.#ports = ports;
+  }
+
+  /** Returns the bearer if that needs no waiting. Otherwise call `find`. */
+  known(hash: string): Bearer | undefined {
+    const { loop, clock } = this.#ports;
+    const token = loop.peek(({ tokens }) => tokens.get(hash));
+    if (!token || tokenStatus(token, clock.wall()) !== "valid") return undefined;
+    return this.#durable.get(token);
+  }
+
+  /**
+   * A join is admitted even with a spent invitation, because it may repeat a join whose answer was lost. The
+   * core decides that. @throws SkeinError `unauthorized`, `stalled`
+   */
+  async find(hash: string, isJoin = false): Promise<Bearer> {
+    const { clock } = this.#ports;
+    const token = await inTime(this.#record(hash), clock);
+    const party = token?.invitation ? "invitation" : token?.role;
+    // The record of a master's join is only a receipt. It must not pass as the cluster's own token.
+    if (!token || party === undefined || party === "master") throw unknownToken();
+    const refusal = isJoin && token.invitation ? undefined : tokenRefusal(token, clock.wall());
+    if (refusal) throw refusal;
+    const bearer = { hash, name: token.name, party } as const;
+    this.#durable.set(token, bearer);
+    return bearer;
+  }
+
+  async #record(hash: string): Promise<Token | undefined> {
+    const read = () => look(this.#ports, ({ tokens }) => tokens.get(hash));
+    const token = await read();
+    if (token) return token;
+    await this.#ports.journalEnd.reach();
+    return read();
+  }
+}

@@ -1,0 +1,52 @@
+// Tells the holder of a token why it opens nothing.
+
+import { tokenStatus } from "../../core/commands/token-table.ts";
+import type { Token, TokenEnd } from "../../core/state.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { ownTokenName } from "../../protocol/model.ts";
+
+/** This answer lacks `ended`, so a worker keeps asking (D9). */
+export function unknownToken(): SkeinError {
+  return new SkeinError("unauthorized", "The request's token is not this cluster's.");
+}
+
+/** Returns undefined if the token is valid. */
+export function tokenRefusal(token: Token, wall: number): SkeinError | undefined {
+  const status = tokenStatus(token, wall);
+  if (status === "valid") return undefined;
+  const what = token.invitation ? "invitation" : "token";
+  const spent = status === "expired" ? `ended ${at(token.untilWall, wall)}` : "is used up";
+  const message = token.ended ? endWords(token.ended, what, wall) : `This ${what} ${spent}.`;
+  const hint = `For a new one: \`${renewal(token)}\` on a machine of the cluster.`;
+  return new SkeinError("unauthorized", message, { hint, ended: true });
+}
+
+function endWords({ by, why, wall }: TokenEnd, what: string, now: number): string {
+  const when = at(wall, now);
+  switch (why) {
+    case "asked":
+      return `${by === ownTokenName ? "An admin" : by} ended this ${what} ${when}.`;
+    case "replaced":
+      return `This ${what} ended ${when}, when a worker of the same name got a new one.`;
+    case "keyed":
+      return `This ${what} ended ${when}, when the cluster got a new key.`;
+  }
+}
+
+/** The command that makes a token like this one. */
+function renewal({ name, role, invitation, from }: Token): string {
+  const option = role === "submitter" ? "" : ` --role ${role}`;
+  if (!invitation && from === null) return `skein token create ${name}${option}`;
+  if (role === "worker") return "skein invite";
+  return invitation?.named === false
+    ? `skein invite --role ${role}`
+    : `skein invite ${name}${option}`;
+}
+
+/** Formats a time in this master's time zone, with the date unless it is today. */
+function at(wall: number, now: number): string {
+  const then = new Date(wall);
+  const day = then.toDateString();
+  const time = `at ${then.toTimeString().slice(0, 5)}`;
+  return day === new Date(now).toDateString() ? time : `${time} on ${day}`;
+}

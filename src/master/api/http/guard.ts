@@ -1,0 +1,64 @@
+// Checks the bearer's role on every route, before the body is read (D7). Routes are added only through the
+// `Router`, whose type demands their roles.
+
+import type { FastifyInstance, onRequestHookHandler, RouteOptions } from "fastify";
+import type { RouteName } from "../../../protocol/routes.ts";
+import { bearerOf, checkAccess, type Access } from "../../access/bearer.ts";
+import type { TokenRequests } from "./token-requests.ts";
+
+type Guarded = Omit<RouteOptions, "onRequest"> & { readonly onRequest?: onRequestHookHandler };
+
+export interface Router {
+  route(access: Access, options: Guarded): void;
+  get(url: string, access: Access, handler: RouteOptions["handler"]): void;
+  /** Each route as "METHOD /path". */
+  readonly all: readonly string[];
+}
+
+export function createRouter(app: FastifyInstance, requests: TokenRequests): Router {
+  const all: string[] = [];
+  app.addHook("onRoute", ({ method, url, config = {} }) => {
+    if (!("access" in config)) throw new Error(`the route ${url} does not say who may use it`);
+    all.push(`${String(method)} ${url.replace("::", ":")}`);
+  });
+  const route: Router["route"] = (access, options) => {
+    const guard: onRequestHookHandler = (request, reply, done) => {
+      const bearer = bearerOf(request.raw);
+      const refusal = checkAccess(bearer, access);
+      // An invitation holds nothing open, and a repeated join comes with a spent one.
+      if (!refusal && bearer.hash !== undefined && bearer.party !== "invitation") {
+        requests.add(bearer.hash, reply.raw);
+      }
+      done(refusal);
+    };
+    const onRequest = options.onRequest ? [guard, options.onRequest] : guard;
+    app.route({ ...options, config: { access }, onRequest });
+  };
+  return {
+    all,
+    route,
+    get: (url, access, handler) => route(access, { method: "GET", url, handler }),
+  };
+}
+
+/** What a refusal calls each route that some person may not use. */
+export const acts: Partial<Record<RouteName, string>> = {
+  submit: "submit a job",
+  part: "add inputs to a job",
+  close: "close a job",
+  cancelJob: "cancel a job",
+  retryJob: "retry a job",
+  cancelJobs: "cancel jobs",
+  retryJobs: "retry jobs",
+  cancelTask: "cancel a task",
+  pushLogs: "send logs",
+  putPayload: "upload",
+  cordonWorker: "cordon a worker",
+  forgetWorker: "forget a worker",
+  drainWorker: "drain a worker",
+  stepDown: "make the leader step down",
+  setQueue: "change a queue",
+  join: "be used to join",
+  tokens: "list tokens",
+  makeToken: "invite workers, and only an admin can make other tokens",
+};

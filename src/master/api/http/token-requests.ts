@@ -1,0 +1,68 @@
+// Cuts the requests of a token when it ends or expires (D9): streams, long polls and uploads. The client then
+// asks again, and the door tells it why. Requests with the cluster's own token are not tracked.
+
+import type { ServerResponse } from "node:http";
+import { checkToken } from "../../../core/commands/token-table.ts";
+import type { State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Master } from "../../parts.ts";
+import { keepAlive } from "../../sockets/wire.ts";
+
+/** No entry records that an end date has passed, so dates are checked this often. */
+const checkMs = 250;
+
+export class TokenRequests {
+  readonly #master: Pick<Master, "loop" | "hub">;
+  readonly #clock: Clock;
+  /** The hash of each open request's token. */
+  readonly #open = new Map<ServerResponse, string>();
+  #stops: (() => void)[] = [];
+
+  constructor(master: Pick<Master, "loop" | "hub">, clock: Clock) {
+    this.#master = master;
+    this.#clock = clock;
+  }
+
+  add(hash: string, response: ServerResponse): void {
+    this.#open.set(response, hash);
+    response.on("close", () => this.#open.delete(response));
+    if (this.#stops.length > 0) return;
+    const { loop, hub } = this.#master;
+    const cutNow = () => cut(loop.peek((state) => this.#invalid(state)));
+    const unwatch = hub.watch({
+      onBatch(effects) {
+        if (effects.some(({ kind }) => kind === "tokensEnded")) cutNow();
+      },
+      onMissed: cutNow,
+    });
+    this.#stops = [unwatch, keepAlive(this.#clock, checkMs, () => this.#check())];
+  }
+
+  /** Lets a request that may end its own token get its answer. */
+  spare(response: ServerResponse): void {
+    this.#open.delete(response);
+  }
+
+  stop(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  #check(): void {
+    // A response that waits behind another one on its connection gets no close event.
+    for (const response of this.#open.keys()) {
+      if (!response.req.socket?.writable) this.#open.delete(response);
+    }
+    if (this.#open.size === 0) this.stop();
+    else this.#master.loop.read((state) => this.#invalid(state), cut);
+  }
+
+  #invalid({ tokens }: State): ServerResponse[] {
+    const wall = this.#clock.wall();
+    const invalid = [...this.#open].filter(([, hash]) => checkToken(tokens.get(hash), wall));
+    return invalid.map(([response]) => response);
+  }
+}
+
+function cut(responses: readonly ServerResponse[]): void {
+  for (const response of responses) if (!response.writableFinished) response.destroy();
+}

@@ -1,0 +1,83 @@
+// Keeps a worker's token from writing into the logs of other workers' tasks (D7).
+
+import { crc32 } from "node:zlib";
+import { attemptOf, workerOf } from "../../../core/columns.ts";
+import type { State } from "../../../core/state.ts";
+import { decodePieces, encodePiece, type LogPiece } from "../../../protocol/log-push.ts";
+import type { Archive } from "../../archive/archive.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+
+/**
+ * Returns the body without the pieces of tasks that this worker did not run. Refusing the whole body would
+ * lose good output, because an honest worker also sends such pieces: their job may have left the archive.
+ */
+export async function ownPieces(
+  context: ApiContext,
+  { bearer: { name }, request }: Call<"pushLogs">,
+  body: Uint8Array,
+): Promise<Uint8Array> {
+  const pieces = decodePieces(body, crc32);
+  const doubtful = await notRunBy(context, name, pieces);
+  if (doubtful.length === 0) return body;
+  // A standby may get the output before it has read the assignment.
+  await context.journalEnd.reach();
+  const foreign = new Set(await notRunBy(context, name, doubtful));
+  const [first] = foreign;
+  if (!first) return body;
+  const attempt = `attempt ${first.attempt} of ${first.job}/${first.task}`;
+  const detail = `${name} is not known to have run ${attempt}, so that output was dropped.`;
+  context.master.refusals.request(
+    request.raw,
+    { code: "forbidden", detail, instance: request.id },
+    name,
+  );
+  const own = pieces.filter((piece) => !foreign.has(piece));
+  return new Uint8Array(Buffer.concat(own.map((piece) => encodePiece(piece, crc32))));
+}
+
+async function notRunBy(
+  { master }: ApiContext,
+  name: string,
+  pieces: readonly LogPiece[],
+): Promise<LogPiece[]> {
+  const older = master.loop.peek((state) => pieces.filter((one) => !isLatest(state, name, one)));
+  const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
+  for (const piece of older) byJob.get(piece.job)?.push(piece);
+  const foreign: LogPiece[][] = [];
+  for (const [id, some] of byJob) foreign.push(await notArchived(master.archive, name, id, some));
+  return foreign.flat();
+}
+
+/** The state knows only the latest attempt of each task. That covers almost every piece. */
+function isLatest(state: State, name: string, { job: id, task, attempt }: LogPiece): boolean {
+  const tasks = state.jobs.get(state.jobNumbers.get(id) ?? 0)?.tasks;
+  if (!tasks || task >= tasks.count || attemptOf(tasks, task) !== attempt) return false;
+  return workerOf(tasks, task) === state.workerNumbers.get(name);
+}
+
+async function notArchived(
+  archive: Archive,
+  name: string,
+  id: string,
+  pieces: LogPiece[],
+): Promise<LogPiece[]> {
+  const [job] = await archive.job(id);
+  if (!job) return pieces;
+  // One read settles the backlog of a retired job, which may have thousands of pieces.
+  const ran = job.retired
+    ? await archive.ranTasks(
+        job.number,
+        pieces.map(({ task }) => task),
+      )
+    : [];
+  const ended = new Set(ran.filter(({ worker }) => worker === name).map(({ task }) => task));
+  const foreign: LogPiece[] = [];
+  for (const piece of pieces.filter(({ task }) => !ended.has(task))) {
+    const { outcome, attempts } = await archive.task(job.number, piece.task);
+    const isOwn = [outcome, ...attempts].some(
+      (one) => one?.worker === name && one.attempt === piece.attempt,
+    );
+    if (!isOwn) foreign.push(piece);
+  }
+  return foreign;
+}

@@ -1,0 +1,122 @@
+// The routes that list, make and end tokens and invitations.
+
+import { tokensNamed, tokenStatus } from "../../../core/commands/token-table.ts";
+import type { State, Token } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
+import { may } from "../../../protocol/access/may.ts";
+import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { requireAccess } from "../../access/bearer.ts";
+import { ask, look } from "../../loop/ask.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { checkNoSecret, explained, isConnected, secretsOf } from "./join.ts";
+
+const jobsShownMax = 100;
+
+export function handleTokens(
+  { master, clock }: ApiContext,
+  { query }: Call<"tokens">,
+): Promise<RouteResponse<"tokens">> {
+  return look(master, (state) => {
+    const items = viewsOf(state, clock.wall());
+    return { items: query.all === "1" ? items : items.filter(isActive) };
+  });
+}
+
+export async function handleMakeToken(
+  { master, clock }: ApiContext,
+  { bearer, body, request }: Call<"makeToken">,
+): Promise<TokenView> {
+  const { role, name = "", invitation } = body;
+  if (!invitation || role !== "worker") {
+    const act = invitation ? "invite people and masters" : "make a token";
+    requireAccess(bearer, { may: may.administer, act });
+  }
+  // A token would outlive the session that made it.
+  if (!request.headers.authorization) {
+    const hint = "Run `skein invite` or `skein token create`.";
+    throw new SkeinError("forbidden", "A browser session cannot make tokens.", { hint });
+  }
+  checkNoSecret(master, name);
+  // The admin should learn now that no master can join, and not on the other machine.
+  if (invitation && role === "master") secretsOf(master);
+  const connected = isConnected(master, role, name);
+  const { token } = await ask(
+    master,
+    { kind: "makeToken", asker: bearer, ...body, connected },
+    1_024,
+  );
+  return tokenView(token, clock.wall());
+}
+
+export async function handleLeave(
+  context: ApiContext,
+  { bearer, reply }: Call<"leave">,
+): Promise<RouteResponse<"leave">> {
+  const { name, hash } = bearer;
+  context.requests.spare(reply.raw);
+  const request = { kind: "endTokens", asker: bearer, name, hash } as const;
+  await ask(context.master, request).catch(explained(context, bearer));
+  return { name, done: true };
+}
+
+export async function handleEndTokens(
+  context: ApiContext,
+  { bearer, params: { name }, reply }: Call<"endTokens">,
+): Promise<EndedTokensView> {
+  const { master, clock } = context;
+  if (name === bearer.name) context.requests.spare(reply.raw);
+  else requireAccess(bearer, { may: may.administer, act: "end the tokens of another name" });
+  checkNoSecret(master, name);
+  const bytes = 256 + 70 * master.loop.peek((state) => tokensNamed(state, name).length);
+  await ask(master, { kind: "endTokens", asker: bearer, name }, bytes).catch(
+    explained(context, bearer),
+  );
+  return look(master, (state) => {
+    const views = viewsOf(state, clock.wall());
+    const named = views.filter((view) => view.name === name && view.ended);
+    const last = named
+      .map(({ ended }) => ended?.at ?? "")
+      .sort()
+      .at(-1);
+    const jobs = [...state.jobs.values()].filter(({ spec, ended }) => spec.by === name && !ended);
+    return {
+      name,
+      // These come from the state, so that a request whose answer was lost gets the same answer again.
+      ended: named.filter(({ ended }) => ended?.at === last),
+      jobs: jobs.slice(-jobsShownMax).map(({ id, spec }) => ({ id, name: spec.task })),
+      jobsTotal: jobs.length,
+      made: views.filter((view) => view.by === name && isActive(view)),
+    };
+  });
+}
+
+/** Leaves out the receipts of masters' joins. They open nothing, and ending one would not remove the master. */
+function viewsOf({ tokens }: State, wall: number): TokenView[] {
+  const shown = [...tokens.values()].filter(
+    ({ role, invitation }) => invitation || role !== "master",
+  );
+  return shown.map((token) => tokenView(token, wall));
+}
+
+function isActive({ state }: TokenView): boolean {
+  return state === "active";
+}
+
+const states = { valid: "active", usedUp: "used", expired: "expired", ended: "ended" } as const;
+
+function tokenView(token: Token, wall: number): TokenView {
+  const { name, role, invitation, by, ended } = token;
+  return {
+    name,
+    role,
+    invitation: invitation !== null,
+    usesLeft: invitation && invitation.uses !== 0 ? invitation.uses - invitation.used : null,
+    on: token.on || null,
+    by,
+    created: new Date(token.madeWall).toISOString(),
+    expires: iso(token.untilWall),
+    state: states[tokenStatus(token, wall)],
+    ended: ended && { by: ended.by, at: new Date(ended.wall).toISOString() },
+  };
+}

@@ -1,0 +1,36 @@
+// GET /v1/whoami: the bearer's name and role, and what a client needs to write a token for this cluster.
+
+import type { State } from "../../../core/state.ts";
+import { iso } from "../../../lib/clock.ts";
+import { fingerprintOf } from "../../../lib/tls/certificate.ts";
+import type { WhoamiView } from "../../../protocol/access/token-views.ts";
+import { look } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import { addressesOf } from "../../workers/greeting.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+
+export function handleWhoami(
+  { master }: ApiContext,
+  { bearer }: Call<"whoami">,
+): Promise<WhoamiView> {
+  const { tls } = master;
+  return look(master, (state) => {
+    const token = state.tokens.get(bearer.hash ?? "");
+    return {
+      name: bearer.name,
+      role: token?.role ?? "admin",
+      invitation: bearer.party === "invitation",
+      on: token?.on || null,
+      expires: iso(token?.untilWall ?? 0),
+      own: bearer.party === "master",
+      journalId: state.journalId,
+      pin: tls?.pin ?? null,
+      fingerprint: tls ? fingerprintOf(tls.certificate).toString("base64") : null,
+      masters: masterAddresses(master, state),
+    };
+  });
+}
+
+export function masterAddresses({ identity }: Master, state: State): string[] {
+  return [...new Set([...identity.addresses, ...addressesOf(state)])];
+}
