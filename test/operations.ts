@@ -43,6 +43,7 @@ function callsOf(
   const first = (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator]().next();
   return {
     version: () => client.version(),
+    probe: () => client.probe({ answerBytes: 8 }),
     status: () => client.status(),
     openapi: () => client.openapi(),
     submit: () => client.submit({ spec: { task: "t", code: { kind: "command", argv: ["x"] } } }),

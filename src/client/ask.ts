@@ -47,6 +47,7 @@ export function makeAsk(caller: Caller) {
         method: addresses[name][0],
         path: pathOf(name, request.params, request.query),
         key: request.key,
+        waitMs: request.waitMs,
         silenceMs: silenceMs + (request.waitMs ?? 0),
         ...(typed || headers ? { headers: { ...typed, ...headers } } : {}),
         ...(body === undefined ? {} : { body }),

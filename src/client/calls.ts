@@ -43,6 +43,8 @@ export interface CallRequest {
   /** Idempotency-Key. */
   readonly key?: string | undefined;
   readonly silenceMs?: number;
+  /** How long the master may hold the request before it responds. */
+  readonly waitMs?: number | undefined;
   /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
 }
@@ -98,7 +100,7 @@ export class Caller {
     read: (response: TransportResponse) => Promise<T>,
   ): Promise<T> {
     const begin = performance.now();
-    const retryMs = options.retryMs ?? this.#retryMs;
+    let retryMs = options.retryMs ?? this.#retryMs;
     let hops = 0;
     let refusing: Set<string> | undefined;
     for (let tries = 0; ; tries++) {
@@ -115,6 +117,10 @@ export class Caller {
       const atOnce = hops > 0 && hops % hopsMax !== 0;
       const waitMs = atOnce ? 0 : this.#waitMs(tried.error, tries);
       const spentMs = performance.now() - begin;
+      // A long poll notices a dropped connection only after its wait, which must not use up the retries.
+      if (tries === 0 && options.retryMs === undefined && retryMs > 0) {
+        retryMs += Math.min(spentMs, request.waitMs ?? 0);
+      }
       if (spentMs + waitMs > retryMs) throw gaveUp(tried.error, tries + 1, spentMs);
       if (waitMs > 0) await pause(waitMs, options.signal);
     }

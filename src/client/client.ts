@@ -124,6 +124,8 @@ export interface LogsOptions extends CallOptions {
 export interface Client extends PictureClient, PayloadClient, TokenClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
+  /** Sends and receives padding, to test the network. */
+  probe(body: RouteBody<"probe">, options?: CallOptions): Promise<{ readonly padding: string }>;
   status(options?: CallOptions): Promise<StatusView>;
   openapi(options?: CallOptions): Promise<unknown>;
   /** Submits a job. All retries use the same idempotency key. */
@@ -264,6 +266,7 @@ const eventsSilenceMs = 10_000;
 function readCalls(ask: AskRoute) {
   return {
     version: (options) => ask("version", {}, options),
+    probe: (body, options) => ask("probe", { json: body }, options),
     status: (options) => ask("status", {}, options),
     openapi: (options) => ask("openapi", {}, options),
     jobs: (query, options) => ask("jobs", { query: queryValues(query) }, options),

@@ -11,6 +11,7 @@ type Address<Name extends RouteName> = readonly [
 
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   version: ["GET", "/v1/version"],
+  probe: ["POST", "/v1/probe"],
   openapi: ["GET", "/v1/openapi.json"],
   reference: ["GET", "/v1/reference"],
   status: ["GET", "/v1/status"],

@@ -155,6 +155,8 @@ export const limits = {
   unrecordedBytesMax: 16 * mib,
   /** A frame of a worker session. */
   frameBytesMax: 8 * mib,
+  /** The padding of a network probe. It fills several packets on any link. */
+  probeBytesMax: 64 * 1024,
   /** A master whose state may be older than this reports that it is not ready. */
   readyLagMs: 5_000,
   /** Queues that metrics show by name. The rest are combined. */

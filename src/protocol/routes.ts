@@ -3,6 +3,7 @@
 
 import { z } from "zod";
 import { may } from "./access/may.ts";
+import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
 import {
   hash,
@@ -73,6 +74,7 @@ export const routes = {
     summary: "Versions",
     answer: versionSchema,
   },
+  probe: probeRoute,
   openapi: {
     method: "GET",
     path: "/v1/openapi.json",

@@ -91,7 +91,12 @@ export async function runWorker(
   const common = { masters, token, dialer, version, pool: options.pool, log };
   const start = (other: string, dataDir: string) =>
     startWorker({ id: other, dataDir, labels: {}, ...common });
-  await deliverLeftBehind({ workersDir, own: id, log, start: parseToken(token) ? undefined : start });
+  await deliverLeftBehind({
+    workersDir,
+    own: id,
+    log,
+    start: parseToken(token) ? undefined : start,
+  });
   let connect: ((url: string) => void) | undefined;
   const connected = new Promise<string>((resolve) => (connect = resolve));
   const worker = await startWorker({

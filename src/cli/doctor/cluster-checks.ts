@@ -10,6 +10,8 @@ export interface Reached {
   /** The response time, or undefined if the master did not respond. */
   readonly ms: number | undefined;
   readonly why?: string | undefined;
+  /** The advice for this cause, if the master is on another machine. */
+  readonly todo?: string | undefined;
   /** The master's wall clock minus this machine's, if known. */
   readonly clockMs?: number | undefined;
 }
@@ -23,10 +25,10 @@ function names(all: readonly string[]): string {
 
 export function checkReach(reached: readonly Reached[]): Finding {
   const silent = reached.filter(({ ms }) => ms === undefined);
-  const why = silent.map(({ address, why: reason }) => `${address}: ${reason}`).join("\n");
+  const why = reasonsOf(silent);
   if (silent.length === reached.length) {
     const what = "no master answers from here";
-    return bad("masters", what, why, "Start one with `skein up`, or check the network.");
+    return bad("masters", what, why, adviceOf(silent));
   }
   if (silent.length > 0) {
     const what = `${plural(silent.length, "master")} of ${reached.length} not reached from here`;
@@ -42,6 +44,15 @@ export function checkReach(reached: readonly Reached[]): Finding {
     "masters",
     `${plural(reached.length, "master answers", "masters answer")} within ${duration(slowest)}`,
   );
+}
+
+export function reasonsOf(silent: readonly Reached[]): string {
+  return silent.map(({ address, why }) => `${address}: ${why}`).join("\n");
+}
+
+export function adviceOf(silent: readonly Reached[]): string {
+  const all = silent.map(({ todo }) => todo ?? "Start one with `skein up`, or check the network.");
+  return [...new Set(all)].join("\n");
 }
 
 export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
@@ -133,10 +144,10 @@ export function checkWorkers(
   return ok("workers", `${count(active)} active`);
 }
 
-/** Checks both directions: each worker has a session with a master, and its port accepts connections. */
+/** Checks that each worker has a session. `refused` is undefined if the workers' ports were not dialled. */
 export function checkWorkerReach(
   workers: readonly WorkerView[],
-  refused: readonly { readonly id: string; readonly why: string }[],
+  refused: readonly { readonly id: string; readonly why: string }[] | undefined,
 ): Finding {
   const wanted = workers.filter(({ state }) => state === "active" || state === "draining");
   const cut = wanted.filter(({ connected }) => !connected).map(({ id }) => id);
@@ -145,11 +156,11 @@ export function checkWorkerReach(
       "It has no connection to the leader: a firewall, a wrong --master, a stopped process.";
     return warn("worker connections", `${names(cut)} not connected`, why, "Check its log.");
   }
+  if (!refused) return ok("worker connections", `${count(wanted.length)} connected`);
   if (refused.length > 0) {
     const what = `${names(refused.map(({ id }) => id))} cannot be reached from here`;
     const why = refused.map((one) => `${one.id}: ${one.why}`).join("\n");
-    const todo =
-      "Open the port to the masters, which use it to read logs and detect a dead worker.";
+    const todo = "Open the port to the masters, which use it to detect a dead worker.";
     return warn("worker connections", what, why, todo);
   }
   return ok("worker connections", wanted.length === 0 ? "none to check" : "both ways open");

@@ -1,13 +1,15 @@
 // Runs the local checks and, if a cluster is configured, the cluster checks.
 
+import { join } from "node:path";
 import { addresses, createClient, type Client, type WorkerView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
+import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { protocolVersion } from "../../protocol/messages.ts";
+import { joinedFiles } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { findCluster, type Cluster, type ClusterOptions } from "../connection/connection.ts";
 import type { Io } from "../process/io.ts";
-import { networkReason } from "../connection/network-reason.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
@@ -15,7 +17,9 @@ import { bad, type Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
-import { httpTransport } from "../connection/http-transport.ts";
+import * as network from "./network-checks.ts";
+import { carry, reach } from "./network.ts";
+import { httpTransport, httpTransportBy } from "../connection/http-transport.ts";
 
 export interface Examined {
   readonly findings: readonly Finding[];
@@ -72,6 +76,7 @@ async function examineHere(
     machine.loopbackTrouble(),
     portOwner(machine),
   ]);
+  const secrets = await ownMachine.modesOf([join(dir, "tls.key"), ...joinedFiles(dir, env)]);
   const capacity = machine.capacity();
   const syncMs = place.writable ? await machine.syncTime(place.there) : undefined;
   return [
@@ -80,6 +85,7 @@ async function examineHere(
     local.checkDiskFree(place),
     local.checkDiskSpeed(syncMs),
     local.checkToken(token),
+    ...(secrets.length > 0 ? [local.checkSecrets(secrets)] : []),
     local.checkOpenFiles(files),
     local.checkMemory(capacity),
     local.checkCpu(capacity),
@@ -95,7 +101,14 @@ async function examineHere(
 async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "another"> {
   if ((await machine.probePort("127.0.0.1", portDefault)) !== undefined) return "nobody";
   try {
-    const response = await askVersion(`http://127.0.0.1:${portDefault}`, {}, undefined);
+    const [method, path] = addresses.version;
+    const request = { method, url: `http://127.0.0.1:${portDefault}${path}`, headers: {} };
+    const response = await httpTransport({
+      ...request,
+      body: undefined,
+      signal: undefined,
+      silenceMs: askMs,
+    });
     const { code } = JSON.parse(await response.text()) as { readonly code?: unknown };
     return code === "unauthorized" ? "skein" : "another";
   } catch {
@@ -103,62 +116,116 @@ async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "a
   }
 }
 
-/** Queries exactly this address. The client would fail over to another master. */
-function askVersion(
-  address: string,
-  headers: Readonly<Record<string, string>>,
-  signal: AbortSignal | undefined,
-) {
-  const [method, path] = addresses.version;
-  const url = new URL(path, address).href;
-  return httpTransport({ method, url, headers, body: undefined, signal, silenceMs: askMs });
-}
-
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
+/** What the checks of a cluster share. */
+interface Visit {
+  readonly found: Cluster;
+  readonly client: Client;
+  readonly options: DoctorOptions;
+  readonly io: DoctorIo;
+  /** The addresses that this machine knew before it asked. */
+  readonly first: readonly Reached[];
+}
+
 async function examineCluster(
-  { masters, token }: Cluster,
-  { backup }: DoctorOptions,
+  found: Cluster,
+  options: DoctorOptions,
   io: DoctorIo,
 ): Promise<Examined> {
-  const { machine = ownMachine } = io;
-  const first = await Promise.all(masters.map((address) => reach(address, token, io)));
-  const living = first.filter(({ ms }) => ms !== undefined).map(({ address }) => address);
+  const { masters, token, dialer } = found;
+  const first = await Promise.all(masters.map((address) => reach(address, found, io)));
+  const living = answering(first);
   if (living.length === 0) {
     return { findings: [cluster.checkReach(first)], localOnly: "no master answers from here" };
   }
-  const client = createClient({
-    masters: living,
-    token,
-    retryMs: askMs,
-    transport: httpTransport,
-  });
-  const seen = await ask(client, io).catch((error: unknown) => {
-    if (error instanceof SkeinError) return error;
+  const transport = httpTransportBy(dialer);
+  const client = createClient({ masters: living, token, retryMs: askMs, transport });
+  const visit = { found, client, options, io, first };
+  const isNamed = parseToken(token) !== undefined;
+  const findings: Finding[] = [];
+  try {
+    if (!found.listens && !isNamed) findings.push(...(await examineOneMachine(visit)));
+    else for await (const finding of examineFleet(visit)) findings.push(finding);
+    return { findings, localOnly: undefined };
+  } catch (error) {
+    if (!(error instanceof SkeinError)) throw error;
+    const check = isNamed && error.code === "unauthorized" ? "token" : "masters";
+    const localOnly = findings.length === 0 ? error.message : undefined;
+    const failure = bad(check, error.kind.title, error.message, error.hint);
+    return { findings: [...findings.filter((one) => one.check !== check), failure], localOnly };
+  }
+}
+
+function answering(reached: readonly Reached[]): string[] {
+  return reached.filter(({ ms }) => ms !== undefined).map(({ address }) => address);
+}
+
+async function examineOneMachine(visit: Visit): Promise<Finding[]> {
+  const { client, io } = visit;
+  const seen = await ask(client, io);
+  const reached = await reachAlso(
+    seen.view.items.map(({ address }) => address),
+    visit,
+  );
+  const refused = await refusedBy(seen.workers, io.machine ?? ownMachine);
+  return [cluster.checkReach(reached), ...checkSeen(seen, reached, refused, visit.options)];
+}
+
+/** Checks the network first and with small requests, because large responses may be what does not arrive. */
+async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
+  const { found, client, io } = visit;
+  const { signal } = io;
+  const who = await client.whoami({ signal });
+  if (!who.own) yield network.checkBearer(who);
+  // A token without a pin goes only to the address that it was given.
+  const advertised = who.own || parseToken(found.token)?.pin ? who.masters : [];
+  const reached = await reachAlso(advertised, visit);
+  yield* network.checkAddresses(reached, advertised);
+  const carried = await Promise.all(answering(reached).map((one) => carry(one, found, io)));
+  const packets = network.checkPackets(carried.filter((one) => one !== undefined));
+  yield packets;
+  if (who.invitation || packets.level === "bad") yield cluster.checkOwnClock(reached);
+  else if (who.role === "worker") {
+    yield cluster.checkOwnClock(reached);
+    yield network.checkOwnWorker(who.name, await ownWorker(who.name, visit));
+  } else {
+    // Nothing connects to a worker on another machine, so no port is dialled.
+    yield* checkSeen(await ask(client, io), reached, undefined, visit.options);
+  }
+}
+
+async function reachAlso(more: readonly string[], { found, first, io }: Visit): Promise<Reached[]> {
+  const rest = more.filter((address) => !found.masters.includes(address));
+  return [...first, ...(await Promise.all(rest.map((address) => reach(address, found, io))))];
+}
+
+async function ownWorker(id: string, { client, io }: Visit): Promise<WorkerView | undefined> {
+  return client.worker(id, { signal: io.signal }).catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === "not_found") return undefined;
     throw error;
   });
-  if (seen instanceof SkeinError) {
-    const finding = bad("masters", seen.kind.title, seen.message, seen.hint);
-    return { findings: [finding], localOnly: seen.message };
-  }
-  const { status, view, workers, overview, server } = seen;
-  const rest = view.items.map(({ address }) => address).filter((one) => !masters.includes(one));
-  const reached = [...first, ...(await Promise.all(rest.map((one) => reach(one, token, io))))];
+}
+
+function checkSeen(
+  { status, view, workers, overview, server }: Awaited<ReturnType<typeof ask>>,
+  reached: readonly Reached[],
+  refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
+  { backup }: DoctorOptions,
+): Finding[] {
   const own = { version, protocol: protocolVersion };
-  const findings = [
-    cluster.checkReach(reached),
+  return [
     cluster.checkLeader(status),
     cluster.checkStandbys(view),
     cluster.checkMasterClocks(view),
     cluster.checkOwnClock(reached),
     cluster.checkVersions({ own, cluster: server, masters: view.items, workers }),
     cluster.checkWorkers(workers, status),
-    cluster.checkWorkerReach(workers, await refusedBy(workers, machine)),
+    cluster.checkWorkerReach(workers, refused),
     cluster.checkArchive(status),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     cluster.checkAttention(overview),
   ];
-  return { findings, localOnly: undefined };
 }
 
 async function ask(client: Client, { signal }: Io) {
@@ -170,23 +237,6 @@ async function ask(client: Client, { signal }: Io) {
     client.version({ signal }),
   ]);
   return { status, view, workers: workers.items, overview, server };
-}
-
-async function reach(address: string, token: string, io: Io): Promise<Reached> {
-  const begin = performance.now();
-  try {
-    const headers = { authorization: `Bearer ${token}` };
-    const response = await askVersion(address, headers, io.signal);
-    await response.text();
-    const ms = performance.now() - begin;
-    const date = Date.parse(response.header("date") ?? "");
-    // The Date header was set halfway through the round trip, and is rounded down by 500 ms on average.
-    const clockMs = Number.isNaN(date) ? undefined : date + 500 + ms / 2 - io.now();
-    return { address, ms, clockMs };
-  } catch (error) {
-    if (io.signal.aborted) throw error;
-    return { address, ms: undefined, why: networkReason(error) };
-  }
 }
 
 /** Returns the active workers whose port cannot be reached from here. */

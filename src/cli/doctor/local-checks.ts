@@ -107,6 +107,23 @@ export function checkToken({ path, mode, inEnvironment }: TokenFile): Finding {
     : ok("token file", `${path} is readable only by its owner`);
 }
 
+/** Checks the cluster's key and the tokens of joined clusters. */
+export function checkSecrets(
+  files: readonly { readonly path: string; readonly mode: number }[],
+): Finding {
+  const open = files.filter(({ mode }) => (mode & 0o077) !== 0).map(({ path }) => path);
+  if (open.length === 0)
+    return ok("secrets", `only the owner can read ${plural(files.length, "file")}`);
+  const why =
+    "Whoever reads a token can act in its name. Whoever reads the key can pose as the cluster.";
+  return bad(
+    "secrets",
+    `others have access to ${open.join(", ")}`,
+    why,
+    `chmod 600 ${open.join(" ")}`,
+  );
+}
+
 const filesBad = 256;
 const filesWarn = 4_096;
 
@@ -227,5 +244,5 @@ export function checkProxy(
 
 /** Returns "" for an invalid URL. */
 export function hostOf(url: string): string {
-  return URL.canParse(url) ? new URL(url).hostname : "";
+  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : "";
 }

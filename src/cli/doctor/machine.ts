@@ -4,7 +4,6 @@ import { lookup } from "node:dns/promises";
 import { constants as fsConstants } from "node:fs";
 import { access, open, readFile, rm, stat, statfs } from "node:fs/promises";
 import { createConnection, createServer, type AddressInfo } from "node:net";
-import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { capacity } from "../../lib/capacity.ts";
 import { fileSystemOf } from "../../lib/files/file-systems.ts";
@@ -85,6 +84,17 @@ export async function tokenFile(
   return { path, mode, inEnvironment: Boolean(env["SKEIN_TOKEN"]) };
 }
 
+/** Returns the modes of those files that exist. */
+export async function modesOf(paths: readonly string[]): Promise<{ path: string; mode: number }[]> {
+  const found = paths.map((path) =>
+    stat(path).then(
+      ({ mode }) => [{ path, mode }],
+      () => [],
+    ),
+  );
+  return (await Promise.all(found)).flat();
+}
+
 /** Linux only. */
 export async function openFilesLimit(): Promise<number | undefined> {
   const text = await textOf("/proc/self/limits");
@@ -98,7 +108,7 @@ async function textOf(file: string): Promise<string> {
 }
 
 export async function lookups(hosts: readonly string[]): Promise<Lookup[]> {
-  const names = [...new Set(["localhost", hostname(), ...hosts])];
+  const names = [...new Set(["localhost", ...hosts])];
   return Promise.all(
     names.map(async (name) => {
       const late = AbortSignal.timeout(lookupMs);

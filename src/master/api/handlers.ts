@@ -4,6 +4,7 @@
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
+import { handleProbe } from "./cluster/packet-probe.ts";
 import { handleStatus, handleVersion } from "./cluster/status.ts";
 import {
   handleCordonWorker,
@@ -85,6 +86,7 @@ export function createHandlers(
     graph: handleGraph,
 
     version: handleVersion,
+    probe: handleProbe,
     status: handleStatus,
     workers: handleWorkers,
     worker: handleWorker,

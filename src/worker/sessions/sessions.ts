@@ -250,7 +250,13 @@ export class MasterConnections {
     const { log } = this.#o;
     const tell = tries > 1 && isToldAgain(tries) && !this.#isReachedOtherwise(url);
     if (wasOpen) log.warn("lost a master", { url, reason, hint: doctorHint });
-    else log[tell ? "warn" : "debug"]("a master does not answer", { url, reason, tries, hint: doctorHint });
+    else
+      log[tell ? "warn" : "debug"]("a master does not answer", {
+        url,
+        reason,
+        tries,
+        hint: doctorHint,
+      });
   }
 
   /** Whether a master that is connected, say by a forwarded port, has this address. Each names its own first. */

@@ -38,7 +38,10 @@ function viewOf({ sessions, workerEnds }: Master, state: State, worker: Worker):
   const hour = workerEnds.of(number);
   const ails = sessions.conditions.ailing(state).get(number);
   const fault = ails === undefined ? hour.fault : `can start nothing now: ${ails}`;
-  return workerView(worker, { connected, ...hour, fault });
+  // The worker's own address is on its loopback interface, which says nothing about another machine.
+  const remote = sessions.remoteOf(number);
+  const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
+  return workerView(worker, { address, connected, ...hour, fault });
 }
 
 function valueOf(worker: Worker, field: string): string | undefined {
@@ -120,7 +123,12 @@ async function numberOf(master: Master, id: string): Promise<number> {
 
 function workerView(
   worker: Worker,
-  { connected, lastHour, fault }: Pick<WorkerView, "connected" | "lastHour" | "fault">,
+  {
+    address,
+    connected,
+    lastHour,
+    fault,
+  }: Pick<WorkerView, "address" | "connected" | "lastHour" | "fault">,
 ): WorkerView {
   const { info } = worker;
   return {
@@ -132,7 +140,7 @@ function workerView(
     pid: info.pid,
     version: info.version,
     node: info.node,
-    address: info.address,
+    address,
     pool: info.pool,
     labels: ownLabels(info.labels),
     amounts: info.amounts,

@@ -1,0 +1,90 @@
+// Measures the way from this machine to one address of a master.
+
+import { addresses } from "../../client/index.ts";
+import { DialRefused } from "../../lib/tls/opening.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Cluster } from "../connection/connection.ts";
+import { httpTransportBy } from "../connection/http-transport.ts";
+import { networkReason } from "../connection/network-reason.ts";
+import type { Io } from "../process/io.ts";
+import type { Reached } from "./cluster-checks.ts";
+import { probePort } from "./machine.ts";
+import { adviceFor, type Carried, type Cause } from "./network-checks.ts";
+
+const smallBytes = 1_024;
+/** TCP has resent a lost packet several times by then. */
+const silenceMs = 5_000;
+
+const causes: Readonly<Record<string, Cause>> = {
+  ENOTFOUND: "name",
+  EAI_AGAIN: "name",
+  ECONNREFUSED: "refused",
+  EHOSTUNREACH: "route",
+  ENETUNREACH: "route",
+  EADDRNOTAVAIL: "route",
+  ECONNRESET: "reset",
+};
+
+export async function reach(address: string, cluster: Cluster, io: Io): Promise<Reached> {
+  const begin = performance.now();
+  try {
+    const response = await send(address, cluster, io, "version");
+    const ms = performance.now() - begin;
+    const date = Date.parse(response.header("date") ?? "");
+    // The Date header is rounded down, by 500 ms on average.
+    const clockMs = Number.isNaN(date) ? undefined : date + 500 - io.now();
+    return { address, ms, clockMs };
+  } catch (error) {
+    if (io.signal.aborted) throw error;
+    const failed = { address, ms: undefined };
+    if (error instanceof DialRefused) return { ...failed, why: error.message, todo: error.hint };
+    const todo = address.startsWith("https:") ? await diagnose(new URL(address), error) : undefined;
+    return { ...failed, why: networkReason(error), todo };
+  }
+}
+
+async function diagnose({ hostname, port: text }: URL, error: unknown): Promise<string> {
+  const port = Number(text || 443);
+  const cause = error instanceof Error && "code" in error ? causes[String(error.code)] : undefined;
+  if (cause) return adviceFor(cause, port);
+  const accepts = (await probePort(hostname.replace(/^\[|\]$/g, ""), port)) === undefined;
+  return adviceFor(accepts ? "stalled" : "silent", port);
+}
+
+/** Returns undefined if the master is too old to have the route. */
+export async function carry(
+  address: string,
+  cluster: Cluster,
+  io: Io,
+): Promise<Carried | undefined> {
+  const statusOf = async (sentBytes: number, answerBytes: number) => {
+    const body = JSON.stringify({ padding: "x".repeat(sentBytes), answerBytes });
+    const response = await send(address, cluster, io, "probe", body).catch(() => undefined);
+    io.signal.throwIfAborted();
+    return response?.status;
+  };
+  const [small, out, back] = await Promise.all([
+    statusOf(smallBytes, smallBytes),
+    statusOf(limits.probeBytesMax, 0),
+    statusOf(0, limits.probeBytesMax),
+  ]);
+  if (small !== undefined && small !== 200) return undefined;
+  return { address, small: small !== undefined, out: out !== undefined, back: back !== undefined };
+}
+
+/** Asks exactly this address, on a new connection. A client would fail over to another master. */
+async function send(
+  address: string,
+  { token, dialer }: Cluster,
+  { signal }: Io,
+  route: "version" | "probe",
+  body?: string,
+) {
+  const [method, path] = addresses[route];
+  const url = new URL(path, address).href;
+  const typed = body !== undefined && { "content-type": "application/json" };
+  const headers = { authorization: `Bearer ${token}`, ...typed };
+  const response = await httpTransportBy(dialer)({ method, url, headers, body, signal, silenceMs });
+  await response.text();
+  return response;
+}
