@@ -19,10 +19,15 @@ export function createDigestMemory(): DigestMemory {
 
 /** Creates a memory for a state that may have been digested before. Everything is rehashed once. */
 export function renewDigestMemory(state: State): DigestMemory {
+  touchAll(state);
+  return createDigestMemory();
+}
+
+/** Makes the next digest rehash everything, so that it can be taken with an empty memory. */
+export function touchAll(state: State): void {
   for (const number of state.jobs.keys()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
   for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
-  return createDigestMemory();
 }
 
 /** Returns 16 hex digits. `memory` must be used with this state only. */

@@ -6,6 +6,7 @@ import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve } from "./classes.ts";
 import { noteRetirable } from "./commands/end-job.ts";
 import { isAway } from "./commands/worker.ts";
+import { touchAll } from "./digest.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
@@ -162,9 +163,7 @@ export function decodeState(data: Plain): State {
   const away = [...state.workers.values()].filter(isAway);
   for (const { number } of away.toSorted((a, b) => a.lostTime - b.lostTime)) state.away.add(number);
   armTimers(state);
-  for (const number of state.jobs.keys()) state.touched.jobs.add(number);
-  for (const number of state.workers.keys()) state.touched.workers.add(number);
-  for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
+  touchAll(state);
   return state;
 }
 

@@ -1,7 +1,7 @@
 // Converts between the state and a snapshot's bytes, which are the output of core/snapshot.ts as MessagePack.
 
 import { decode, encode } from "@msgpack/msgpack";
-import { createDigestMemory, digest } from "../../core/digest.ts";
+import { createDigestMemory, digest, touchAll } from "../../core/digest.ts";
 import { decodeState, encodeState, type Plain } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
 import type { Snapshot } from "./snapshots.ts";
@@ -23,7 +23,6 @@ export function decodeSnapshot(snapshot: Pick<Snapshot, "bytes" | "digest" | "in
       `the snapshot at ${snapshot.index} has digest ${own}, its header says ${snapshot.digest}`,
     );
   }
-  for (const number of state.jobs.keys()) state.touched.jobs.add(number);
-  for (const number of state.workers.keys()) state.touched.workers.add(number);
+  touchAll(state);
   return state;
 }

@@ -1,7 +1,7 @@
 // The thread that takes snapshots, so that the leader's loop does not have to (A4). It folds the batches
 // after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
 
-import { createDigestMemory, digest } from "../../core/digest.ts";
+import { createDigestMemory, digest, touchAll } from "../../core/digest.ts";
 import { createState, type State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { serveCalls } from "../../lib/thread-calls.ts";
@@ -71,7 +71,6 @@ async function finish(dir: string) {
 
 /** A digest from scratch: everything counts as touched. */
 function digestOfAll(): string {
-  for (const number of state.jobs.keys()) state.touched.jobs.add(number);
-  for (const number of state.workers.keys()) state.touched.workers.add(number);
+  touchAll(state);
   return digest(state, createDigestMemory());
 }
