@@ -283,6 +283,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
     journalId: stores.journal.journalId,
     leads: () => (parts().loop.leads ? parts().loop.peek(({ term }) => term) : 0),
     term: () => parts().loop.peek(({ term }) => term),
+    level: () => parts().loop.peek(({ featureLevel }) => featureLevel),
     standing: () => ({
       applied: parts().loop.durableIndex,
       watermark: stores.archive.watermark,

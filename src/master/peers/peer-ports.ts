@@ -71,6 +71,8 @@ export interface PeersPorts {
   leads(): number;
   /** The term of this master's state. */
   term(): number;
+  /** The feature level of this master's state. */
+  level(): number;
   standing(): StandbyProgress;
   /** Returns those of the workers that this master currently hears. */
   heard(workers: readonly number[]): readonly number[];

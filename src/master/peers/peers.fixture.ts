@@ -125,6 +125,7 @@ export class Fellow {
       journalId: "journal",
       leads: () => this.leads,
       term: () => this.term,
+      level: () => 1,
       standing: () => this.standing,
       heard: (workers) => workers.filter((worker) => this.hears.includes(worker)),
       dial: (address, events) => net.dial(address, events),

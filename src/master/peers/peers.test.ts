@@ -227,6 +227,14 @@ test("a master of another cluster is refused in words, said once", () => {
   expect(stranger.gone).toEqual([]);
 });
 
+test("a master that is too old for the feature level is refused, and is no standby", () => {
+  const upgraded = new Fellow(net, "c", { version: "2.0.0", levels: [1, 2], level: () => 2 });
+  upgraded.elect(1, standby);
+  net.clock.pass(30_000);
+  expect([upgraded.peers.live(), standby.gone]).toEqual([[], []]);
+  expect(standby.refusals).toEqual([expect.stringMatching(/b runs 1.0.0.* Upgrade it to 2.0.0/)]);
+});
+
 test("two masters of one id are told so, and the second is not let in", () => {
   const twin = new Fellow(net, "a", {}, "a2");
   twin.leads = twin.term = 1;

@@ -217,6 +217,11 @@ export class Standbys {
       const what = `Master ${hello.id} works for cluster ${hello.journalId}, this is ${journalId}.`;
       return refuse("foreign_journal", `${what} Give it the journal of this cluster.`);
     }
+    // Such a master cannot lead (L11), so it must not count as a standby or be chosen for a hand-over.
+    if (hello.levels[1] < this.#ports.level()) {
+      const what = `Master ${hello.id} runs ${hello.version}, which cannot read what this cluster writes.`;
+      return refuse("protocol_version", `${what} Upgrade it to ${version}.`);
+    }
     if (hello.id === identity.id) {
       const what = `Two masters have the id ${hello.id}.`;
       return refuse("conflict", `${what} Give each its own with --id.`);
