@@ -76,6 +76,12 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const what = `batch ${count(from.index)} of journal ${from.journalId}, ${plural(jobs, "job")}`;
     cli.say(`${symbols.ok} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
     cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be refused.`);
+    if (made.droppedTokens) {
+      const tokens = plural(made.droppedTokens, "token");
+      cli.say(
+        `  The restore dropped ${tokens}. Start with --listen, and run \`skein invite\` again.`,
+      );
+    }
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
   });

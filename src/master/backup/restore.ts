@@ -9,6 +9,7 @@
 import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { tokenStatus } from "../../core/commands/token-table.ts";
 import { createDigestMemory, digest } from "../../core/digest.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
@@ -44,6 +45,8 @@ export interface Restored {
   readonly from: BackupEnd;
   readonly journalId: string;
   readonly jobs: number;
+  /** The number of valid tokens and invitations that the restore has dropped. Absent if there were none. */
+  readonly droppedTokens?: number;
 }
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
@@ -77,6 +80,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   reassignArchive(path, { from: from.journalId, to: journalId });
   const snapshot = join(parts, "snapshot.skein");
   const archive = await openArchive({ path, journalId });
+  let droppedTokens: number;
   try {
     const { state, last } = await foldAll({
       snapshot: existsSync(snapshot) ? snapshot : undefined,
@@ -90,13 +94,21 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     await putPayloads(join(parts, "payloads"), join(own, "payloads"));
     await rm(parts, { recursive: true });
     onStep("journal");
+    droppedTokens = [...state.tokens.values()].filter(
+      (token) => tokenStatus(token, state.wall) === "valid",
+    ).length;
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
     beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
     await archive[Symbol.asyncDispose]();
   }
   onStep("check");
-  return { from, journalId, jobs: await verified(dataDir, own) };
+  return {
+    from,
+    journalId,
+    jobs: await verified(dataDir, own),
+    ...(droppedTokens > 0 && { droppedTokens }),
+  };
 }
 
 function checkEnd(end: unknown, file: string): BackupEnd {
