@@ -117,6 +117,7 @@ export class Checker {
       }
       if (shadow.index !== batch.index) openBatch(shadow, batch);
       this.#before(entry);
+      this.#world.tokens.before(entry);
       apply(shadow, entry, effects);
       this.#after(entry, batch);
       for (const effect of effects.splice(0)) this.#effect(effect);

@@ -49,7 +49,7 @@ export class Dialled {
       caller: life,
       target: master,
       timeoutMs: dialMs,
-      accept: (link) => master.life?.acceptWorker(link),
+      accept: (link) => master.life?.acceptWorker(link, world.tokens.heldBy(life.node)),
       connected: (link) => this.#connected(link, life),
       failed: (why) => this.end(why),
     });

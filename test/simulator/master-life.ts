@@ -1,5 +1,6 @@
 // One incarnation of a master: its start, its end, and its incoming connections.
 
+import { featureLevels } from "../../src/core/commands/feature-level.ts";
 import type { LoadedState, MasterIdentity } from "../../src/master/replica/replica.ts";
 import type { WorkerConnection } from "../../src/master/workers/session-ports.ts";
 import type { MasterMessage, WorkerMessage } from "../../src/protocol/messages.ts";
@@ -20,6 +21,8 @@ export class MasterLife {
   readonly master: MasterMachine;
   /** Undefined until the state is loaded. The master accepts no connections before that. */
   parts: Parts | undefined;
+  /** The open connections of workers that came with a token of their own, and its hash. */
+  readonly tokensOfSessions = new Map<WorkerConnection, string>();
   readonly #world: World;
   readonly #links = new Map<Link, Side>();
 
@@ -35,7 +38,7 @@ export class MasterLife {
     const by = `${id} ${incarnation}`;
     this.journal = new SimJournal(world, master.engine, this.process, by);
     const named = processOf(master.boots, life);
-    this.identity = { id, incarnation, addresses: [address], levels: [1, 1], ...named };
+    this.identity = { id, incarnation, addresses: [address], levels: featureLevels, ...named };
     timeline.trace(`${name} starts`);
   }
 
@@ -92,11 +95,17 @@ export class MasterLife {
     if (this.parts) acceptPeer(this.#world, link, this.parts.peers);
   }
 
-  acceptWorker(link: Link): void {
+  acceptWorker(link: Link, token: string | undefined): void {
     this.holds(link, "listener");
     const { parts } = this;
     if (!parts) return;
-    const end = new WorkerEnd(this.#world, this, parts, link);
+    if (token !== undefined) {
+      // This stands in for the door. Sometimes it admits an ended token, as if that had ended a moment later.
+      const known = parts.loop.peek(({ tokens }) => tokens.get(token));
+      if (!known || (known.ended && this.#world.random.tokens.chance(0.7)))
+        return link.drop("listener");
+    }
+    const end = new WorkerEnd(this.#world, this, parts, link, token);
     link.listen("listener", end);
   }
 }
@@ -104,18 +113,21 @@ export class MasterLife {
 /** The master's end of a worker's connection. It stands in for session-server.ts. */
 class WorkerEnd implements WorkerConnection {
   readonly remote = "worker";
+  readonly #world: World;
   readonly #life: MasterLife;
   readonly #parts: Parts;
   readonly #link: Link;
   readonly #framed: Framed<MasterMessage, WorkerMessage>;
   #cancelPing = () => {};
 
-  constructor(world: World, life: MasterLife, parts: Parts, link: Link) {
+  constructor(world: World, life: MasterLife, parts: Parts, link: Link, token?: string) {
+    this.#world = world;
     this.#life = life;
     this.#parts = parts;
     this.#link = link;
     this.#framed = new Framed(world, link, "listener");
-    parts.sessions.opened(this);
+    if (token !== undefined) life.tokensOfSessions.set(this, token);
+    parts.sessions.opened(this, token);
     this.#ping();
   }
 
@@ -131,6 +143,7 @@ class WorkerEnd implements WorkerConnection {
   }
 
   close(): void {
+    this.#life.tokensOfSessions.delete(this);
     this.#link.close("listener");
   }
 
@@ -138,10 +151,24 @@ class WorkerEnd implements WorkerConnection {
     const { sessions } = this.#parts;
     const messages = this.#framed.read(bytes);
     sessions.heard(this);
+    this.#checkToken();
     for (const message of messages) sessions.received(this, message);
   }
 
+  /** A session must not outlive a frame that arrives after this master knows that its token has ended. */
+  #checkToken(): void {
+    const open = this.#life.tokensOfSessions;
+    const token = open.get(this);
+    if (token === undefined) return;
+    this.#parts.loop.read(
+      ({ tokens }) => tokens.get(token)?.ended === null,
+      (valid) =>
+        this.#world.check(valid || !open.has(this), `D9: the ended token ${token} is heard`),
+    );
+  }
+
   closed(reason: string): void {
+    this.#life.tokensOfSessions.delete(this);
     this.#cancelPing();
     this.#parts.sessions.closed(this, reason);
   }

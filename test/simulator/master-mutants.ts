@@ -169,4 +169,22 @@ export const masterMutants: readonly Mutant[] = [
     "    return Infinity;",
     3,
   ),
+  one(
+    "a token is known by its name alone",
+    "src/master/workers/sessions.ts",
+    "checkToken(state.tokens.get(token),",
+    "checkToken([...state.tokens.values()].findLast(({ name }) => name === state.tokens.get(token)?.name),",
+  ),
+  one(
+    "an ended token keeps its sessions",
+    "src/master/performing.ts",
+    'kind === "tokensEnded")) sessions.tokensChanged(state);',
+    'kind === "tokensEnded")) void state;',
+  ),
+  one(
+    "a repeated join needs another use of the invitation to get its token",
+    "src/core/commands/tokens.ts",
+    "known?.from === from && mayRepeat ?",
+    "false ?",
+  ),
 ];

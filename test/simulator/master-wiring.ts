@@ -190,6 +190,7 @@ function createPeers(world: World, life: MasterLife, parts: () => Parts): Peers 
     journalId: world.store.journalId,
     leads: () => (parts().loop.leads ? parts().loop.peek(({ term }) => term) : 0),
     term: () => parts().loop.peek(({ term }) => term),
+    level: () => parts().loop.peek(({ featureLevel }) => featureLevel),
     standing: () => ({
       applied: parts().loop.durableIndex,
       watermark: master.disk.archive.watermark,
@@ -225,4 +226,5 @@ function createPeers(world: World, life: MasterLife, parts: () => Parts): Peers 
 function perform(world: World, life: MasterLife, parts: Parts, durable: Durable): void {
   parts.loop.peek((state) => world.replicas.performed(life, state, durable));
   performDurable(parts, durable, (why) => life.master.halt(why));
+  world.tokens.performed(life, durable.effects);
 }

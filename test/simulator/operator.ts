@@ -5,6 +5,9 @@ import { SimApi } from "./api.ts";
 import { queueNames } from "./plans.ts";
 import type { World } from "./world.ts";
 
+/** In runs with tokens, the journal records who asked. */
+const asker = { name: "operator" };
+
 export class Operator {
   #busy = 0;
   readonly #world: World;
@@ -55,6 +58,7 @@ export class Operator {
     this.#api.insist(
       () => ({
         kind: "setQueue",
+        asker,
         name,
         namespace: "default",
         by: "operator",
@@ -81,7 +85,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: drains ${worker} ${JSON.stringify(how)}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "drain", worker, ...how, undo: how.undo && !this.#leaves(worker) }),
+      () => ({ kind: "drain", asker, worker, ...how, undo: how.undo && !this.#leaves(worker) }),
       () => {},
       () => void this.#busy--,
     );
@@ -99,7 +103,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: cancels job ${job}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "cancelJob", job, reason: "cancelled" }),
+      () => ({ kind: "cancelJob", asker, job, reason: "cancelled" }),
       (answer) => {
         if (answer.ok) this.#world.checker.cancelAcked(job, null);
       },
@@ -115,7 +119,7 @@ export class Operator {
     this.#world.timeline.trace(`operator: cancels task ${job}/${task}`);
     this.#busy++;
     this.#api.insist(
-      () => ({ kind: "cancelTask", job, task }),
+      () => ({ kind: "cancelTask", asker, job, task }),
       (answer) => {
         if (answer.ok) this.#world.checker.cancelAcked(job, task);
       },

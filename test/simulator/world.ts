@@ -23,6 +23,7 @@ import { Random } from "./random.ts";
 import { Replicas } from "./replicas.ts";
 import { SimStore } from "./store.ts";
 import { Timeline } from "./timeline.ts";
+import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
@@ -49,6 +50,7 @@ const streams = [
   "operator",
   "faults",
   "copies",
+  "tokens",
 ] as const;
 
 export class World {
@@ -64,6 +66,7 @@ export class World {
   readonly workers: SimWorker[] = [];
   readonly clients: SimClient[] = [];
   readonly operator: Operator;
+  readonly tokens = new Tokens(this);
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -103,6 +106,7 @@ export class World {
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
     planOlderCopy(this);
+    this.tokens.begin();
     this.#snapshots();
     this.#supervise();
     void new Watchdog(this);
