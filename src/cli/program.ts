@@ -55,6 +55,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "create, list, end tokens",
       load: async () => (await import("./commands/fleet/token.ts")).defineToken,
     },
+    {
+      name: "journal",
+      summary: "move the journal to etcd, for masters on several machines",
+      load: async () => (await import("./commands/fleet/journal.ts")).defineJournal,
+    },
   ],
   "Submit work:": [
     {

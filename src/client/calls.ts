@@ -63,6 +63,9 @@ const internalTriesMax = 2;
 
 /** Redirects to follow before backing off, in case masters name each other as leader. */
 const hopsMax = 3;
+/** For this long, a standby may still name a leader that this client has found silent. */
+const noticeMs = 1_000;
+const noticeLookMs = 100;
 /** Errors that show that an address is not a master of this cluster. */
 const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 
@@ -77,6 +80,7 @@ export class Caller {
   /** The position header of that response, which lets a master detect restored data. */
   #position: string | undefined;
   #isOlderCopy = false;
+  #silent = { master: "", at: -Infinity };
 
   constructor({ masters, token, transport, retryMs }: CallerOptions) {
     this.#masters = new MasterList(masters, !isForProxy(token, masters));
@@ -115,7 +119,7 @@ export class Caller {
       if (!worthAnotherTry(tried.error.code, tries)) throw tried.error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
-      const waitMs = atOnce ? 0 : this.#waitMs(tried.error, tries);
+      const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(tried.error, tries));
       const spentMs = performance.now() - begin;
       // A long poll notices a dropped connection only after its wait, which must not use up the retries.
       if (tries === 0 && options.retryMs === undefined && retryMs > 0) {
@@ -200,6 +204,7 @@ export class Caller {
     const unlink = signal ? onAbort(signal, () => own.abort(abortReason(signal))) : () => {};
     if (!liveness) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
     const lost = () => {
+      this.#silent = { master, at: performance.now() };
       this.#masters.leave(master);
       own.abort(new Error("it has fallen silent"));
     };
@@ -248,6 +253,9 @@ export class Caller {
       return { ok: false, error: new SkeinError("older_copy", message) };
     }
     const { leader } = error.details;
+    if (leader === this.#silent.master && performance.now() - this.#silent.at < noticeMs) {
+      return { ok: false, error, waitMs: noticeLookMs };
+    }
     if (leader !== undefined && this.#masters.follow(master, leader)) {
       return { ok: false, error, followed: true };
     }
@@ -304,6 +312,8 @@ type Tried<T> =
       readonly error: SkeinError;
       /** The response named the leader, which is tried next. */
       readonly followed?: boolean;
+      /** The same master is asked again after this pause. */
+      readonly waitMs?: number;
       /** This is the one-time notice that an older copy was restored. */
       readonly isTold?: boolean;
       /** The transport did not send the token to this address. */

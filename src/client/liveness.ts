@@ -6,7 +6,7 @@
 // - A long wait is not a failure. A live master answers the probe and is probed again later.
 // - While no call is waiting, no probe is sent and no timer runs.
 
-const quietMs = 1_000;
+const quietMs = 500;
 const askMs = 1_000;
 const tickMs = 250;
 

@@ -9,6 +9,7 @@
 // To add an engine, export an `open…Journal` function, list it here, and run `journalCases` against it.
 
 import type { Clock } from "../lib/clock.ts";
+import { shownUrl } from "../lib/journal-file.ts";
 import { openEtcdJournal } from "./etcd.ts";
 import { JournalHalt } from "./halt.ts";
 import type { Journal } from "./journal.ts";
@@ -40,7 +41,7 @@ export function openJournal(url: string, options: OpenJournalOptions = {}): Prom
   const rest = url.slice(colon + 1).replace(/^\/\//, "");
   if (open && (rest !== "" || url === "memory:")) return open(rest, options);
   const error = new JournalHalt("preflight", {
-    what: `no journal can be opened at "${url}"`,
+    what: `no journal can be opened at "${shownUrl(url)}"`,
     why: open ? "it names no path" : `the engines are ${[...engines.keys()].join(", ")}`,
     todo: 'Use a URL like "sqlite:/var/lib/skein/journal.db"',
   });

@@ -24,7 +24,7 @@ import { readMetrics } from "./etcd/metrics.ts";
 import { isAbsent, methods, opPut, opRange, txn, txnAnswer } from "./etcd/messages.ts";
 import { refusedAtOpening, survey, type EtcdSettings } from "./etcd/preflight.ts";
 import { EtcdStore } from "./etcd/store.ts";
-import { parseEtcdUrl } from "./etcd/url.ts";
+import { parseEtcdUrl, type EtcdPlace } from "./etcd/url.ts";
 import { followKey } from "./etcd/watch.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
@@ -63,7 +63,7 @@ const requestRoom = 1024;
 export async function openEtcdJournal(options: EtcdJournalOptions): Promise<EtcdJournal> {
   const { url, clock = systemClock, journalId: wanted, callMs } = options;
   if (wanted !== undefined) checkJournalId(wanted);
-  const place = parseEtcdUrl(url.replace(/^etcds?:\/\//, ""), url.startsWith("etcds:"));
+  const place = placeOf(url);
   const client = new EtcdClient({ place, clock, ...(callMs !== undefined && { callMs }) });
   try {
     const settings = await survey(client, batchBytesMax + requestRoom);
@@ -75,6 +75,26 @@ export async function openEtcdJournal(options: EtcdJournalOptions): Promise<Etcd
     client.close(closed(place.prefix));
     throw error instanceof EtcdRefusal ? refusedAtOpening(error, place) : error;
   }
+}
+
+/** Runs the preflight and lends a client to `work`. Unlike opening, this creates no journal. */
+export async function withEtcd<T>(
+  url: string,
+  work: (client: EtcdClient, settings: EtcdSettings) => Promise<T>,
+): Promise<T> {
+  const place = placeOf(url);
+  const client = new EtcdClient({ place, clock: systemClock });
+  try {
+    return await work(client, await survey(client, batchBytesMax + requestRoom));
+  } catch (error) {
+    throw error instanceof EtcdRefusal ? refusedAtOpening(error, place) : error;
+  } finally {
+    client.close(closed(place.prefix));
+  }
+}
+
+function placeOf(url: string): EtcdPlace {
+  return parseEtcdUrl(url.replace(/^etcds?:\/\//, ""), url.startsWith("etcds:"));
 }
 
 /** Returns the id of the journal under the prefix. Creates the journal if the prefix is empty. */

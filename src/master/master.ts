@@ -7,6 +7,7 @@ import { featureLevels } from "../core/commands/feature-level.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
 import { Closer } from "../lib/closer.ts";
+import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../lib/joined-master.ts";
 import type { Log } from "../lib/log.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
@@ -17,6 +18,8 @@ import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
 import { openDataDir, type DataDir } from "./disk/data-dir.ts";
 import { readKeyFiles } from "./disk/key-files.ts";
+import { journalUrlOf } from "./disk/journal-url.ts";
+import { keepKnownMasters, knownMasters } from "./disk/known-masters.ts";
 import { isReadOnly, OwnFolder } from "./disk/own-folder.ts";
 import { MasterRetention } from "./disk/retention.ts";
 import { EngineWarnings, UsageWatch } from "./disk/usage-watch.ts";
@@ -27,6 +30,7 @@ import { openLogStore } from "./logs/log-store.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
 import { checkNobodyElse, type DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./recovery/engine-wait.ts";
+import { copyFiles, copyPayloads } from "./recovery/first-copy.ts";
 import { loadState } from "./recovery/load-state.ts";
 import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
@@ -81,6 +85,10 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const { master, dir, halt, stopped } = loaded;
   const { archive, snapshots, journal, log, token } = master;
   takeKey(loaded, { hasTls: plan.hasTls, isNew });
+  await completeCopy(options, master);
+  if (plan.hasTls && journal.engine === "etcd") {
+    opening.defer(keepKnownMasters(dir.own, () => addressesOfOthers(master), log));
+  }
   const { url } = await serve(master, plan, opening);
   const address = plan.hasTls ? master.identity.addresses[0] : undefined;
   startParts(master);
@@ -161,6 +169,24 @@ async function load(options: MasterOptions, opening: Closer) {
   return { master, dir, halt, stopped, running: await onceEngineAnswers(check, options) };
 }
 
+/** Returns the record of the join, if this is the master that joined. */
+function joinedAs({ dataDir, id = defaultId }: MasterOptions): JoinedMaster | undefined {
+  const joined = readJoinedMaster(dataDir);
+  return joined?.id === id ? joined : undefined;
+}
+
+async function completeCopy(options: MasterOptions, { copies }: Master): Promise<void> {
+  const joined = joinedAs(options);
+  if (!joined || joined.payloadsLacking === 0) return;
+  const payloadsLacking = await copyPayloads(copies, options.signal);
+  writeJoinedMaster(options.dataDir, { ...joined, payloadsLacking });
+}
+
+function addressesOfOthers({ loop, identity }: Master): readonly string[] {
+  const masters = loop.peek((state) => [...state.masters.values()]);
+  return masters.flatMap(({ id, addresses }) => (id === identity.id ? [] : addresses));
+}
+
 /** The check must run before this master listens, or its own address would answer. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
   const { journal, loop, tail, token, dialer, identity } = master;
@@ -171,22 +197,25 @@ function elsewhere(options: MasterOptions, dir: DataDir, master: Master): Duplic
 
 async function openStores(options: MasterOptions, dir: DataDir, opening: Closer): Promise<Stores> {
   const { log } = options;
-  const journalUrl = options.journalUrl ?? `sqlite:${dir.journal}`;
+  const journalUrl = journalUrlOf(dir, options.journalUrl);
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
+  const joined = joinedAs(options);
+  const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
   // Repairing and copying must finish before the affected files are opened.
   const others = {
     dir: dir.own,
     journal,
-    addresses: () => othersNamed(options, dir),
+    addresses: () => [...new Set([...othersNamed(options, dir), ...remembered])],
     token: dir.token,
     dialer: dir.dialer,
     log,
   };
   const known = await onceEngineAnswers(() => reconcileFolder(others), options);
   if (known) opening.use(known);
-  await onceEngineAnswers(() => catchUp(others), options);
+  const copyWhatLacks = joined && joined.payloadsLacking === undefined ? copyFiles : catchUp;
+  await onceEngineAnswers<unknown>(() => copyWhatLacks(others), options);
   const path = join(dir.own, "archive.db");
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
@@ -227,7 +256,7 @@ async function createMaster(
     identity,
     token: dir.token,
     dialer: dir.dialer,
-    journalUrl: options.journalUrl ?? `sqlite:${dir.journal}`,
+    journalUrl: journalUrlOf(dir, options.journalUrl),
     neighbors: dir.neighbors,
     others: () => othersNamed(options, dir),
     version,

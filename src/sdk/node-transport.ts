@@ -4,6 +4,7 @@
 import { setMaxListeners } from "node:events";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
+import { unlessAborted } from "../lib/abort.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
@@ -45,7 +46,7 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
       if (closing.signal.aborted)
         throw new SkeinError("unreachable", "The connection to the cluster was closed.");
       const slash = url.indexOf("/", 8);
-      const response = await poolOf(url.slice(0, slash)).request({
+      const sent = poolOf(url.slice(0, slash)).request({
         method: method as "GET",
         path: url.slice(slash),
         headers,
@@ -54,6 +55,7 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
         headersTimeout: silenceMs,
         bodyTimeout: silenceMs,
       });
+      const response = await unlessAborted(sent, signal);
       return {
         status: response.statusCode,
         header: (name) => {

@@ -171,6 +171,8 @@ export class Host {
       this.#relay ??= startRelay(this.machine, this.home, this.dataDir);
       return (await this.#relay)(request);
     };
+    // With `aside`, the client notices a silent master as the SDK does.
+    Object.assign(transport, { aside: transport });
     return createClient({ masters, token, transport, retryMs: 120_000 });
   }
 

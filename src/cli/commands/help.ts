@@ -48,6 +48,7 @@ function environmentPage(style: Style): string {
     ["SKEIN_URL", "comma-separated master addresses (default: from the data directory)"],
     ["SKEIN_TOKEN", "the cluster's token, for CI; a file is safer (--token-file)"],
     ["SKEIN_DATA", "data directory (default: $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
+    ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],
     ["BROWSER", "the program that `skein ui` opens the dashboard with"],
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],

@@ -1,6 +1,7 @@
 // skein master: runs a master in this process. The subcommands are in masters.ts.
 
 import { Option, type Command } from "commander";
+import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
 import type { RunningMaster } from "../../master/master.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -93,13 +94,16 @@ export function defineMaster(master: Command, cli: Cli): void {
 
 /** Runs a master until it is told to stop. `onReady` replaces the line that says that it is ready. */
 export async function runMaster(
-  options: MasterOptions,
+  given: MasterOptions,
   cli: Cli,
   onReady?: (master: RunningMaster) => void,
 ): Promise<void> {
   // Any file that a master writes may contain inputs or secrets, wherever the journal is stored.
   process.umask(0o077);
-  const dataDir = options.data ?? defaultDataDir(cli.io.env);
+  const dataDir = given.data ?? defaultDataDir(cli.io.env);
+  // A master that has joined keeps its name, and the other machines must always be able to reach it.
+  const joined = readJoinedMaster(dataDir);
+  const options: MasterOptions = joined ? { id: joined.id, listen: true, ...given } : given;
   const log = makeLog(options, cli);
   const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.

@@ -3,6 +3,7 @@
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
+import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -33,6 +34,8 @@ interface UpOptions extends ListenFlags {
   readonly exitWithStdin?: boolean;
   readonly removeData?: boolean;
   readonly restart: boolean;
+  /** More options for each worker, from `skein join`. */
+  readonly workerWords?: readonly string[];
 }
 
 export function defineUp(up: Command, cli: Cli): void {
@@ -66,8 +69,12 @@ export function defineUp(up: Command, cli: Cli): void {
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
   showOptions(ownedOption(levelOption(listenOptions(up), "warn"))).action((options: UpOptions) =>
-    new Up(cli, options).run(),
+    runUp(options, cli),
   );
+}
+
+export function runUp(options: UpOptions, cli: Cli): Promise<void> {
+  return new Up(cli, options).run();
 }
 
 class Up {
@@ -83,18 +90,23 @@ class Up {
     this.#cli = cli;
     this.#options = options;
     this.#dataDir = resolve(options.data ?? defaultDataDir(cli.io.env));
-    const host = idOfHost();
+    const joinedId = readJoinedMaster(this.#dataDir)?.id;
+    // Two machines may have one host name, but their masters cannot. The first machine's master is m1.
+    const host = joinedId === undefined || joinedId === "m1" ? idOfHost() : joinedId;
     const workers = Array.from({ length: options.workers }, (_, i) =>
       options.workers === 1 ? host : `${host}-${i + 1}`,
     );
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
+      joinedId,
+      workerWords: options.workerWords,
       listening: options,
       masters: options.masters,
       workers,
       logLevel: options.logLevel,
-      env: cli.io.env,
+      // A token in the environment is a person's. A joined master needs the one in its directory.
+      env: joinedId === undefined ? cli.io.env : { ...cli.io.env, SKEIN_TOKEN: "" },
       onLine: (child, line) => {
         // During shutdown, warnings about lost connections are noise.
         if (this.#ending.signal.aborted && / warn /.test(line)) return;
@@ -151,6 +163,7 @@ class Up {
     const { masters } = this.#cluster;
     const { symbols } = this.#cli.err;
     const place = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
+    const joined = readJoinedMaster(this.#dataDir);
     const room = Math.max(...masters.map(({ url, address = url }) => address.length));
     for (const [i, service] of masters.entries()) {
       const { id, url, address = url } = service;
@@ -160,7 +173,8 @@ class Up {
         : `master ready  ${address}`;
       const role = several ? `   ${id === leader ? "leads" : "stands by"}` : "";
       const where = i === 0 ? `   ${place}` : "";
-      this.#note(`${symbols.ok} ${name}${role}${where}`);
+      const text = id === joined?.id ? joinedText(joined, leader, address) : `${name}${role}`;
+      this.#note(`${symbols.ok} ${text}${where}`);
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;
       this.#watch(service, [
         several
@@ -276,4 +290,13 @@ class Up {
   #note(text: string): void {
     if (!this.#options.json) this.#cli.say(text);
   }
+}
+
+function joinedText(joined: JoinedMaster, leader: string | undefined, address: string): string {
+  const { id, payloadsLacking: lacking = 0 } = joined;
+  const copy =
+    lacking === 0
+      ? "It has a full copy."
+      : `It lacks ${plural(lacking, "payload")} that no master supplied, and keeps asking.`;
+  return `master ${id} ${id === leader ? "leads" : "stands by"}. ${copy}   ${address}`;
 }

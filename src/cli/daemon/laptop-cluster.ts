@@ -17,6 +17,9 @@ export interface LaptopClusterOptions {
   readonly masters: number;
   readonly port: number;
   readonly listening: ListenFlags;
+  /** The id under which this machine has joined as a master. It replaces m1. */
+  readonly joinedId?: string | undefined;
+  readonly workerWords?: readonly string[] | undefined;
   /** Ids of the workers. */
   readonly workers: readonly string[];
   readonly logLevel: string;
@@ -57,7 +60,7 @@ export class LaptopCluster {
   constructor(options: LaptopClusterOptions) {
     this.#options = options;
     // The first master starts alone, so that it creates the journal and becomes the leader.
-    this.#startMaster("m1", options.port);
+    this.#startMaster(options.joinedId ?? "m1", options.port);
   }
 
   /** The URLs of the masters that have started. */
@@ -79,13 +82,14 @@ export class LaptopCluster {
 
   /** Waits until all masters are ready. @throws ChildFailed */
   async mastersReady(): Promise<void> {
-    const { dataDir, masters, port, listening } = this.#options;
+    const { dataDir, masters, port, listening, joinedId } = this.#options;
     await this.#answers();
     this.#token = (await readFile(join(dataDir, "token"), "utf8")).trim();
     // Other machines and their firewalls need the same ports every day: 7422 and up. 7421 is for workers.
     const isFixed = listening.listen !== undefined && port !== 0 && port + masters <= 65_535;
     for (let n = 2; n <= masters; n++) {
-      this.#startMaster(`m${n}`, isFixed ? port + n : 0, isFixed ? ["--next-port"] : []);
+      const id = joinedId === undefined ? `m${n}` : `${joinedId}-${n}`;
+      this.#startMaster(id, isFixed ? port + n : 0, isFixed ? ["--next-port"] : []);
     }
     await this.#answers();
     this.#client = this.#clientOf(this.urls);
@@ -99,7 +103,7 @@ export class LaptopCluster {
     const share = shareOf(workers.length);
     for (const id of workers) {
       const place = ["--data", dataDir, ...this.urls.flatMap((url) => ["--master", url])];
-      const args = ["worker", ...place, "--id", id, ...share];
+      const args = ["worker", ...place, "--id", id, ...share, ...(this.#options.workerWords ?? [])];
       this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
     }
   }

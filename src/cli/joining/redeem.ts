@@ -20,6 +20,7 @@ import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
+import { checkMasterPlace } from "./master-place.ts";
 import { fileFor, type Place } from "./place.ts";
 
 export interface Offer extends Place {
@@ -60,7 +61,8 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
     if (!isRefused || !existsSync(pending)) throw error;
   });
   if (offered && !offered.invitation) return store(offered, offer.token);
-  if (offered && offered.role !== "master") {
+  if (offered?.role === "master") await checkMasterPlace(offer.dataDir, offered.journalId);
+  else if (offered) {
     const name = offered.role === "worker" ? id : offered.name;
     const folder = dirname(await fileFor({ ...offered, name, url, token: offer.token }, offer));
     makeDir(folder, 0o700);

@@ -1,5 +1,5 @@
 // Records that the journal has moved to etcd. The same batch is the last in SQLite and the first in etcd, so
-// the state says "moved" on both sides. A master compares it with the engine that it has opened.
+// the state says "moved" on both sides. The SQLite engine itself refuses to open a journal that has moved.
 
 import type { Effect } from "../effect.ts";
 import type { Moved } from "../entry.ts";

@@ -309,11 +309,16 @@ export class EtcdClient {
 
   async #askHealth(connection: EtcdConnection): Promise<void> {
     try {
-      const { leader } = await this.#statusOf(connection, silentMs);
+      const { leader, header } = await this.#statusOf(connection, silentMs);
+      const wasForwarding = this.#leader !== header.memberId;
       // Redial if the leader changed or this member lost it. Keep the connection until there is a better one.
       const moved = leader === noLeader || leader !== this.#leader;
       if (leader !== noLeader) this.#leader = leader;
       if (moved) await this.#dial(false).catch(() => {});
+      // A call that this member forwarded to a dead leader would wait for its whole timeout.
+      if (moved && wasForwarding && this.#connection !== connection) {
+        connection.destroy(new Error("etcd has another leader"));
+      }
     } catch (error) {
       if (error instanceof EngineUnavailable) connection.destroy(error);
     }

@@ -2,6 +2,8 @@
 //
 // - The leader is preferred, because other members would forward every call to it.
 // - A silent endpoint delays the choice by at most `patienceMs` after the first usable response.
+// - While the search waits for a silent endpoint, members without a leader are asked again. The silent one
+//   may have been their leader, and their election ends long before its timeout.
 // - Endpoints from two clusters are a halt, because each cluster lacks the other's acknowledged writes.
 
 import type { SecureContextOptions } from "node:tls";
@@ -42,6 +44,7 @@ export interface Dialled extends Answered {
 }
 
 const patienceMs = 150;
+const againMs = 50;
 
 /** Rejects with `EngineUnavailable` if no endpoint has a leader, and with a halt if cluster ids differ. */
 export async function dialMembers(options: DialOptions): Promise<Dialled> {
@@ -59,7 +62,7 @@ export async function dialMembers(options: DialOptions): Promise<Dialled> {
 class Search {
   readonly #options: DialOptions;
   readonly #connections: EtcdConnection[];
-  readonly #answered: Answered[] = [];
+  #answered: Answered[] = [];
   readonly #troubles: Trouble[] = [];
 
   constructor(options: DialOptions) {
@@ -74,16 +77,20 @@ class Search {
     let leader: (() => void) | undefined;
     const firstAnswered = new Promise<void>((resolve) => (first = resolve));
     const leaderAnswered = new Promise<void>((resolve) => (leader = resolve));
-    const everyone = Promise.all(
-      this.#connections.map(async (connection) => {
-        await this.#ask(connection);
-        const usable = this.#usable();
-        if (usable.length > 0) first?.();
-        if (usable.some(leads)) leader?.();
-      }),
-    );
+    const ask = async (connection: EtcdConnection) => {
+      await this.#ask(connection);
+      const usable = this.#usable();
+      if (usable.length > 0) first?.();
+      if (usable.some(leads)) leader?.();
+    };
+    const everyone = Promise.all(this.#connections.map(ask));
+    const again = setInterval(() => {
+      const leaderless = this.#answered.filter(({ status }) => status.leader === noLeader);
+      for (const { connection } of leaderless) if (connection.isOpen) void ask(connection);
+    }, againMs);
     const enough = firstAnswered.then(() => delay(patienceMs));
     await (all ? everyone : Promise.race([everyone, leaderAnswered, enough]));
+    clearInterval(again);
     this.#checkOneCluster();
     const usable = this.#usable();
     const chosen = usable.find(leads) ?? usable[0];
@@ -99,7 +106,9 @@ class Search {
 
   async #ask(connection: EtcdConnection): Promise<void> {
     try {
-      this.#answered.push({ connection, status: await this.#options.ask(connection) });
+      const status = await this.#options.ask(connection);
+      const others = this.#answered.filter((one) => one.connection !== connection);
+      this.#answered = [...others, { connection, status }];
     } catch (error) {
       this.#troubles.push({ endpoint: connection.endpoint, error: asError(error) });
     }

@@ -2,6 +2,7 @@
 //
 //     prefix/journal                  "skein journal 1 <journal id>"
 //     prefix/head                     the head, 64 bytes, see below
+//     prefix/begun                    the hash of the first batch, if the journal was moved here
 //     prefix/batch/0000000000000001   SHA-256 of the batch (32 bytes), then the encoded batch
 //     prefix/batch/0000000000000002   …
 //
@@ -30,6 +31,7 @@ const indexDigits = 16;
 export class JournalKeys {
   readonly journal: string;
   readonly head: string;
+  readonly begun: string;
   /** The range of every key of this journal. */
   readonly all: readonly [from: string, end: string];
   readonly #batch: string;
@@ -37,6 +39,7 @@ export class JournalKeys {
   constructor(prefix: string) {
     this.journal = `${prefix}journal`;
     this.head = `${prefix}head`;
+    this.begun = `${prefix}begun`;
     this.all = [prefix, `${prefix.slice(0, -1)}0`]; // "0" comes right after "/".
     this.#batch = `${prefix}batch/`;
   }

@@ -27,6 +27,9 @@ export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
   const found = /^(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#]*)?(?:\?([^#]*))?$/.exec(rest);
   if (!found) throw wrong("it is not an etcd URL");
   const [, login, hosts = "", path = "", query = ""] = found;
+  // An unencoded "/" or "?" splits a password, and the messages below would quote its parts.
+  const loginEnd = /:\d+$/.test(hosts) ? /@[^/]*:\d/ : /@/;
+  if (loginEnd.test(path + query)) throw wrong("its user and password must be percent-encoded");
   const tls = tlsOf(query);
   const scheme = secure || tls ? "https" : "http";
   const endpoints = hosts.split(",").map((host) => endpointOf(scheme, host));

@@ -29,6 +29,8 @@ export const busyMs = 1000;
 const openTries = 5;
 const applicationId = 0x534b4e4a; // "SKNJ"
 const schemaVersion = 1;
+/** The layout of a journal that has moved (end.ts). It stays above every real one, so no version opens it. */
+export const movedLayout = 1_000;
 /**
  * Measured (p50 ms at 256 B / 64 KiB / 512 KiB): 4 KiB 0.25 / 0.62 / 2.2, 16 KiB 0.31 / 0.40 / 2.8,
  * 64 KiB 0.26 / 0.44 / 1.4, within the noise of the disk. A small commit writes one whole page, so
@@ -99,11 +101,20 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
     });
   }
   const version = Number(pragma(db, "PRAGMA user_version"));
+  if (version === movedLayout) throw movedAway(path);
   if (version > schemaVersion) {
     throw unusablePath(path, `its layout ${version} is newer than ${schemaVersion}`, {
       todo: "Run the version of Skein that wrote it, or a newer one",
     });
   }
+}
+
+export function movedAway(path: string): JournalHalt {
+  return new JournalHalt("preflight", {
+    what: `the journal at ${path} is closed`,
+    why: "it is being moved to etcd, or has been",
+    todo: "Run `skein journal move URL` again with the same URL, then start the master without --journal",
+  });
 }
 
 function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
@@ -149,7 +160,7 @@ function create(db: DatabaseSyncInstance, wanted: string | undefined): string {
   }
 }
 
-function openTrouble(path: string, error: unknown): Error {
+export function openTrouble(path: string, error: unknown): Error {
   switch (troubleOf(error)) {
     case "busy":
       // This is temporary: a running backup, or a master paused during a commit, will release the lock.

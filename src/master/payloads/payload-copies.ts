@@ -7,7 +7,7 @@ import type { PayloadRange, PayloadRead, PayloadStore } from "../../payloads/pay
 import { limits } from "../../protocol/limits.ts";
 import type { Standby } from "../peers/peer-ports.ts";
 import type { Peers } from "../peers/peers.ts";
-import { PayloadPull } from "./payload-pull.ts";
+import { PayloadPull, type PullOptions } from "./payload-pull.ts";
 import { PayloadSpread } from "./payload-spread.ts";
 import type { PeerAccess } from "../peers/peer-http.ts";
 
@@ -53,11 +53,12 @@ export class PayloadCopies {
    * masters) have each. A payload that no master has stays missing, and the decision deals with it. Rejects
    * with `stalled`.
    */
-  async secure(hashes: readonly string[]): Promise<void> {
+  async secure(hashes: readonly string[], options?: PullOptions): Promise<void> {
     const { payloads, clock } = this.#options;
     for (const hash of hashes) this.#wanted.set(hash, clock.now());
     const missing = hashes.filter((hash) => !payloads.has(hash));
-    if (missing.length > 0) await Promise.all(missing.map((hash) => this.#pull.pull(hash)));
+    if (missing.length > 0)
+      await Promise.all(missing.map((hash) => this.#pull.pull(hash, options)));
     await this.#spread.spread(hashes.filter((hash) => payloads.has(hash)));
   }
 
@@ -92,9 +93,9 @@ export class PayloadCopies {
   }
 
   /** Returns a payload's size, fetching it if needed. */
-  async size(hash: string): Promise<number | undefined> {
+  async size(hash: string, options?: PullOptions): Promise<number | undefined> {
     this.#wanted.set(hash, this.#options.clock.now());
-    await this.#pull.pull(hash);
+    await this.#pull.pull(hash, options);
     return this.#options.payloads.size(hash);
   }
 
@@ -111,7 +112,7 @@ export class PayloadCopies {
   fetch(hash: string, from: string, done: (ok: boolean) => void): void {
     // Check again at the end, because the payload may have been freed during the copy.
     const tell = () => done(this.#options.payloads.has(hash));
-    void this.#pull.pull(hash, from).then(tell);
+    void this.#pull.pull(hash, { first: from }).then(tell);
   }
 
   /** Performs the `payloadsFreed` effect. */
@@ -120,14 +121,18 @@ export class PayloadCopies {
     await this.#options.payloads.delete(hashes);
   }
 
-  /** Fetches the payloads that the state names and this master lacks. */
+  /** Fetches the payloads that the state names and this master lacks. Returns how many are still missing. */
+  pullNamed(): Promise<number> {
+    return this.#pull.pullNamed(this.#options.named());
+  }
+
   #look(): void {
-    const { clock, log, named, others } = this.#options;
+    const { clock, log, others } = this.#options;
     const again = (delayMs: number) => {
       this.#cancelLook = clock.after(delayMs, () => this.#look());
     };
     if (others().length === 0) return again(limits.payloadLookMs);
-    this.#pull.pullNamed(named()).then(
+    this.pullNamed().then(
       (missing) => {
         const before = this.#missing;
         this.#missing = missing;

@@ -5,7 +5,7 @@
 // are retried: connection errors, 5xx, 429, and 401 during a token change.
 
 import type { Dispatcher } from "undici";
-import { delay } from "../../lib/abort.ts";
+import { delay, linkAbortController, unlessAborted } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
@@ -63,6 +63,7 @@ export class GoneError extends Error {
 const retry = { firstMs: 200, maxMs: 5_000 };
 /** A request that transfers nothing for this long is aborted and retried. */
 const silenceMs = 30_000;
+const leaderLookMs = 50;
 const passing = new Set([401, 403, 408, 421, 425, 429]);
 
 export class MasterHttp implements AsyncDisposable {
@@ -92,9 +93,32 @@ export class MasterHttp implements AsyncDisposable {
         if (url === undefined) continue;
         const answer = await this.#ask(url, request, read, url === leader);
         if (answer) return answer;
+        if (this.#isReplaced(leader)) break;
       }
-      await delay(backoffMs(tries, retry), request.signal);
+      if (!this.#isReplaced(leader)) await delay(backoffMs(tries, retry), request.signal);
     }
+  }
+
+  #isReplaced(leader: string | undefined): boolean {
+    return (this.#o.urls.leader() ?? leader) !== leader;
+  }
+
+  /**
+   * Aborts a request as soon as another master leads. If the old leader's machine has died, the request would
+   * otherwise wait for its whole timeout.
+   */
+  #whileSameLeader(url: string, parent: AbortSignal | undefined) {
+    const leader = this.#o.urls.leader();
+    const own = linkAbortController(parent);
+    const timer = setInterval(() => {
+      if (this.#isReplaced(leader) && this.#isReplaced(url))
+        own.abort(new Error("another master leads"));
+    }, leaderLookMs);
+    const end = () => {
+      clearInterval(timer);
+      own.abort();
+    };
+    return { signal: own.signal, [Symbol.dispose]: end };
   }
 
   /** Tries one master once. Returns undefined if the request should be retried. */
@@ -110,15 +134,17 @@ export class MasterHttp implements AsyncDisposable {
       ...(contentType === undefined ? {} : { "content-type": contentType }),
       ...(bytes === undefined ? {} : { "content-length": String(bytes) }),
     };
+    using watch = this.#whileSameLeader(url, signal);
     try {
-      const response = await this.#http.request({
+      const sent = this.#http.request({
         origin: url,
         path,
         method,
         headers,
-        ...(signal === undefined ? {} : { signal }),
+        signal: watch.signal,
         ...(body === undefined ? {} : { body: body() ?? null }),
       });
+      const response = await unlessAborted(sent, watch.signal);
       const status = response.statusCode;
       if (status < 300) return { kind: "ok", value: await read(response.body) };
       const said = await briefly(response.body);

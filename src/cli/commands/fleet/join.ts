@@ -1,12 +1,13 @@
 // skein join [ADDRESS] [TOKEN]: joins a cluster, or goes on with the one that this machine has joined.
 
 import { InvalidArgumentError, type Command } from "commander";
+import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { shortAddress } from "../../../sdk/address.ts";
+import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
 import { clusterName, rememberMasters, urlsOf, type Joined } from "../../../sdk/joined.ts";
 import { defaultDataDir } from "../../../sdk/locate.ts";
 import { findCluster } from "../../connection/connection.ts";
-import { shellWord } from "../../connection/invitation.ts";
+import { hashOfToken, shellWord } from "../../connection/invitation.ts";
 import { logsAsText, makeLog } from "../../daemon/daemon.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../../daemon/run-worker.ts";
 import type { Cli } from "../../invocation/cli.ts";
@@ -17,6 +18,7 @@ import { clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
+import { masterOptions, refuseMasterOptions, runJoinedMaster, storeMaster } from "./join-master.ts";
 
 export interface JoinOptions extends WorkerFlags {
   readonly as?: string;
@@ -45,7 +47,7 @@ export function defineJoin(join: Command, cli: Cli): void {
       alias,
     )
     .option("--data <dir>", "data directory of the worker or master (SKEIN_DATA)");
-  showOptions(workerOptions(join)).action(() => runJoin(join, cli));
+  masterOptions(showOptions(workerOptions(join))).action(() => runJoin(join, cli));
 }
 
 function alias(text: string): string {
@@ -66,12 +68,24 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   }
   hideInvitation();
   const place = { dataDir: options.data ?? defaultDataDir(env), env, as: options.as };
+  const { dataDir } = place;
+  const wordsExcept = (names: readonly string[]) => lastingOptions(command, names);
+  const serve = (joined: JoinedMaster, url?: string) =>
+    runJoinedMaster({ dataDir, joined, url, command, wordsExcept }, cli);
+  const master = readJoinedMaster(dataDir);
+  if (master && line.kind === "again")
+    return serve(master, line.address && urlOfAddress(line.address));
   if (line.kind === "again") return goOn(await resume(line.address, place, cli), command, cli);
+  if (master?.invitation === hashOfToken(line.token)) return serve(master, line.url);
   const offer = { ...place, ...line, id: options.id };
   const before = joinedBy(offer);
   if (before) return goOn(await repeated(before, line.url, cli), command, cli);
   const redeemed = await redeem(offer, cli);
-  if (redeemed.kind === "master") throw usageError("This version cannot join as a master.");
+  if (redeemed.kind === "master") {
+    const stored = await storeMaster(redeemed.answer, offer);
+    redeemed.stored();
+    return serve(stored);
+  }
   const { joined } = redeemed;
   await (joined.role === "worker" ? work(joined, command, cli) : welcome(joined, options, cli));
 }
@@ -109,6 +123,7 @@ async function goOn(all: readonly Joined[], command: Command, cli: Cli): Promise
 
 function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
+  refuseMasterOptions(command);
   return runWorker({ ...options, id: joined.name }, cli, {
     masters: urlsOf(joined),
     token: joined.token,
@@ -123,10 +138,10 @@ function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
 }
 
 /** Returns the options that the next start needs again, because only the id is stored. */
-function lastingOptions(command: Command): string[] {
+function lastingOptions(command: Command, except: readonly string[] = []): string[] {
   return command.options.flatMap((option) => {
     const [name, flag] = [option.attributeName(), `--${option.name()}`];
-    if (name === "id" || command.getOptionValueSource(name) !== "cli") return [];
+    if (["id", ...except].includes(name) || command.getOptionValueSource(name) !== "cli") return [];
     const value: boolean | number | string | object = command.getOptionValue(name);
     if (typeof value === "boolean") return [flag];
     if (typeof value !== "object") return [flag, String(value)];

@@ -7,7 +7,7 @@ function words(engine: string, standbys: number, members?: number, survivesStopp
   // The fake has only the parts that `survives` reads.
   return survives({
     journal: { engine, members: () => members },
-    loop: { leads: true },
+    loop: { leads: true, peek: () => false },
     peers: { live: () => live },
     leadership: { survivesStopped: () => survivesStopped },
   } as unknown as Master);
@@ -41,3 +41,33 @@ test.each([
   [words("etcd", 0, 1), "Can lose no master and no etcd member."],
   [words("etcd", 1, 0), "Can lose 1 of 2 masters; the number of etcd members is unknown."],
 ])("%s", (said, expected) => expect(said).toBe(expected));
+
+/** The leader runs on host "a", and the journal begins after batch 9. */
+function onMachines(hosts: string, { members = 3, snapshot = 9 } = {}): string {
+  const live = hosts
+    .split("")
+    .map((host, n) => ({ addresses: [`https://${host}:${n}`], snapshot }));
+  return survives({
+    identity: { addresses: ["https://a:7420"] },
+    journal: { engine: "etcd", members: () => members },
+    loop: {
+      leads: true,
+      peek: (see: (state: object) => unknown) => see({ moved: {}, trimIndex: 10 }),
+    },
+    peers: { live: () => live },
+    leadership: { survivesStopped: () => true },
+  } as unknown as Master);
+}
+
+test("the snapshot is on one machine until a master elsewhere has one that reaches the journal", () => {
+  for (const said of [onMachines(""), onMachines("aa"), onMachines("bc", { snapshot: 8 })]) {
+    expect(said).toMatch(/^No machine may be lost: the snapshot is on one machine only/);
+  }
+});
+
+test("a cluster on several machines counts machines, not processes", () => {
+  expect(onMachines("bc")).toBe("Can lose 1 of 3 machines.");
+  expect(onMachines("b")).toBe("Can lose 1 of 2 machines, if all 3 etcd members are up.");
+  expect(onMachines("abbc")).toMatch(/^Can lose 1 of 3 machines. Both copies/);
+  expect(onMachines("bc", { members: 1 })).toMatch(/etcd can lose no member/);
+});

@@ -16,7 +16,10 @@ export function survives(master: Master): string {
     return `This master stands by: ${leader.id}, which leads, knows what can be lost.`;
   }
   const live = 1 + peers.live().length;
-  const words = wordsFor(journal.engine, live, journal.members?.());
+  const hasFleet = journal.engine === "etcd" && (master.tls !== undefined || hasMoved(master));
+  const words = hasFleet
+    ? wordsForMachines(master)
+    : wordsFor(journal.engine, live, journal.members?.());
   const stopped = live > 1 && !leadership.survivesStopped();
   return [
     words,
@@ -26,6 +29,34 @@ export function survives(master: Master): string {
       ? []
       : [`All is lost at a reboot: the journal is in memory (${journal.inMemory}).`]),
   ].join(" ");
+}
+
+function hasMoved({ loop }: Master): boolean {
+  return loop.peek(({ moved }) => moved !== null);
+}
+
+/** Counts machines, because the masters of one machine die together. Their addresses tell machines apart. */
+function wordsForMachines({ identity, peers, journal, loop }: Master): string {
+  const begin = loop.peek(({ trimIndex }) => trimIndex - 1);
+  // A master whose snapshot does not reach the journal could not start again by itself.
+  const standbys = peers.live().filter(({ snapshot }) => snapshot >= begin);
+  const hosts = [identity, ...standbys].map(({ addresses: [address = ""] }) =>
+    URL.canParse(address) ? new URL(address).hostname : "",
+  );
+  const machines = new Set(hosts).size;
+  if (machines === 1) {
+    const todo = "Add masters with `skein invite --role master`.";
+    return `No machine may be lost: the snapshot is on one machine only. ${todo}`;
+  }
+  const members = journal.members?.();
+  const masters = `Masters run on ${machines} machines`;
+  if (!members) return `${masters}; the number of etcd members is unknown.`;
+  if (members < 3) return `${masters}, but etcd can lose no member: it has only ${members}.`;
+  // The machine of an absent master has usually taken a member of etcd with it.
+  const can = machines < members ? `, if all ${members} etcd members are up` : "";
+  const shared =
+    machines < hosts.length ? " Both copies of a new payload may be on one machine." : "";
+  return `Can lose 1 of ${machines} machines${can}.${shared}`;
 }
 
 function wordsFor(engine: string, live: number, members: number | undefined): string {

@@ -48,7 +48,9 @@ export async function handlePayload(
   // A peer is served only from this disk. Otherwise two masters that lack it would ask each other forever.
   const { payloads, copies } = master;
   const source = request.headers[fromPeerHeader] === undefined ? copies : payloads;
-  const size = await source.size(hash);
+  const isHead = request.method === "HEAD";
+  // A worker sends HEAD before each upload, so a dead master must not make it wait.
+  const size = await source.size(hash, isHead ? { patienceMs: 0 } : {});
   if (size === undefined) throw missing(master, `Payload ${hash} is not stored.`);
   const tag = `"${hash}"`;
   const immutable = "private, max-age=31536000, immutable";
@@ -58,7 +60,6 @@ export async function handlePayload(
     reply.raw.writeHead(304, headers).end();
     return answered;
   }
-  const isHead = request.method === "HEAD";
   const range = isHead ? undefined : parseRange(request.headers.range, size);
   if (range === "outside") {
     reply.header("content-range", `bytes */${size}`);

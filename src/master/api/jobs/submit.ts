@@ -86,7 +86,8 @@ export async function securePayloads(
   { payloads, copies }: Master,
   hashes: readonly string[],
 ): Promise<void> {
-  await copies.secure(hashes);
+  // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
+  await copies.secure(hashes, { patienceMs: limits.suspectAfterMs });
   const missing = hashes.filter((hash) => !payloads.has(hash));
   if (missing.length === 0) return;
   const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));

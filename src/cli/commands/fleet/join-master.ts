@@ -1,0 +1,111 @@
+// `skein join` on a master's machine (M4): stores the cluster's secrets, then runs what `skein up --listen`
+// runs. The answer is stored before anything else is checked, so no later failure needs a new invitation.
+
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import {
+  readJoinedMaster,
+  writeJoinedMaster,
+  type JoinedMaster,
+} from "../../../lib/joined-master.ts";
+import { journalFile, readJournalUrl, unreadableFiles } from "../../../lib/journal-file.ts";
+import { writeJournalUrl } from "../../../lib/journal-file.ts";
+import type { JoinedView } from "../../../protocol/access/token-views.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { hashOfToken } from "../../connection/invitation.ts";
+import { listenOptions, type ListenFlags } from "../../daemon/listen-flags.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { wholeNumber } from "../../invocation/options.ts";
+import type { Offer } from "../../joining/redeem.ts";
+import { usageError } from "../../text/errors.ts";
+
+interface MasterFlags extends ListenFlags {
+  readonly port?: number;
+  readonly workers?: number;
+}
+
+export interface MasterJoin {
+  readonly dataDir: string;
+  readonly joined: JoinedMaster;
+  /** Another address to copy from. */
+  readonly url?: string | undefined;
+  readonly command: Command;
+  /** Returns the options on the command line as words, except the named ones. */
+  readonly wordsExcept: (names: readonly string[]) => string[];
+}
+
+const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key"] as const;
+const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exitWithStdin"];
+
+export function masterOptions(join: Command): Command {
+  return listenOptions(
+    join
+      .optionsGroup("Options for a master:")
+      .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
+      .option("--port <port>", "port to listen on (default: 7420)", wholeNumber(0, 65_535)),
+  );
+}
+
+/** A worker would otherwise ignore these options without a word. */
+export function refuseMasterOptions(command: Command): void {
+  const given = masterFlags.find((name) => command.getOptionValue(name) !== undefined);
+  if (given === undefined) return;
+  throw usageError(
+    `--${given} is for masters, and this machine has joined as a worker.`,
+    `Run \`skein join\` without --${given}.`,
+  );
+}
+
+/** The file `joined-master` comes last, so its presence means that all the others are in place. */
+export async function storeMaster(answer: JoinedView, offer: Offer): Promise<JoinedMaster> {
+  const { name: id, journalId, master } = answer;
+  if (!master) throw new SkeinError("internal", "The answer to a master lacks the cluster's key.");
+  const { writeKeyFiles } = await import("../../../master/disk/key-files.ts");
+  writeKeyFiles(offer.dataDir, master);
+  writeJournalUrl(offer.dataDir, master.journalUrl);
+  const masters = [...new Set([offer.url, ...answer.masters])];
+  const { payloadsLacking: _, ...before } = readJoinedMaster(offer.dataDir) ?? {};
+  const joined = { ...before, id, journalId, masters, invitation: hashOfToken(offer.token) };
+  writeJoinedMaster(offer.dataDir, joined);
+  return joined;
+}
+
+/** Options are remembered, so that a plain `skein join` does not start a worker where none was wanted. */
+export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void> {
+  const { dataDir, joined, url, command } = join;
+  const { id = joined.id, json = false, exitWithStdin = false } = command.opts();
+  if (id !== joined.id) {
+    throw usageError(`This machine has joined as master ${joined.id}.`, "Leave out --id.");
+  }
+  const flags: MasterFlags = { ...joined.flags, ...givenFlags(command) };
+  const words = join.wordsExcept([...masterFlags, ...processFlags]);
+  const workerWords = words.length > 0 ? words : (joined.workerWords ?? []);
+  const masters = [...new Set([url ?? [], joined.masters].flat())];
+  writeJoinedMaster(dataDir, { ...joined, masters, flags, workerWords });
+  checkCertificates(dataDir);
+  const hasLevel = command.getOptionValueSource("logLevel") === "cli";
+  const logLevel: string = hasLevel ? command.getOptionValue("logLevel") : "warn";
+  if (joined.payloadsLacking === undefined && !json) cli.say("Copying the cluster's data…");
+  const { runUp } = await import("../up.ts");
+  const usual = { listen: true, port: 7420, masters: 1, workers: 1, restart: true } as const;
+  const own = { data: dataDir, json, exitWithStdin, logLevel };
+  await runUp({ ...usual, ...flags, ...own, workerWords }, cli);
+}
+
+function givenFlags(command: Command): MasterFlags {
+  const given = masterFlags.flatMap((name) => {
+    const value: string | number | true | undefined = command.getOptionValue(name);
+    if (value === undefined) return [];
+    return [[name, name === "cert" || name === "key" ? resolve(String(value)) : value]];
+  });
+  return Object.fromEntries(given);
+}
+
+function checkCertificates(dataDir: string): void {
+  const missing = unreadableFiles(readJournalUrl(dataDir) ?? "");
+  if (missing.length === 0) return;
+  const message = `This machine has joined, but files for etcd are missing or unreadable here: ${missing.join(", ")}.`;
+  throw new SkeinError("data_unusable", message, {
+    hint: `Put them there, or correct their paths in ${journalFile(dataDir)}. Then run \`skein join\`: it needs no new invitation.`,
+  });
+}

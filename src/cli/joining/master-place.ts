@@ -1,0 +1,40 @@
+// Checks that a data directory can take a master that joins, before the invitation is used. Joining replaces
+// the directory's token and key, which must not happen to another cluster or under a running master.
+
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { readJoinedMaster } from "../../lib/joined-master.ts";
+import { readJournalUrl } from "../../lib/journal-file.ts";
+import { mastersDir } from "../../lib/master-addresses.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { workerFile } from "../../sdk/locate.ts";
+
+export async function checkMasterPlace(dataDir: string, journalId: string): Promise<void> {
+  if (existsSync(workerFile(dataDir))) {
+    throw new SkeinError("conflict", `${dataDir} belongs to a machine that joined as a worker.`, {
+      hint: "Run `skein leave` first. A master that joins runs a worker too.",
+    });
+  }
+  const dir = mastersDir(dataDir);
+  const ids = existsSync(dir) ? readdirSync(dir).filter((name) => !name.startsWith(".")) : [];
+  const { takeFileLock } = await import("../../lib/files/file-lock.ts");
+  const { latestUsable } = await import("../../master/snapshots/snapshots.ts");
+  const before = readJoinedMaster(dataDir);
+  let isFit = before ? before.journalId === journalId : ids.length === 0;
+  for (const id of ids) {
+    const lock = takeFileLock(join(dir, id, "lock"));
+    if (!lock.taken) {
+      throw new SkeinError("conflict", `Master ${id} is running in ${dataDir}.`, {
+        hint: "Paste the line on another machine, or stop this master first.",
+      });
+    }
+    lock.release();
+    // The machine that began the cluster has never joined. It needs to after another made a new key.
+    if (isFit || readJournalUrl(dataDir) === undefined) continue;
+    isFit = (await latestUsable(join(dir, id, "snapshots"), { journalId })).found !== undefined;
+  }
+  if (isFit) return;
+  throw new SkeinError("conflict", `${dataDir} holds the data of another cluster.`, {
+    hint: "Move it away, or join with another directory: --data DIR. The invitation is still good.",
+  });
+}

@@ -1,0 +1,46 @@
+// The first start of a master that has joined (M4). It neither serves nor stands for election until it has
+// the snapshot, the archive and the payloads, because the cluster will count it as a full copy.
+
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { delay } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { PayloadCopies } from "../payloads/payload-copies.ts";
+import { catchUp, type CatchUpOptions } from "./catch-up.ts";
+
+/** A payload counts as lost after this many rounds without progress. */
+const vainRoundsMax = 5;
+const roundMs = 1_000;
+
+/** Like `catchUp`, but refuses to go on without the state or the archive. */
+export async function copyFiles(options: CatchUpOptions): Promise<void> {
+  const { dir, addresses } = options;
+  // The snapshot of an interrupted try would make `catchUp` skip the archive.
+  if (!existsSync(join(dir, "archive.db"))) {
+    await rm(join(dir, "snapshots"), { recursive: true, force: true });
+  }
+  const lacks = (await catchUp(options)).lacks.filter((what) => what !== "the history");
+  if (lacks.length === 0) return;
+  const message = `This master could not copy ${lacks.join(" and ")} from ${addresses().join(", ")}.`;
+  throw new SkeinError("unreachable", message, {
+    hint: "Check that a master runs there and that this disk has room. Then run `skein join`: it needs no new invitation.",
+  });
+}
+
+/** Returns the number of payloads that no master supplied. One lost payload must not keep all new masters out. */
+export async function copyPayloads(
+  copies: Pick<PayloadCopies, "pullNamed" | "stop">,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  signal?.addEventListener("abort", () => copies.stop(), { once: true });
+  let missing = await copies.pullNamed();
+  for (let vain = 0; missing > 0 && vain < vainRoundsMax;) {
+    await delay(roundMs, signal);
+    const before = missing;
+    missing = await copies.pullNamed();
+    if (missing >= before) vain++;
+  }
+  signal?.throwIfAborted();
+  return missing;
+}
