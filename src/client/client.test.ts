@@ -43,6 +43,16 @@ describe("a call", () => {
     expect(master.jobs.size).toBe(2);
   });
 
+  it("is sent again when a long poll loses its connection later than the time for retries", async () => {
+    const { master, client } = await started({ retryMs: 500 });
+    const { id } = await submitLines(client, "1\n");
+    let cuts = 1;
+    master.hooks.push(
+      (_, response) => cuts-- > 0 && Boolean(setTimeout(() => response.destroy(), 600)),
+    );
+    expect(await client.job(id, { waitMs: 25_000 })).toMatchObject({ id });
+  });
+
   it("is sent again when the connection is cut before the answer", async () => {
     const { master, client } = await started();
     let cuts = 2;

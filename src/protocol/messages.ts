@@ -154,7 +154,7 @@ export interface MasterWelcome {
   readonly version: string;
   readonly journalId: string;
   readonly master: { readonly id: string; readonly incarnation: Incarnation };
-  /** Addresses of all known masters, this one included: http://host:port. */
+  /** Addresses of all known masters, beginning with this one: http://host:port or https://host:port. */
   readonly masters: readonly string[];
   readonly suspectAfterMs: number;
   readonly lostAfterMs: number;

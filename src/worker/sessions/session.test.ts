@@ -1,8 +1,14 @@
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { createServer } from "node:tls";
 import { expect, test } from "vitest";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
+import { certificateFor, newKey } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
+import { newToken, parseToken } from "../../protocol/access/token.ts";
 import type { MasterMessage, WorkerReport } from "../../protocol/messages.ts";
 import { FakeMaster } from "./master.fixture.ts";
 import type { SessionRefusal, WorkerIdentity } from "./session.ts";
@@ -14,22 +20,29 @@ class Side implements Disposable {
   readonly refusals: SessionRefusal[] = [];
   readonly identity: WorkerIdentity;
   readonly sessions: MasterConnections;
+  readonly warnings: string[] = [];
   last = 0;
+  #quietLines = 0;
 
   constructor(
     masters: readonly string[],
     journalId: string | null = null,
     clock: Clock = systemClock,
+    token = "secret",
   ) {
     const seen = () => ({ position: null, term: 0 });
     this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId, seen };
     this.sessions = new MasterConnections({
-      dialer: new Dialer(),
+      dialer: new Dialer({ pin: parseToken(token)?.pin }),
       masters,
-      token: "secret",
+      token,
       identity: this.identity,
       clock,
-      log: silentLog,
+      log: {
+        ...silentLog,
+        debug: () => void this.#quietLines++,
+        warn: (text, fields) => void this.warnings.push(`${text} ${JSON.stringify(fields)}`),
+      },
       onMessages: (session, messages) => {
         this.last = session;
         this.messages.push(...messages);
@@ -39,6 +52,14 @@ class Side implements Disposable {
       onOlderCopy: () => false,
     });
     this.sessions.start();
+  }
+
+  /** Lets time pass until this many dials have been refused. Each refusal logs one line. */
+  async redial(clock: HandClock, times: number): Promise<void> {
+    for (let dial = 1; dial <= times; dial++) {
+      if (dial > 1) clock.pass(5_000);
+      await expect.poll(() => this.warnings.length + this.#quietLines).toBe(dial);
+    }
   }
 
   [Symbol.dispose](): void {
@@ -248,12 +269,7 @@ test("a worker with outcomes for one journal does not serve another", async () =
 
 test("a wrong token is told in plain HTTP and is final", async () => {
   await using master = await FakeMaster.start();
-  master.server.removeAllListeners("upgrade");
-  master.server.on("upgrade", (_request, socket) => {
-    const body = JSON.stringify({ code: "unauthorized", detail: "No valid token" });
-    const head = "HTTP/1.1 401 Unauthorized\r\nConnection: close\r\n";
-    socket.end(`${head}Content-Length: ${body.length}\r\n\r\n${body}`);
-  });
+  answerUnauthorized(master, () => ({ detail: "No valid token" }));
   using side = new Side([master.url]);
   await master.until(() => side.refusals.length > 0);
   expect(side.refusals).toEqual([{ code: "unauthorized", message: "No valid token" }]);
@@ -284,3 +300,72 @@ test("a master known by two addresses has one session", async () => {
   expect(side.closed).toEqual([]);
   expect(side.sessions.urls(side.last)).toEqual([master.url]);
 });
+
+test("an unreachable address of a connected master disturbs neither its session nor its requests", async () => {
+  await using master = await FakeMaster.start();
+  await using advertised = await FakeMaster.start();
+  let dials = 0;
+  advertised.server.on("connection", (socket) => {
+    dials++;
+    socket.destroy();
+  });
+  master.greet = () => [master.welcome({ masters: [advertised.url], suspectAfterMs: 600_000 })];
+  using side = new Side([master.url]);
+  await master.until(() => dials >= 3);
+  expect([side.closed, side.warnings]).toEqual([[], []]);
+  expect(side.sessions.urls(undefined)).toEqual([master.url]);
+});
+
+test("a frame that trickles in for longer than the timeout does not end the session", async () => {
+  await using master = await FakeMaster.start();
+  const clock = new HandClock();
+  using side = new Side([master.url], null, clock);
+  await master.until(() => side.sessions.openUrls(undefined).length > 0);
+  const [socket] = master.sockets;
+  if (!socket) throw new Error("no socket");
+  for (let part = 0; part < 40; part++) {
+    socket.send(Uint8Array.of(0), { fin: false });
+    await sleep(5);
+    clock.pass(250);
+  }
+  expect(side.closed).toEqual([]);
+});
+
+test("a worker whose own token is unknown says so once and keeps asking, until the token is ended", async () => {
+  await using master = await FakeMaster.start();
+  let [asked, ended] = [0, false];
+  answerUnauthorized(master, () => ({ detail: `answer ${++asked}`, ended }));
+  const clock = new HandClock();
+  using side = new Side([master.url], null, clock, newToken(undefined));
+  await side.redial(clock, 3);
+  expect(side.refusals).toEqual([]);
+  expect(side.warnings).toEqual([expect.stringMatching(/keeps asking.*answer 1/)]);
+  ended = true;
+  clock.pass(5_000);
+  await master.until(() => side.refusals.length > 0);
+  expect(side.refusals).toMatchObject([{ code: "unauthorized", ended: true }]);
+});
+
+test("a worker says once that an address has another key, sends it nothing, and keeps asking", async () => {
+  const key = newKey();
+  let received = 0;
+  await using server = createServer({ key, cert: certificateFor(key) }, (socket) => {
+    socket.on("data", () => received++).on("error", () => socket.destroy());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const clock = new HandClock();
+  using side = new Side([url], null, clock, newToken("1".repeat(32)));
+  await side.redial(clock, 3);
+  expect([side.refusals, received]).toEqual([[], 0]);
+  expect(side.warnings).toEqual([expect.stringContaining("does not have the key")]);
+});
+
+function answerUnauthorized({ server }: FakeMaster, problem: () => object): void {
+  server.removeAllListeners("upgrade");
+  server.on("upgrade", (_request, socket) => {
+    const body = JSON.stringify({ code: "unauthorized", ...problem() });
+    const head = "HTTP/1.1 401 Unauthorized\r\nConnection: close\r\n";
+    socket.end(`${head}Content-Length: ${body.length}\r\n\r\n${body}`);
+  });
+}
