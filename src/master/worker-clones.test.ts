@@ -8,6 +8,7 @@ import { afterAll, beforeAll, test, vi, expect } from "vitest";
 import { WebSocket } from "ws";
 import { silentLog } from "../lib/log.ts";
 import type { MasterMessage } from "../protocol/messages.ts";
+import { commandsLabel } from "../protocol/model.ts";
 import { sessionPath } from "../protocol/routes.ts";
 import { startMaster, type RunningMaster } from "./master.ts";
 
@@ -29,7 +30,9 @@ async function dial(id: string, life: number, { answers = true, leaves = false }
   const socket = new WebSocket(master.url + sessionPath, { headers, autoPong: answers });
   const who = { id, incarnation: String(life).repeat(16), version: "0.0.0" };
   const where = { hostname: "box", pid: life, node: "v20", platform: "linux-x64", address: "" };
-  const offer = { amounts: {}, labels: {}, pool: "default", namespace: "default", by: "worker" };
+  const labels = { [commandsLabel.name]: commandsLabel.value, id };
+  const amounts = { cpu: 1_000, memory: 4_096_000 };
+  const offer = { amounts, labels, pool: "default", namespace: "default", by: "worker" };
   const info = { ...who, ...where, ...offer, protocol: 1 };
   const holds = { held: [], started: [], recorded: 0, reports: [] };
   const leaving = leaves && { leaving: { deadlineMs: 0 } };
@@ -58,13 +61,6 @@ async function dial(id: string, life: number, { answers = true, leaves = false }
   return { socket, address, told, kinds, closed };
 }
 
-async function stateOf(worker: string): Promise<string[]> {
-  const headers = { authorization: `Bearer ${master.token}` };
-  const response = await fetch(`${master.url}/v1/workers/${worker}`, { headers });
-  const { state, incarnation } = (await response.json()) as Record<"state" | "incarnation", string>;
-  return [state, incarnation];
-}
-
 test("a clone is told both addresses however often it tries, and never displaces the original", async () => {
   const original = await dial("cloned", 1);
   for (const life of [2, 3, 4]) {
@@ -89,11 +85,26 @@ test("each next life takes over from a session that only looks open, also the th
   }
 });
 
-test("one life that registers twice stays the same worker", async () => {
-  const first = await dial("twice", 1, { answers: false });
-  const second = await dial("twice", 1);
-  await first.closed();
-  expect(await stateOf("twice")).toEqual(["active", "1".repeat(16)]);
+test("one life that registers again keeps its task, and no log reader waits for its old session", async () => {
+  const first = await dial("moved", 1, { answers: false });
+  const headers = { authorization: `Bearer ${master.token}` };
+  const needs = { required: { id: "moved" } };
+  const spec = { task: "t", code: { kind: "command", argv: ["true"] }, needs };
+  const submitted = await fetch(`${master.url}/v1/jobs`, {
+    method: "POST",
+    headers: { ...headers, "content-type": "application/x-ndjson" },
+    body: `${JSON.stringify({ spec })}\n1\n`,
+  });
+  const job = (await submitted.json()) as { id: string };
+  expect(job).toHaveProperty("id");
+  await vi.waitUntil(() => first.kinds().includes("start"), patiently);
+  const reading = fetch(`${master.url}/v1/jobs/${job.id}/tasks/0/logs`, { headers });
+  await vi.waitUntil(() => first.kinds().includes("logRequest"), patiently);
+
+  const second = await dial("moved", 1);
+  expect(await (await reading).text()).toContain("session was cut");
+  const start = second.told.find(({ kind }) => kind === "start");
+  expect(start).toMatchObject({ ranges: [{ attempt: 1 }] });
   expect(second.kinds()).not.toContain("refuse");
 });
 

@@ -1,5 +1,6 @@
 /** A worker on another machine dies, reboots, is cut off, or is cloned. */
 import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { mayNetwork, Network } from "../tools/hosts.ts";
 import { behindNat, changeAddress } from "../tools/wires.ts";
@@ -65,7 +66,7 @@ describe.skipIf(!mayNetwork).concurrent("a worker elsewhere (needs root and name
     await listenPatiently(a);
     const line = await invite(a);
     const original = await joinAsWorker(b, line);
-    cpSync(b.home, copy.home, { recursive: true });
+    cpSync(join(b.dataDir, "joined"), join(copy.dataDir, "joined"));
     copy.sh("hostname borealis");
     const task = await HeldTask.start(a);
 

@@ -84,7 +84,8 @@ async function examineHere(
     local.checkDataDir(place),
     local.checkDiskFree(place),
     local.checkDiskSpeed(syncMs),
-    local.checkToken(token),
+    // A machine that has joined keeps its token in another file.
+    ...(token.mode === undefined && secrets.length > 0 ? [] : [local.checkToken(token)]),
     ...(secrets.length > 0 ? [local.checkSecrets(secrets)] : []),
     local.checkOpenFiles(files),
     local.checkMemory(capacity),

@@ -11,7 +11,8 @@ import type { Reached } from "./cluster-checks.ts";
 import { probePort } from "./machine.ts";
 import { adviceFor, type Carried, type Cause } from "./network-checks.ts";
 
-const smallBytes = 1_024;
+/** With its headers, such a message has about 1 KB and fits one packet on any link. */
+const smallBytes = 512;
 /** TCP has resent a lost packet several times by then. */
 const silenceMs = 5_000;
 

@@ -370,6 +370,8 @@ export class WorkerSessions {
     if (before && before !== session) {
       before.phase = "closed";
       before.connection.close("a newer session of this worker took its place");
+      // The old session may never have ended on this side, and readers of logs are still waiting on it.
+      this.#ports.onWorkerGone(worker);
     }
     session.worker = worker;
     session.incarnation = incarnation;
