@@ -60,6 +60,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "move the journal to etcd, for masters on several machines",
       load: async () => (await import("./commands/fleet/journal.ts")).defineJournal,
     },
+    {
+      name: "systemd",
+      summary: "print a unit file that runs a master or worker at every boot",
+      load: async () => (await import("./commands/fleet/systemd.ts")).defineSystemd,
+    },
   ],
   "Submit work:": [
     {

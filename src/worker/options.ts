@@ -7,7 +7,7 @@ import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import { commandsLabel, type Amounts, type Labels } from "../protocol/model.ts";
 import { originOf } from "./sessions/sessions.ts";
-import { sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
+import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
 
 export interface WorkerOptions {
   readonly id: string;
@@ -60,7 +60,8 @@ export function checkOffer(offer: Offer): void {
   if (pool !== undefined) checkName("pool", pool);
   for (const name of Object.keys(amounts)) checkName("amount", name);
   for (const name of Object.keys(labels)) checkName("label", name);
-  if (labels[sandboxLabel.name] === sandboxLabel.value && !offer.sandbox) {
+  if (offer.sandbox) checkSandbox(offer.sandbox);
+  else if (labels[sandboxLabel.name] === sandboxLabel.value) {
     const message = "The label sandbox=on promises a sandbox, and this worker has none.";
     throw new SkeinError("usage", message, { hint: "Use --sandbox, which sets the label." });
   }

@@ -34,7 +34,6 @@ import { Seen } from "./sessions/seen.ts";
 import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
-import { checkSandbox } from "./slots/parent/sandbox.ts";
 import { lockDataDir } from "./worker-lock.ts";
 
 /** How long a stop waits for killed attempts to be reported and recorded. */
@@ -49,7 +48,6 @@ const lastOutputMs = 2_000;
 /** Resolves once the worker starts connecting. Rejects if the data directory already has a worker. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
   checkOptions(options);
-  if (options.sandbox) checkSandbox(options.sandbox);
   const { dataDir, log } = options;
   const onWait = (by: string): void =>
     log.warn("waiting for an earlier worker of this directory, which is ending", { by });

@@ -21,10 +21,11 @@ import {
   type ListenFlags,
 } from "../daemon/listen-flags.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
+import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-interface UpOptions extends ListenFlags {
+interface UpOptions extends ListenFlags, SandboxFlags {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -68,8 +69,8 @@ export function defineUp(up: Command, cli: Cli): void {
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
-  showOptions(ownedOption(levelOption(listenOptions(up), "warn"))).action((options: UpOptions) =>
-    runUp(options, cli),
+  showOptions(ownedOption(levelOption(sandboxOptions(listenOptions(up)), "warn"))).action(
+    (options: UpOptions) => runUp(options, cli),
   );
 }
 
@@ -100,7 +101,7 @@ class Up {
       dataDir: this.#dataDir,
       port: options.port,
       joinedId,
-      workerWords: options.workerWords,
+      workerWords: [...(options.workerWords ?? []), ...sandboxWords(options)],
       listening: options,
       masters: options.masters,
       workers,
@@ -152,7 +153,9 @@ class Up {
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {})}`);
       this.#watch(service, [
         "Its tasks start elsewhere. Start it again:",
-        `skein worker --data ${this.#dataDir} --id ${id}`,
+        [`skein worker --data ${this.#dataDir} --id ${id}`, ...sandboxWords(this.#options)].join(
+          " ",
+        ),
       ]);
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);

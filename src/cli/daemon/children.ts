@@ -131,7 +131,7 @@ function parseLine(line: string): (Ready & { readonly ready?: boolean }) | undef
 }
 
 /** The CLI's entry file, as source or compiled. */
-function mainFile(): string {
+export function mainFile(): string {
   const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
   return fileURLToPath(new URL(`../main${extension}`, import.meta.url));
 }

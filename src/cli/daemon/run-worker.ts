@@ -15,12 +15,13 @@ import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
+import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 /** How long running tasks may take to finish after a stop signal. */
 const drainMs = 10_000;
 
-export interface WorkerFlags extends LogFlags {
+export interface WorkerFlags extends LogFlags, SandboxFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -48,8 +49,7 @@ export interface WorkerCluster {
 export function workerOptions(command: Command): Command {
   return ownedOption(
     logOptions(
-      command
-
+      sandboxOptions(command)
         .option("--id <name>", "worker id (default: the host name)")
         .option("--cpus <n>", "CPUs to offer (default: all)")
         .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
@@ -104,6 +104,7 @@ export async function runWorker(
     dataDir: join(workersDir, id),
     amounts: amountsOf(options),
     labels: options.label ?? {},
+    sandbox: sandboxOf(options, cli.io.env),
     onConnected: connect,
     onMasters,
     ...common,
@@ -123,6 +124,14 @@ export async function runWorker(
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
   if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
+}
+
+/** Throws what a worker with these options would throw at its start, without starting one. */
+export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<void> {
+  const { checkOffer } = await import("../../worker/options.ts");
+  const { id = idOfHost(), pool, label: labels = {} } = options;
+  const sandbox = sandboxOf(options, cli.io.env);
+  checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox });
 }
 
 function amountsOf(options: WorkerFlags): Readonly<Record<string, number>> {

@@ -9,7 +9,12 @@ import { defaultDataDir } from "../../../sdk/locate.ts";
 import { findCluster } from "../../connection/connection.ts";
 import { hashOfToken, shellWord } from "../../connection/invitation.ts";
 import { logsAsText, makeLog } from "../../daemon/daemon.ts";
-import { runWorker, workerOptions, type WorkerFlags } from "../../daemon/run-worker.ts";
+import {
+  checkWorkerFlags,
+  runWorker,
+  workerOptions,
+  type WorkerFlags,
+} from "../../daemon/run-worker.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
@@ -80,6 +85,8 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   const offer = { ...place, ...line, id: options.id };
   const before = joinedBy(offer);
   if (before) return goOn(await repeated(before, line.url, cli), command, cli);
+  // A wrong option must not use up the invitation.
+  await checkWorkerFlags(options, cli);
   const redeemed = await redeem(offer, cli);
   if (redeemed.kind === "master") {
     const stored = await storeMaster(redeemed.answer, offer);

@@ -1,0 +1,130 @@
+// skein systemd: prints a unit file that runs a master, a worker or both at every boot.
+
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Command, InvalidArgumentError } from "commander";
+import { readJoinedMaster } from "../../../lib/joined-master.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
+import { parseMemoryMiB } from "../../../sdk/units.ts";
+import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
+import { checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { described, oneOf, showOptions, wholeNumber } from "../../invocation/options.ts";
+import { lasting, lastingPath, skeinFile, userName } from "../../systemd/installation.ts";
+import { checkNoSecret, serviceWords } from "../../systemd/service-command.ts";
+import { unitText } from "../../systemd/unit-file.ts";
+
+const services = {
+  join: { is: "worker", load: async () => (await import("./join.ts")).defineJoin },
+  master: { is: "master", load: async () => (await import("../master.ts")).defineMaster },
+  worker: { is: "worker", load: async () => (await import("../worker.ts")).defineWorker },
+  up: { is: "cluster", load: async () => (await import("../up.ts")).defineUp },
+};
+
+type Service = keyof typeof services;
+type Flags = WorkerFlags & ListenFlags & { readonly masters?: number };
+
+interface Ceilings {
+  readonly memoryMax?: string;
+  readonly tasksMax?: number;
+}
+
+/** The share of the machine that tasks may use. The rest lets an operator log in. */
+const ceilingDefault = "90%";
+/** Variables that change what the command does, and that hold no secret. */
+const copiedNames = [
+  "SKEIN_PASS_ENV",
+  "XDG_CONFIG_HOME",
+  "NODE_EXTRA_CA_CERTS",
+  "CUDA_VISIBLE_DEVICES",
+];
+
+export function defineSystemd(systemd: Command, cli: Cli): void {
+  described(systemd, "Print a systemd unit that runs a command as you, at every boot.", [
+    "skein systemd join | sudo tee /etc/systemd/system/skein-worker.service",
+    "skein systemd master --listen",
+    "skein systemd --memory-max 48GiB join --sandbox --label zone=b",
+  ]);
+  const names = Object.keys(services);
+  const share = `(default with a worker: ${ceilingDefault})`;
+  systemd
+    .argument("<command>", names.join(", "), oneOf(...names))
+    .argument("[options...]", "the options of that command")
+    .option("--memory-max <size>", `memory for all tasks together ${share}`, memoryCeiling)
+    .option("--tasks-max <n>", `processes and threads in total ${share}`, wholeNumber(64))
+    .passThroughOptions();
+  showOptions(systemd).action(async (name: Service, words: string[], ceilings: Ceilings) => {
+    const command = new Command(name).copyInheritedSettings(systemd).helpCommand(false);
+    (await services[name].load())(command, cli);
+    const args = serviceWords(command, words);
+    const flags = command.opts<Flags>();
+    await checkFlags(name, flags, cli);
+    const dataDir = resolve(flags.data ?? defaultDataDir(cli.io.env));
+    const kind = name === "join" && readJoinedMaster(dataDir) ? "master" : services[name].is;
+    const ceiling = name === "master" ? undefined : ceilingDefault;
+    const text = unitText({
+      description: `Skein ${kind}`,
+      user: userName(),
+      program: lasting(process.execPath),
+      args: [skeinFile(), ...args],
+      dataDir,
+      env: environmentOf(name, cli),
+      memoryMax: ceilings.memoryMax ?? ceiling,
+      tasksMax: ceilings.tasksMax?.toString() ?? ceiling,
+    });
+    cli.print(text);
+    for (const warning of warnings(name, flags, dataDir, cli)) cli.say(`warning: ${warning}`);
+    const unit = `skein-${kind}`;
+    cli.say(`Once this is in /etc/systemd/system/${unit}.service, start it:`);
+    cli.raw(`  sudo systemctl daemon-reload && sudo systemctl enable --now ${unit}\n`);
+  });
+}
+
+async function checkFlags(name: Service, flags: Flags, cli: Cli): Promise<void> {
+  if (name !== "master") await checkWorkerFlags(flags, cli);
+  if (name === "worker") return;
+  checkSharedFlags(flags, flags.masters ?? 1);
+  const { planListening } = await import("../../../master/sockets/listen-options.ts");
+  // A machine that has joined as a master listens without being told.
+  const listen = flags.listen ?? name === "join";
+  await planListening({ ...flags, listen, certFile: flags.cert, keyFile: flags.key }, silentLog);
+}
+
+function memoryCeiling(text: string): string {
+  if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
+  const mib = text.endsWith("%") ? 0 : Math.floor(parseMemoryMiB(text, "--memory-max"));
+  if (mib >= 256) return `${mib}M`;
+  throw new InvalidArgumentError("It must be at least 256MiB, or a share from 1% to 100%.");
+}
+
+function environmentOf(name: Service, { io }: Cli): Record<string, string> {
+  const path = lastingPath(io.env["PATH"] ?? "");
+  const env: Record<string, string> = path === "" ? {} : { PATH: path };
+  for (const variable of name === "worker" ? [...copiedNames, "SKEIN_URL"] : copiedNames) {
+    const value = io.env[variable];
+    if (!value) continue;
+    checkNoSecret(value);
+    env[variable] = value;
+  }
+  return env;
+}
+
+/** These are not errors, because a script may write the unit before it sets up the rest. */
+function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: Cli) {
+  const has = (file: string) => existsSync(join(dataDir, file));
+  if (name === "join" && !existsSync(workerFile(dataDir)) && !readJoinedMaster(dataDir)) {
+    yield `This machine has not joined in ${dataDir}. Run \`skein join ADDRESS TOKEN\` before you start the unit.`;
+  }
+  if (name === "worker" && flags.tokenFile === undefined && !has("token") && !has("joined")) {
+    yield `${dataDir} has no token yet. Start a master there before the unit, or use --token-file.`;
+  }
+  const passed = flags.passEnv ?? io.env["SKEIN_PASS_ENV"]?.split(",") ?? [];
+  const secrets = ["SKEIN_TOKEN", "SKEIN_JOIN", ...passed].filter((one) => io.env[one]);
+  if (secrets.length > 0) {
+    yield `Every user can read a unit, so it leaves out ${secrets.join(", ")}. If needed, add an EnvironmentFile= of mode 0600.`;
+  }
+  if (name !== "master" && process.getuid?.() === 0) {
+    yield "Tasks will run as root. To avoid that, type this command as another user.";
+  }
+}

@@ -1,0 +1,66 @@
+// The option --sandbox, and the places of Skein's secrets that it hides from tasks.
+
+import { existsSync } from "node:fs";
+import type { Command } from "commander";
+import { makeDir } from "../../lib/files/make-dir.ts";
+import { readJournalUrl } from "../../lib/journal-file.ts";
+import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts";
+import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
+import { collected } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface SandboxFlags {
+  readonly sandbox?: boolean | undefined;
+  /** More paths to hide. */
+  readonly hide?: readonly string[] | undefined;
+  readonly data?: string | undefined;
+  readonly tokenFile?: string | undefined;
+}
+
+export function sandboxOptions(command: Command): Command {
+  return command
+    .option("--sandbox", "hide Skein's files and other processes from tasks (needs bubblewrap)")
+    .option("--hide <path>", "with --sandbox, also hide this path; may be repeated", collected);
+}
+
+/** Returns the same options as words for the workers of `skein up`. `key` belongs to the master's --cert. */
+export function sandboxWords(
+  flags: SandboxFlags & { readonly key?: string | undefined },
+): string[] {
+  const { sandbox, hide = [], key } = flags;
+  const paths = sandbox && key !== undefined ? [...hide, key] : hide;
+  return [...(sandbox ? ["--sandbox"] : []), ...paths.flatMap((path) => ["--hide", path])];
+}
+
+export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions | undefined {
+  const { sandbox, hide = [], data = defaultDataDir(env), tokenFile } = flags;
+  if (!sandbox) {
+    if (hide.length === 0) return undefined;
+    throw usageError("--hide works only in a sandbox.", "Add --sandbox.");
+  }
+  const missing = hide.find((path) => !existsSync(path));
+  if (missing !== undefined) {
+    throw usageError(`--hide: there is no ${missing}.`, "Correct the path, or create it first.");
+  }
+  // A master of the same user may keep its data in a default place, whatever this worker was told.
+  const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
+  const dataDirs = [data, defaultDataDir(env), usual, defaultDataDir({})];
+  for (const dir of [usual, configDir(env)]) makeEarly(dir);
+  const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...dataDirs.flatMap(journalKeys)];
+  return { hidden: [...dataDirs, configDir(env), configDir({}), ...files, ...hide] };
+}
+
+/** A running slot would see a directory that is made later, as by the user's first `skein join`. */
+function makeEarly(dir: string): void {
+  try {
+    makeDir(dir, 0o700);
+  } catch {
+    // A service's user may have no home. Then no token can be stored there either.
+  }
+}
+
+/** Whoever has the key of etcd's client certificate controls the cluster. */
+function journalKeys(dataDir: string): string[] {
+  const [, query] = readJournalUrl(dataDir)?.split("?") ?? [];
+  return new URLSearchParams(query).getAll("key");
+}

@@ -1,0 +1,62 @@
+// Checks the command that a unit will run, with that command's own parser. A mistake then shows now, and not
+// at the next boot. Every user can read a unit, so it must hold no secret.
+
+import { resolve } from "node:path";
+import type { Command, Option } from "commander";
+import { usageError } from "../text/errors.ts";
+
+/** Options that are right for one run, but not for every start. */
+const unfit: Readonly<Record<string, string>> = {
+  "up --json": "it would print the cluster's token into the system's log",
+  "join --json": "on a master it would print the cluster's token into the system's log",
+  "--new-key": "every restart would end all tokens",
+  "--exit-with-stdin": "a service has no stdin",
+  "--remove-data": "every stop would delete the data",
+};
+
+/** Parses `words` without running the command, and returns them with absolute paths. */
+export function serviceWords(command: Command, words: readonly string[]): string[] {
+  // This comes first, because the parser's errors quote their input.
+  for (const word of words) checkNoSecret(word);
+  const options: string[] = [];
+  for (const option of command.options) {
+    command.on(`option:${option.name()}`, (value?: string | null) => {
+      options.push(...optionWords(command.name(), option, value ?? undefined));
+    });
+  }
+  command.hook("preSubcommand", (_, sub) => {
+    const message = `\`skein ${command.name()} ${sub.name()}\` is not a service: it ends by itself.`;
+    throw usageError(message, `Leave out "${sub.name()}".`);
+  });
+  command.action(() => {}).parse(words, { from: "user" });
+  if (command.args.length > 1) throw tokenError();
+  return [command.name(), ...command.args, ...options];
+}
+
+export function checkNoSecret(text: string): void {
+  if (/skn_[\w-]{16}/.test(text)) throw tokenError();
+  if (!/:\/\/[^/?#]*@/.test(text)) return;
+  throw usageError(
+    "A unit cannot hold a URL with a password, because every user can read it.",
+    "Put a journal's URL in the file `journal` of the data directory, and leave out --journal.",
+  );
+}
+
+function tokenError(): Error {
+  return usageError(
+    "A unit cannot hold a token, because every user can read it.",
+    "Run `skein join ADDRESS TOKEN` once and press Ctrl-C. Then run `skein systemd join` without the two.",
+  );
+}
+
+function optionWords(command: string, option: Option, given: string | undefined): string[] {
+  const flag = `--${option.name()}`;
+  const why = unfit[flag] ?? unfit[`${command} ${flag}`];
+  if (why !== undefined) throw usageError(`A unit cannot have ${flag}: ${why}.`, "Leave it out.");
+  if (given === undefined) return [flag];
+  if (flag === "--journal" && /(?:^sqlite:|[?&]\w+=)(?!\/|%2f)/i.test(given)) {
+    const message = "--journal names a relative path, and a service starts in another directory.";
+    throw usageError(message, "Use absolute paths.");
+  }
+  return [flag, /<(?:file|dir|path)>/.test(option.flags) ? resolve(given) : given];
+}

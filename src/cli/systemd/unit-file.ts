@@ -1,0 +1,64 @@
+// Writes the text of a systemd unit. The quoting follows systemd.syntax(7) and systemd.service(5).
+
+import { exitCodes } from "../process/exit-codes.ts";
+import { usageError } from "../text/errors.ts";
+
+export interface Unit {
+  readonly description: string;
+  readonly user: string;
+  readonly program: string;
+  readonly args: readonly string[];
+  readonly dataDir: string;
+  readonly env: Readonly<Record<string, string>>;
+  readonly memoryMax: string | undefined;
+  readonly tasksMax: string | undefined;
+}
+
+export function unitText(unit: Unit): string {
+  const { memoryMax, tasksMax } = unit;
+  // systemd expands variables in a program's arguments, but not in its path or in other settings.
+  const args = unit.args.map((arg) => arg.replaceAll("$", () => "$$"));
+  const env = Object.entries({ ...unit.env, SKEIN_DATA: unit.dataDir });
+  const ceilings = [
+    ...(memoryMax === undefined ? [] : [`MemoryMax=${memoryMax}`]),
+    ...(tasksMax === undefined ? [] : [`TasksMax=${tasksMax}`]),
+  ];
+  return [
+    "[Unit]",
+    `Description=${unit.description}`,
+    "Wants=network-online.target",
+    "After=network-online.target",
+    `RequiresMountsFor=${quoted(unit.dataDir)}`,
+    "StartLimitIntervalSec=0",
+    "",
+    "[Service]",
+    `User=${unit.user}`,
+    ...env.map(([name, value]) => `Environment=${quoted(`${name}=${value}`)}`),
+    `ExecStart=${[unit.program, ...args].map(quoted).join(" ")}`,
+    "SyslogIdentifier=%N",
+    "# Only the main process gets SIGTERM, so that running tasks can finish.",
+    "KillMode=mixed",
+    "TimeoutStopSec=120",
+    "Restart=on-failure",
+    "RestartSec=500ms",
+    "# A restart does not help against wrong options or an ended token.",
+    `RestartPreventExitStatus=${exitCodes.usage} ${exitCodes.unauthorized}`,
+    "# A task that runs out of memory must not end the service.",
+    "OOMPolicy=continue",
+    ...(ceilings.length > 0 ? ["# These limits apply to all processes together."] : []),
+    ...ceilings,
+    "",
+    "[Install]",
+    "WantedBy=multi-user.target",
+    "",
+  ].join("\n");
+}
+
+function quoted(word: string): string {
+  if (/\p{Cc}/u.test(word)) {
+    const message = `A unit cannot hold ${JSON.stringify(word)}, which has a control character.`;
+    throw usageError(message, "Remove the line break or the other control character.");
+  }
+  if (/^[\w@+=:,./-]+$/.test(word)) return word;
+  return `"${word.replaceAll(/["\\]/g, "\\$&").replaceAll("%", "%%")}"`;
+}
