@@ -7,28 +7,28 @@
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
+ * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  */
 import { mkdir, writeFile } from "node:fs/promises";
-import { arch, cpus, release } from "node:os";
 import { parseArgs } from "node:util";
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runFailover } from "./failover/main.ts";
+import { runFleet } from "./fleet/main.ts";
+import { describeMachine } from "./machine.ts";
 import { runPeers } from "./peers/peers.ts";
 import { formatPeers } from "./peers/table.ts";
 import type { PeerRow } from "./peers/model.ts";
 import { queued, roundTrip, submits, throughput } from "./skein.ts";
 
-if (process.argv[2] === "failover") {
-  await runFailover(process.argv.slice(3));
-  process.exit();
-}
-if (process.argv[2] === "dashboard") {
-  await runDashboard(process.argv.slice(3));
-  process.exit();
-}
-if (process.argv[2] === "commands") {
-  await runCommands(process.argv.slice(3));
+const suite = new Map([
+  ["failover", runFailover],
+  ["dashboard", runDashboard],
+  ["commands", runCommands],
+  ["fleet", runFleet],
+]).get(process.argv[2] ?? "");
+if (suite) {
+  await suite(process.argv.slice(3));
   process.exit();
 }
 
@@ -102,8 +102,7 @@ if (!values["no-peers"] && wanted("peers")) {
   results["peers"] = peers;
 }
 
-const [cpu] = cpus();
-const machine = `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${release()}, Node ${process.version}`;
+const machine = describeMachine();
 console.log(`\nSkein (${durability})`);
 for (const line of lines) console.log(`  ${line}`);
 if (peers.length > 0) console.log(`\nPeers\n${formatPeers(peers)}`);

@@ -3,6 +3,7 @@
  * submits and outcomes are fsynced: SQLite, WAL, synchronous=FULL.
  */
 import { look, startBenchCluster } from "./cluster.ts";
+import { noopRate } from "./noop-rate.ts";
 import { percentile, median } from "./statistics.ts";
 import { noop } from "./tasks.ts";
 
@@ -24,17 +25,7 @@ export interface Options {
 export async function throughput(options: Options): Promise<Figures> {
   await using cluster = await startBenchCluster(2);
   await using skein = await cluster.connect();
-  const round = async (count: number): Promise<number> => {
-    const inputs = Array.from({ length: count }, (_, i) => i);
-    const began = performance.now();
-    const job = await skein.map(noop, inputs);
-    const results = await job.results();
-    const rate = (count * 1000) / (performance.now() - began);
-    if (results.length !== count) throw new Error(`${results.length} results of ${count} tasks`);
-    const wrong = results.findIndex((result, i) => result !== i);
-    if (wrong >= 0) throw new Error(`task ${wrong} gave ${results[wrong]}`);
-    return rate;
-  };
+  const round = (count: number) => noopRate(skein, count);
   await round(options.warmup);
   const all: number[] = [];
   for (let i = 0; i < options.rounds; i++) {

@@ -1,4 +1,7 @@
-/** The no-op task that the benchmark runs. */
+/** The tasks that the benchmarks run. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 
 export const noop = defineTask({ name: "noop", run: (n: number) => n });
+
+export const nap = defineTask({ name: "nap", run: (ms: number) => sleep(ms, ms) });

@@ -18,6 +18,14 @@ export async function invite(host: Host, args: readonly string[] = []): Promise<
   return line.split(" ");
 }
 
+/** Runs `skein token create`, and returns the two variables that it prints. */
+export async function createToken(host: Host, name: string) {
+  const { stdout, stderr } = await host.skein(["token", "create", name]);
+  const [, url, token] = /SKEIN_URL=(\S+) SKEIN_TOKEN=(\S+)/.exec(stdout) ?? [];
+  if (url === undefined || token === undefined) throw new Error(`no token:\n${stdout}\n${stderr}`);
+  return { SKEIN_URL: url, SKEIN_TOKEN: token };
+}
+
 /** Pastes an invitation for workers, and waits until the worker is connected. */
 export async function joinAsWorker(host: Host, line: readonly string[]): Promise<Said> {
   const worker = host.start(line);
