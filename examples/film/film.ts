@@ -23,31 +23,37 @@ async function main(): Promise<number> {
     console.log(usage);
     return 0;
   }
+  if (options.onHosts) return (await import("./hosts.ts")).filmOnHosts(options);
+  if (options.url !== undefined) {
+    await using skein = await connect({ url: options.url });
+    return await film(skein, options, []);
+  }
   const dataDir = await mkdtemp(join(tmpdir(), "skein-film-"));
   try {
-    return await film(options, dataDir);
+    return await filmHere(options, dataDir);
   } finally {
     if (options.keep) console.log(`The cluster's data is in ${dataDir}`);
     else await rm(dataDir, { recursive: true, force: true });
   }
 }
 
-async function film(options: DemoOptions, dataDir: string): Promise<number> {
+async function filmHere(options: DemoOptions, dataDir: string): Promise<number> {
+  const { workers, masters } = options;
+  await using skein = await connect({ dataDir, workers, masters });
+  const leaders = masters === 1 ? "A master" : `${masters} masters`;
+  console.log(`${leaders} and ${workers} workers are running on this machine.`);
+  const leaderBlow = { at: 0.6, fall: killLeader };
+  const blows = [{ at: 0.4, fall: killWorker }, ...(options.killLeader ? [leaderBlow] : [])];
+  return await film(skein, options, blows);
+}
+
+async function film(skein: Skein, options: DemoOptions, blows: readonly Blow[]): Promise<number> {
   const { frames, size } = options.film;
   const tiles = tilesOf(options.film);
   console.log(`A film of ${frames} frames, ${size}×${size}: ${tiles.length} tiles to render.`);
-  await using skein = await connect({
-    dataDir,
-    workers: options.workers,
-    masters: options.masters,
-  });
-  const masters = options.masters === 1 ? "A master" : `${options.masters} masters`;
-  console.log(`${masters} and ${options.workers} workers are running on this machine.`);
   const began = performance.now();
   const map = await skein.map(renderTileTask, tiles, { queue: "film", labels: { film: "bunny" } });
-  const leaderBlow = { at: 0.6, fall: killLeader };
-  const blows = [{ at: 0.4, fall: killWorker }, ...(options.killLeader ? [leaderBlow] : [])];
-  const [worker = "?", master] = await watch(skein, map, tiles.length, blows);
+  const [worker = "", master] = await watch(skein, map, tiles.length, blows);
   const reduce = await skein.submit(assembleFilm, { tiles: map.outputs }, { queue: "film" });
   const { file } = await reduce.result();
   const wallMs = performance.now() - began;
@@ -95,6 +101,7 @@ async function watch(
 interface Run {
   readonly wallMs: number;
   readonly path: string;
+  /** The worker that was killed, or "". */
   readonly worker: string;
   /** The master that was killed, if one was, and what that cost. */
   readonly master: string | undefined;
@@ -110,7 +117,7 @@ function summarise(map: JobView, reduce: JobView, run: Run): void {
       `${map.tasks + reduce.tasks} (${map.counts.succeeded + reduce.counts.succeeded} succeeded)`,
     ],
     ["attempts", `${map.attempts + reduce.attempts}`],
-    ["lost with a worker", `${lost} on ${run.worker}, restarted elsewhere`],
+    ["lost with a worker", `${lost}${run.worker && ` on ${run.worker}`}, restarted elsewhere`],
     ...(run.gap ? gapRows(run.master ?? "?", run.gap) : []),
     ["wall time", `${(run.wallMs / 1000).toFixed(1)} s`],
     ["total task run time", `${(runMs / 1000).toFixed(1)} s`],

@@ -11,10 +11,13 @@ export interface DemoOptions {
   /** Keep the cluster's data directory, to look at it afterwards. */
   readonly keep: boolean;
   readonly output: string;
+  readonly onHosts: boolean;
+  /** A running cluster to render on. Nothing is killed there. */
+  readonly url: string | undefined;
 }
 
 export const usage = `npm run demo -- [--frames ${DEFAULT_FILM.frames}] [--size ${DEFAULT_FILM.size}] [--workers 2] [--masters 1 [--kill-leader]]
-                    [--output out/film.gif] [--keep]
+                    [--output out/film.gif] [--keep] [--hosts 3 | --url ADDRESS]
 
 Renders a turntable film of a scanned bunny on a local cluster, and kills a worker partway through.
   --frames N    frames in the film, 2 to ${REFERENCE_FRAMES_MAX}
@@ -22,6 +25,8 @@ Renders a turntable film of a scanned bunny on a local cluster, and kills a work
   --workers N   worker processes, 2 to 16 (one of them is killed)
   --masters N   master processes, 1 to 7: one leads, the others stand by
   --kill-leader also kill the leader, some time after the worker
+  --hosts 3     render on three hosts in network namespaces, and cut one off (needs root)
+  --url ADDRESS render on a cluster of your own, and kill nothing
   --output F    output file
   --keep        keep the cluster's data directory`;
 
@@ -36,10 +41,19 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
       "kill-leader": { type: "boolean", default: false },
       output: { type: "string", default: "out/film.gif" },
       keep: { type: "boolean", default: false },
+      hosts: { type: "string" },
+      url: { type: "string" },
       help: { type: "boolean", short: "h", default: false },
     },
   });
   if (values.help) return "help";
+  if (values.hosts !== undefined && values.hosts !== "3") {
+    throw new RangeError(`--hosts must be 3, the number of etcd's members, not "${values.hosts}"`);
+  }
+  const clusterFlags = args.filter((arg) => /^--(hosts|url|workers|masters|kill-|keep)/.test(arg));
+  if ((values.hosts ?? values.url) !== undefined && clusterFlags.length > 1) {
+    throw new RangeError(`${clusterFlags.join(" and ")} describe different clusters: choose one`);
+  }
   const killLeader = values["kill-leader"];
   const masters = whole("--masters", values.masters ?? (killLeader ? "3" : "1"), 1, 7);
   if (killLeader && masters < 2) {
@@ -57,6 +71,8 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
     killLeader,
     workers: whole("--workers", values.workers, 2, 16),
     keep: values.keep,
+    onHosts: values.hosts !== undefined,
+    url: values.url,
     output: values.output,
   };
 }
