@@ -8,7 +8,7 @@ import type { Master } from "./parts.ts";
 import { servePeers } from "./peers/peer-server.ts";
 import type { ListenPlan } from "./sockets/listen-options.ts";
 import { openListeners, type Listeners } from "./sockets/listeners.ts";
-import { serveUpgrades } from "./sockets/upgrades.ts";
+import { serveUpgrades, type ServeSocket } from "./sockets/upgrades.ts";
 import { serveSessions } from "./workers/session-server.ts";
 
 /** Starts listening, and adds the address to this master's identity. */
@@ -18,16 +18,19 @@ export async function serve(master: Master, plan: ListenPlan, opening: Closer): 
   // The port waits for the streams that the API ends, so the two close together.
   opening.defer(async () => void (await Promise.all([listeners?.close(), api.close()])));
   const { server, checkDoor } = api;
-  const { sessions, copies, peers, log, tls } = master;
-  const paths = {
-    [sessionPath]: serveSessions({ sessions, clock: systemClock, log, copies }),
-    [peerPath]: servePeers({ peers, log }),
-  };
-  opening.defer(serveUpgrades({ server, checkDoor, paths }));
+  const { log, tls } = master;
+  opening.defer(serveUpgrades({ server, checkDoor, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
   listeners = await openListeners({ http: server, plan, tls, log, onMoved });
   master.identity.addresses.push(listeners.address);
   return listeners;
+}
+
+export function socketsOf({ sessions, copies, peers, log }: Master): Record<string, ServeSocket> {
+  return {
+    [sessionPath]: serveSessions({ sessions, clock: systemClock, log, copies }),
+    [peerPath]: servePeers({ peers, log }),
+  };
 }
 
 function moved({ identity, loop, peers, log }: Master, address: string): void {

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { attemptOf, stateOf } from "../../core/columns.ts";
 import { createState } from "../../core/state.ts";
-import { openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
+import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
 import { createLog, type LogFields } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
@@ -24,6 +24,8 @@ import type { Master } from "../parts.ts";
 import { InlineLogs } from "../logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../logs/kept-logs.ts";
 import type { Standby } from "../peers/peers.ts";
+import { socketsOf } from "../serve.ts";
+import { serveUpgrades } from "../sockets/upgrades.ts";
 import { wire } from "../wiring.ts";
 import { createApi, type Api, type ApiOptions } from "./api.ts";
 
@@ -71,6 +73,7 @@ export class ApiWorld {
   readonly logged: { level: string; message: string; fields: LogFields }[];
   port = 0;
   stopMaster = (): void => {};
+  cutSockets = (): void => {};
   #reports = new Map<number, number>();
   readonly #folder: string;
 
@@ -92,9 +95,14 @@ export class ApiWorld {
     this.#folder = folder;
   }
 
-  static async open(options: ApiOptions = {}, id = "m1"): Promise<ApiWorld> {
+  /** A master on a store that already has batches only follows it, and never stands for election. */
+  static async open(
+    options: ApiOptions = {},
+    id = "m1",
+    store = new MemoryStore(),
+  ): Promise<ApiWorld> {
     const folder = await mkdtemp(join(tmpdir(), "skein-api-"));
-    const journal = await openMemoryJournal();
+    const journal = await openMemoryJournal({ store });
     const archive = new MemoryArchive();
     const logged: ApiWorld["logged"] = [];
     const log = createLog({
@@ -144,15 +152,14 @@ export class ApiWorld {
     await new Promise<void>((resolve) => api.server.listen(0, "127.0.0.1", resolve));
     world.port = (api.server.address() as AddressInfo).port;
     identity.addresses.push(`http://127.0.0.1:${world.port}`);
-    wired.leadership.start();
+    world.cutSockets = serveUpgrades({ ...api, paths: socketsOf(wired) });
     world.stopMaster = () => {
       for (const part of [wired.leadership, wired.tail, wired.copies, wired.absences, wired.series])
         part.stop();
       wired.peers.stop("the test is over");
       wired.metrics.stop();
     };
-    // Most routes need a leader, so wait for the election.
-    while (!wired.loop.leads) await new Promise((resolve) => setImmediate(resolve));
+    await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;
   }
 
@@ -167,6 +174,7 @@ export class ApiWorld {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.cutSockets();
     await this.api.close();
     this.master.sessions.stop();
     this.master.loop.stop();
@@ -246,22 +254,7 @@ export class ApiWorld {
   // ── a worker ───────────────────────────────────────────────────────────────────────────
 
   async register(id = "w1", amounts: Record<string, number> = { cpu: 4_000 }): Promise<number> {
-    const info: WorkerInfo = {
-      id,
-      incarnation: "aaaaaaaaaaaaaaaa",
-      version: "0.0.0",
-      protocol: protocolVersion,
-      hostname: "host",
-      pid: 1,
-      node: "v20",
-      platform: "linux",
-      address: "127.0.0.1:1",
-      amounts,
-      labels: {},
-      pool: "default",
-      namespace: "default",
-      by: "token",
-    };
+    const info = workerInfo(id, amounts);
     const request = { kind: "register", info, otherAnswers: false, started: [] } as const;
     return (await ask(this.master, request)).worker;
   }
@@ -315,6 +308,36 @@ export class ApiWorld {
         });
     });
   }
+}
+
+async function lead({ leadership, loop }: Master): Promise<void> {
+  leadership.start();
+  while (!loop.leads) await new Promise((resolve) => setImmediate(resolve));
+}
+
+function follow({ leadership, peers, tail }: Master): Promise<void> {
+  leadership.stop();
+  peers.stop("this master only follows");
+  return new Promise((resolve) => tail.look(resolve));
+}
+
+export function workerInfo(id: string, amounts: Record<string, number>): WorkerInfo {
+  return {
+    id,
+    incarnation: "aaaaaaaaaaaaaaaa",
+    version: "0.0.0",
+    protocol: protocolVersion,
+    hostname: "host",
+    pid: 1,
+    node: "v20",
+    platform: "linux",
+    address: "127.0.0.1:1",
+    amounts,
+    labels: {},
+    pool: "default",
+    namespace: "default",
+    by: "token",
+  };
 }
 
 /** Omits headers whose value is undefined. */

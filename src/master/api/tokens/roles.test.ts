@@ -1,0 +1,181 @@
+// Every route and socket, tried by every kind of caller. The table is written out and does not use `may`,
+// so a change of a route's roles must be made twice.
+
+import { hash } from "node:crypto";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { socketsOf } from "../../serve.ts";
+import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
+import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
+import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
+
+// Viewer, Submitter, Operator, Admin, Worker, Invitation, and the Cluster's own token. The job belongs to S,
+// and the worker in the path is W. A small letter is another holder of that role.
+const people = "VSsOAC";
+const table: Readonly<Record<string, string>> = {
+  "GET /v1/whoami": "VSsOACWwI",
+  "GET /v1/version": "VSsOACWw",
+  "GET /v1/openapi.json": people,
+  "GET /v1/reference": people,
+  "GET /v1/status": people,
+  "GET /v1/overview": people,
+  "GET /v1/series": people,
+  "GET /v1/events": people,
+  "GET /metrics": people,
+  "GET /v1/jobs": people,
+  "GET /v1/jobs/:job": people,
+  "GET /v1/jobs/:job/attempts": people,
+  "GET /v1/jobs/:job/outcomes": people,
+  "GET /v1/jobs/:job/results": people,
+  "GET /v1/jobs/:job/logs": people,
+  "GET /v1/jobs/:job/stream": people,
+  "GET /v1/jobs/:job/grid": people,
+  "GET /v1/jobs/:job/errors": people,
+  "GET /v1/jobs/:job/graph": people,
+  "GET /v1/jobs/:job/tasks": people,
+  "GET /v1/jobs/:job/tasks/:task": people,
+  "GET /v1/jobs/:job/tasks/:task/why": people,
+  "GET /v1/jobs/:job/tasks/:task/logs": people,
+  "GET /v1/tasks": people,
+  "GET /v1/queues": people,
+  "GET /v1/queues/:queue": people,
+  "GET /v1/masters": people,
+  "GET /v1/workers": people,
+  "GET /v1/workers/:worker": "VSsOACW",
+  "GET /v1/workers/:worker/attempts": people,
+  "POST /v1/login-codes": people,
+  "PUT /v1/payloads/:hash": "SsOACWw",
+  "GET /v1/payloads/:hash": "VSsOACWw",
+  "POST /v1/worker-logs": "CWw",
+  "POST /v1/jobs": "SsOAC",
+  "PUT /v1/jobs/:job/parts/:part": "SOAC",
+  "POST /v1/jobs/:job/close": "SOAC",
+  "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
+  "POST /v1/jobs/:job/cancel": "SOAC",
+  "POST /v1/jobs/:job/retry": "SOAC",
+  "POST /v1/jobs:cancel": "SOAC",
+  "POST /v1/jobs:retry": "SOAC",
+  "PATCH /v1/queues/:queue": "OAC",
+  "POST /v1/workers/:worker/cordon": "OAC",
+  "POST /v1/workers/:worker/drain": "OACW",
+  "DELETE /v1/workers/:worker": "OAC",
+  "POST /v1/masters/step-down": "OAC",
+  "GET /v1/peer/snapshot": "AC",
+  "GET /v1/peer/archive": "AC",
+  "GET /v1/peer/history": "AC",
+  "GET /v1/peer/history/:file": "AC",
+  "GET /v1/peer/position": "C",
+  "GET /v1/peer/logs": "C",
+  "GET /v1/peer/log-lines": "C",
+  "GET /v1/peer/given-log-lines": "C",
+  "SOCKET /v1/session": "CWw",
+  "SOCKET /v1/peer": "C",
+  "GET /v1/tokens": "AC",
+  "POST /v1/tokens": "AC",
+  "DELETE /v1/tokens/:name": "AC",
+  "POST /v1/join": "I",
+  // This row ends the callers' tokens, so it comes last.
+  "POST /v1/leave": "VSsOACWw",
+};
+
+let world: ApiWorld;
+let callers: Record<string, Holder>;
+let outsiders: Record<string, Holder>;
+let params: Record<string, string>;
+
+beforeAll(async () => {
+  world = await ApiWorld.open();
+  const owner = await holder(world, "submitter", "sam");
+  callers = {
+    V: await holder(world, "viewer", "vic"),
+    S: owner,
+    s: await holder(world, "submitter", "sue"),
+    O: await holder(world, "operator", "olga"),
+    A: await holder(world, "admin", "ada"),
+    W: await holder(world, "worker", "w1"),
+    w: await holder(world, "worker", "w2"),
+    I: await invitation(world, "admin", "ines"),
+    C: { hash: "", headers: { authorization: `Bearer ${token}` } },
+  };
+  const ended = await holder(world, "admin", "eve");
+  outsiders = {
+    "no token": { hash: "", headers: { authorization: "" } },
+    unknown: stranger(),
+    "only the hash": { hash: "", headers: { authorization: `Bearer ${owner.hash}` } },
+    ended,
+    "ended browser": await browserOf(world, ended),
+    "ended invitation": await invitation(world, "admin", "eve"),
+    "ended worker": await holder(world, "worker", "w3"),
+    expired: await holder(world, "admin", "old", { forMs: 1 }),
+  };
+  for (const name of ["eve", "w3"]) await endName(world, name);
+  await holder(world, "viewer", "target");
+  // This worker has no session, so its silence would change the state between two requests.
+  world.master.sessions.stop();
+  await world.register("w1", { gpu: 1_000 });
+  const job = await submitAs(world, owner, { open: true, inputs: [] });
+  params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
+});
+afterAll(() => world[Symbol.asyncDispose]());
+
+test("the table has every route and socket that a master serves", () => {
+  const sockets = Object.keys(socketsOf(world.master)).map((path) => `SOCKET ${path}`);
+  const served = [...world.api.routes.map((route) => route.replace("HEAD", "GET")), ...sockets];
+  expect(new Set(Object.keys(table))).toEqual(new Set(served));
+});
+
+test.each(Object.entries(table))(
+  "%s admits only %s, and a refusal changes nothing",
+  async (route, allowed) => {
+    const head = route.replace("GET", "HEAD");
+    const forms = new Set([route, ...world.api.routes.filter((one) => one === head)]);
+    const before = stateOf(world);
+    for (const form of forms) {
+      for (const [who, outsider] of Object.entries(outsiders)) {
+        expect([form, who, await statusOf(form, outsider)]).toEqual([form, who, 401]);
+      }
+      for (const [who, caller] of Object.entries(callers).filter(
+        ([one]) => !allowed.includes(one),
+      )) {
+        expect([form, who, await statusOf(form, caller)]).toEqual([form, who, 403]);
+      }
+    }
+    expect(stateOf(world)).toEqual(before);
+    // A read may lack its query or its file, and this cluster has no standby and no lost worker.
+    const conflicts = /step-down|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
+    const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
+    for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
+      expect(admitted, who).toContain(await statusOf(route, caller));
+    }
+  },
+);
+
+test("the OpenAPI document and the reference page say who may use a route", async () => {
+  const security = [{ token: ["operator"] }, { token: ["admin"] }];
+  expect((await world.get("/v1/openapi.json")).json).toMatchObject({
+    paths: { "/v1/queues/{queue}": { patch: { security } } },
+  });
+  expect((await world.get("/v1/reference")).text).toContain(
+    "Allowed for: a submitter, an operator, an admin. A submitter may change only the jobs of its own name.",
+  );
+});
+
+/** Sends a request that would succeed if the caller were allowed. */
+async function statusOf(route: string, who: Holder): Promise<number> {
+  const [method = "", pattern = ""] = route.split(" ");
+  const path = pattern.replace(/\/:([a-z]+)/g, (_, key: string) => `/${params[key] ?? 0}`);
+  if (method === "SOCKET") return (await upgrade(world, path, who)).status;
+  const json = (body: object) => ({ body: JSON.stringify(body) });
+  const bytes = { body: "", type: "application/octet-stream" };
+  const bodies: Record<string, object> = {
+    "PUT /v1/payloads/:hash": bytes,
+    "POST /v1/worker-logs": bytes,
+    "POST /v1/jobs": json({ spec: commandSpec, inputs: [1] }),
+    "PUT /v1/jobs/:job/parts/:part": { body: "1\n2\n", type: "application/x-ndjson" },
+    "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
+    "POST /v1/jobs:retry": json({ filter: "by:sam" }),
+    "PATCH /v1/queues/:queue": json({ weight: 7 }),
+    "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
+    "POST /v1/join": json({ hash: stranger().hash, on: "laptop" }),
+  };
+  return (await world.call(method, path, { ...who, ...bodies[route] })).status;
+}
