@@ -173,7 +173,7 @@ describe("a worker", () => {
       return (await world.call("POST", "/v1/worker-logs", push)).json["pieces"];
     };
     expect([await stored(w2, 1), await stored(w1, 2), await stored(w1, 1, 2)]).toEqual([0, 0, 1]);
-    expect(await world.logs.read({ job, task: 0, attempt: 2, from: 0 })).toBeUndefined();
+    expect(await world.logs.read({ job, task: 0, attempt: 2, from: 0 })).toBeNull();
     await lose(first);
     await world.work(await world.register("w2"), job);
     expect(await stored(w2, 1)).toBe(0);

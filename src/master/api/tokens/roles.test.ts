@@ -45,6 +45,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/login-codes": people,
   "PUT /v1/payloads/:hash": "SsOACWw",
   "GET /v1/payloads/:hash": "VSsOACWw",
+  "POST /v1/probe": "VSsOACWw",
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
@@ -93,7 +94,7 @@ beforeAll(async () => {
     A: await holder(world, "admin", "ada"),
     W: await holder(world, "worker", "w1"),
     w: await holder(world, "worker", "w2"),
-    I: await invitation(world, "admin", "ines"),
+    I: await invitation(world, "admin", "ines", { uses: 2 }),
     C: { hash: "", headers: { authorization: `Bearer ${token}` } },
   };
   const ended = await holder(world, "admin", "eve");
