@@ -1,7 +1,13 @@
 // The description of one API route.
 
 import type { z } from "zod";
-import type { May } from "./access/may.ts";
+import type { Role } from "./model.ts";
+
+/** A token's role, an invitation, or "master": the cluster's own token, which is also an admin. */
+export type Party = Role | "invitation" | "master";
+
+/** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
+export type May = readonly [Party, ...Party[]];
 
 export interface Route {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";

@@ -3,9 +3,9 @@
 import type { IncomingMessage } from "node:http";
 import { hostname } from "node:os";
 import { present } from "../../core/invariants.ts";
-import type { May, Party } from "../../protocol/access/may.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";
+import type { May, Party } from "../../protocol/route.ts";
 
 export interface Bearer {
   /** The token's hash. The cluster's own token has none. */

@@ -36,7 +36,9 @@ beforeEach(async () => {
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
   } as unknown as WorkerSessions;
-  const checkDoor = (request: IncomingMessage) => void setBearer(request, ownBearer);
+  const checkDoor = (request: IncomingMessage): undefined => {
+    setBearer(request, ownBearer);
+  };
   const copies = {
     areSecure: (hashes: readonly string[]) => hashes.every((hash) => secured.has(hash)),
     secure: () => new Promise<void>((resolve) => void securing.push(resolve)),

@@ -1,12 +1,6 @@
 // Who may use a route or a socket (D7). Each of them names one of these lists, or a list of its own.
 
-import type { Role } from "../model.ts";
-
-/** A token's role, an invitation, or "master": the cluster's own token, which is also an admin. */
-export type Party = Role | "invitation" | "master";
-
-/** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
-export type May = readonly [Party, ...Party[]];
+import type { May } from "../route.ts";
 
 export const may = {
   view: ["viewer", "submitter", "operator", "admin"],

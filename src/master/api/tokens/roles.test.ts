@@ -169,6 +169,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
   const bytes = { body: "", type: "application/octet-stream" };
   const bodies: Record<string, object> = {
     "PUT /v1/payloads/:hash": bytes,
+    "POST /v1/probe": json({}),
     "POST /v1/worker-logs": bytes,
     "POST /v1/jobs": json({ spec: commandSpec, inputs: [1] }),
     "PUT /v1/jobs/:job/parts/:part": { body: "1\n2\n", type: "application/x-ndjson" },
