@@ -25,17 +25,16 @@ export async function payloadCopies(rounds: number): Promise<Row> {
     'cd; exec openssl s_server -quiet -WWW -port 7500 -cert "$0/tls.pem" -key "$0/tls.key"';
   leader.spawn(["sh", "-c", serve, leader.dataDir]);
   const [skein, openssl]: [number[], number[]] = [[], []];
+  const hash = createHash("sha256").update(bytes).digest("hex");
+  await leader.client().putPayload(hash, bytes);
+  const [standby] = servers.without(leader);
+  await until(() => servers.hosts.every((host) => payloadFileOn(host, hash) !== undefined));
   for (let round = 0; round < rounds; round++) {
-    const hash = createHash("sha256")
-      .update(bytes.fill(round, 0, 1))
-      .digest("hex");
-    await leader.client().putPayload(hash, bytes);
-    // One standby has a copy now. The other fetches its own when somebody asks it for the first byte.
-    const standby = servers.without(leader).find((host) => !hasPayload(host, hash));
-    if (!standby) throw new Error("both standbys have the payload already");
+    // A master that has lost its copy fetches a new one before it serves the first byte.
+    rmSync(payloadFileOn(standby, hash) ?? "");
     const range = { from: 0, to: 0 };
     skein.push(await megabytesASecond(() => standby.client().payload(hash, { range })));
-    if (!hasPayload(standby, hash)) throw new Error("the standby made no copy");
+    if (!payloadFileOn(standby, hash)) throw new Error("the standby made no copy");
     const copy = `printf 'GET /payload HTTP/1.0\\r\\n\\r\\n' |
       openssl s_client -quiet -connect ${leader.address}:7500 > ${standby.home}/copy; sync ${standby.home}/copy`;
     openssl.push(await megabytesASecond(() => standby.sh(copy)));
@@ -48,9 +47,10 @@ export async function payloadCopies(rounds: number): Promise<Row> {
   return { what, value: median(samples), unit: "×", goal: { atLeast: 0.7 }, note, samples };
 }
 
-function hasPayload({ dataDir }: Host, hash: string): boolean {
+function payloadFileOn({ dataDir }: Host, hash: string): string | undefined {
   const files = readdirSync(dataDir, { recursive: true, encoding: "utf8" });
-  return files.some((file) => file.includes(hash.slice(2)));
+  const file = files.find((name) => name.endsWith(`${hash}.${payloadBytes}`));
+  return file && join(dataDir, file);
 }
 
 async function megabytesASecond(copy: () => unknown): Promise<number> {
