@@ -14,7 +14,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/replica/replica.ts",
     "return leader?.id === id && leader.incarnation === incarnation;",
     "return leader?.id === id && incarnation !== undefined;",
-    19,
+    4,
   ),
   one(
     "a master halts because nobody proves that its earlier life has ended",
@@ -91,7 +91,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/worker/agent/agent.ts",
     "    if (term < this.#term) return;\n",
     "",
-    3,
+    6,
   ),
   one(
     "the journal is trimmed although no standby has a snapshot",
@@ -104,7 +104,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/loop/read-gate.ts",
     'if (!this.#ports.loop.leads) return done({ kind: "not leading" });',
     "if (!this.#ports.loop.leads) return done();",
-    160,
+    182,
   ),
   one(
     "a strong read rests on leading alone",
@@ -151,8 +151,8 @@ export const masterMutants: readonly Mutant[] = [
   one(
     "a standby tells workers that it leads",
     "src/master/workers/sessions.ts",
-    "if (loop.leads) this.#strangers.lead(session, this.#term);",
-    "this.#strangers.lead(session, loop.peek((state) => state.term));",
+    "if (!loop.leads) return;\n    const term = this.#term;",
+    "if (!loop.leads) return this.#strangers.lead(session, loop.peek((state) => state.term));\n    const term = this.#term;",
     6,
   ),
   one(

@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/commands/register.ts",
     "if (!isAway(known)) {",
     'if (known.state === "suspect") {',
-    23,
+    17,
   ),
   one(
     "amounts of a cancelled attempt are never given back",
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/commands/report.ts",
     "older && !job.spec.fenced;",
     "older;",
-    162,
+    25,
   ),
   {
     name: "heartbeats expire while the master stands still",
@@ -138,21 +138,21 @@ export const mutants: readonly Mutant[] = [
     "src/core/placement/filters.ts",
     "  if (queue.paused) return 0;\n",
     "",
-    5,
+    6,
   ),
   one(
     "a concurrency key's limit is each placement's own",
     "src/core/placement/filters.ts",
     "Math.max(0, use.limit - use.active)",
     "use.limit",
-    4,
+    26,
   ),
   one(
     "a job starts although the one it waits for failed",
     "src/core/commands/stop.ts",
     '    else if (ended !== "succeeded") return "failed";\n',
     "",
-    16,
+    9,
   ),
   one(
     "only the first slice of a cancelled job ends",
@@ -194,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/commands/reconcile.ts",
     "else kill.push({ job: range.job, first: task, count: 1, attempt: range.attempt });",
     "",
-    87,
+    30,
   ),
   {
     name: "what comes behind a registration is dropped",
@@ -217,6 +217,6 @@ export const mutants: readonly Mutant[] = [
     "src/core/elections.ts",
     "  if (position.index > index || position.term > state.term) return false;\n",
     "  if (position.index > 0) return true;\n",
-    98,
+    19,
   ),
 ];
