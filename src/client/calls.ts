@@ -52,6 +52,7 @@ export interface CallRequest {
 export interface CallerOptions {
   readonly masters: readonly string[];
   readonly token?: string | undefined;
+  readonly accepts?: ((origin: string) => boolean) | undefined;
   readonly transport: Transport;
   readonly retryMs?: number | undefined;
 }
@@ -82,8 +83,8 @@ export class Caller {
   #isOlderCopy = false;
   #silent = { master: "", at: -Infinity };
 
-  constructor({ masters, token, transport, retryMs }: CallerOptions) {
-    this.#masters = new MasterList(masters, !isForProxy(token, masters));
+  constructor({ masters, token, accepts, transport, retryMs }: CallerOptions) {
+    this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;

@@ -40,6 +40,8 @@ export interface ClientOptions {
   readonly masters: readonly string[];
   /** Omit it if the transport authenticates, as a browser page does with its session. */
   readonly token?: string | undefined;
+  /** Decides whether to use a further address that a master names. By default, all are used. */
+  readonly accepts?: ((origin: string) => boolean) | undefined;
   /** Defaults to the platform's fetch. */
   readonly transport?: Transport | undefined;
   /**
@@ -238,6 +240,7 @@ export function createClient(options: ClientOptions): Client {
   const { masters, token, retryMs, clientId = newClientId() } = options;
   const caller = new Caller({
     masters,
+    accepts: options.accepts,
     token,
     retryMs,
     transport: options.transport ?? fetchTransport,

@@ -13,13 +13,13 @@ export class MasterList {
   #urls: readonly string[];
   readonly #given: ReadonlySet<string>;
   readonly #wrong = new Set<string>();
-  readonly #learns: boolean;
+  readonly #accepts: (origin: string) => boolean;
   #current: string;
   /** The master that named the current one, if the current one is not configured. */
   #namedBy: string | undefined;
 
-  constructor(given: readonly string[], learns = true) {
-    this.#learns = learns;
+  constructor(given: readonly string[], accepts: (origin: string) => boolean = () => true) {
+    this.#accepts = accepts;
     this.#urls = [...new Set(given.map(checkOrigin))];
     const [first] = this.#urls;
     if (first === undefined) throw new SkeinError("usage", "A client needs at least one master.");
@@ -55,9 +55,8 @@ export class MasterList {
 
   /** Adds addresses and returns the usable ones. */
   learn(urls: readonly string[]): readonly string[] {
-    if (!this.#learns) return [];
     const origins = urls.flatMap((url) => originOf(url) ?? []);
-    const usable = origins.filter((origin) => !this.#wrong.has(origin));
+    const usable = origins.filter((origin) => this.#accepts(origin) && !this.#wrong.has(origin));
     this.#urls = [...new Set([...this.#urls, ...usable])].slice(
       0,
       Math.max(this.#given.size, limits.mastersKnownMax),

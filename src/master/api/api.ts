@@ -64,14 +64,15 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });
-  const login = new Login({ token, clock });
+  const login = new Login({ token, clock, addresses: () => master.identity.addresses });
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
   const bearers = new Bearers({ loop, clock, journalEnd });
   const { allowedHosts } = settings;
   const door = { token, allowedHosts, newId, login, bearers, refusals, others };
   const checkDoor = createDoor(door);
-  const dashboard = new Dashboard({ dir: options.dashboardDir, others });
+  const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
+  const dashboard = new Dashboard({ dir: options.dashboardDir, others, takesTokens });
   const context: ApiContext = {
     master,
     clock,

@@ -40,16 +40,20 @@ export interface DashboardOptions {
   readonly dir?: string | undefined;
   /** Origins of the other masters. */
   readonly others: () => readonly string[];
+  /** Whether the login screen offers a field for a token. */
+  readonly takesTokens: () => boolean;
 }
 
 export class Dashboard {
   readonly #dir: string;
   readonly #others: DashboardOptions["others"];
+  readonly #takesTokens: () => boolean;
   #files: ReadonlyMap<string, File> | undefined;
 
-  constructor({ dir = builtDir(), others }: DashboardOptions) {
+  constructor({ dir = builtDir(), others, takesTokens }: DashboardOptions) {
     this.#dir = dir;
     this.#others = others;
+    this.#takesTokens = takesTokens;
   }
 
   /** Returns false, without responding, if the request is not for the dashboard. */
@@ -66,6 +70,7 @@ export class Dashboard {
     if (!file && !isScreen) return false;
     response.setHeader("content-security-policy", this.#policy());
     for (const [name, value] of Object.entries(fixedHeaders)) response.setHeader(name, value);
+    if (path === "/login" && this.#takesTokens()) response.setHeader("skein-login", "token");
     if (file) send(file, request, response);
     else sayMissing(method, response);
     return true;
@@ -78,12 +83,14 @@ export class Dashboard {
   }
 
   #policy(): string {
+    // A policy cannot name an IPv6 address, and browsers report each attempt as an error.
+    const others = this.#others().filter((origin) => !origin.includes("["));
     return [
       "default-src 'none'",
       "script-src 'self'",
       "style-src 'self'",
       "img-src 'self' data:",
-      ["connect-src 'self'", ...this.#others()].join(" "),
+      ["connect-src 'self'", ...others].join(" "),
       "base-uri 'none'",
       "form-action 'none'",
       "frame-ancestors 'none'",

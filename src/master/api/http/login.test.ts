@@ -160,12 +160,12 @@ describe("a session", () => {
     const { cookie, key } = made.open(made.newCode()) ?? { cookie: "", key: "" };
     const request = { headers: { cookie: cookie.split(";", 1)[0], "skein-page": key } };
     const elsewhere = new Login({ token, clock });
-    expect(elsewhere.isOpen(request)).toBe(true);
-    expect(new Login({ token: `${token}x`, clock }).isOpen(request)).toBe(false);
+    expect(elsewhere.sessionOf(request)).toEqual({ hash: undefined });
+    expect(new Login({ token: `${token}x`, clock }).sessionOf(request)).toBeUndefined();
     clock.pass(limits.loginMs - 1);
-    expect(elsewhere.isOpen(request)).toBe(true);
+    expect(elsewhere.sessionOf(request)).toEqual({ hash: undefined });
     clock.pass(1);
-    expect(elsewhere.isOpen(request)).toBe(false);
+    expect(elsewhere.sessionOf(request)).toBeUndefined();
   });
 
   test("does nothing from a page of another site or another port", async () => {
@@ -189,6 +189,56 @@ describe("a session", () => {
     const { status, headers } = await world.call("POST", "/v1/logout", { headers: none });
     expect(status).toBe(204);
     expect(headers["set-cookie"]?.[0]).toMatch(/=; Path=\/v1; Max-Age=0; /);
+  });
+});
+
+describe("a session of a named token", () => {
+  const hash = "ab".repeat(32);
+  const origin = "https://one.test";
+  function opened() {
+    const clock = fakeClock();
+    const home = new Login({ token, clock, addresses: () => [`${origin}:443`, other] });
+    const { cookie, key } = home.open(home.newCode(hash)) ?? { cookie: "", key: "" };
+    const headers = { cookie: cookie.split(";", 1)[0] ?? "", "skein-page": key, origin };
+    return { clock, home, elsewhere: new Login({ token, clock }), headers };
+  }
+
+  test("names that token on every master, and is void with another name or none", () => {
+    const { elsewhere, headers } = opened();
+    expect(elsewhere.sessionOf({ headers })).toEqual({ hash });
+    for (const instead of ["", `.${"cd".repeat(32)}`]) {
+      const cookie = headers.cookie.replace(`.${hash}`, instead);
+      expect(elsewhere.sessionOf({ headers: { ...headers, cookie } })).toBeUndefined();
+    }
+  });
+
+  test("goes on at another host by a roaming key, from its own origin and until it expires", () => {
+    const { clock, home, elsewhere, headers } = opened();
+    const roaming = { origin, "skein-page": home.roamingKey({ headers }) ?? "" };
+    expect(elsewhere.sessionOf({ headers: roaming })).toEqual({ hash });
+    for (const change of [
+      { origin: "https://two.test" },
+      { origin: undefined },
+      { "skein-page": headers["skein-page"] },
+      { "skein-page": headers.cookie.split("=")[1] },
+    ]) {
+      expect(elsewhere.sessionOf({ headers: { ...roaming, ...change } })).toBeUndefined();
+    }
+    clock.pass(limits.loginMs);
+    expect(elsewhere.sessionOf({ headers: roaming })).toBeUndefined();
+  });
+
+  test("gets no roaming key behind a proxy, on plain HTTP, or for half a session", () => {
+    const { home, headers } = opened();
+    const changes = [
+      { origin: "https://proxy.test" },
+      { origin: other },
+      { cookie: "" },
+      { "skein-page": "" },
+    ];
+    for (const change of changes) {
+      expect(home.roamingKey({ headers: { ...headers, ...change } })).toBeUndefined();
+    }
   });
 });
 

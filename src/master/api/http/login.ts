@@ -12,6 +12,10 @@
 // - The cookie is HttpOnly and SameSite=Strict. It is named after the cluster, so clusters on one host do not
 //   log each other out. Any valid cookie of that name is accepted, so another program on this host cannot
 //   lock the user out by planting one.
+// - A page on https gets a Secure cookie. The page's origin decides that, and not the socket, because a tunnel
+//   or a proxy may lie between them.
+// - A cookie does not go to a master with another host name. So a page on https may exchange its cookie and key
+//   for a roaming key, which works alone. It works only from that page's origin, and ends with the session.
 // - A session cannot create codes or open sockets, so a browser cannot extend it. It ends when it expires, on
 //   `POST /v1/logout` (in that browser), or when the token changes.
 
@@ -26,6 +30,7 @@ import { sendRawProblem } from "./problems.ts";
 export const pageKeyHeader = "skein-page";
 const loginPath = "/v1/login";
 const logoutPath = "/v1/logout";
+const roamingPath = "/v1/login/roaming";
 const bodyBytesMax = 1_024;
 
 export interface BrowserSession {
@@ -43,16 +48,20 @@ export interface SessionToken {
 export interface LoginOptions {
   readonly token: string;
   readonly clock: Clock;
+  /** The addresses that this master advertises. Other masters accept pages only from these. */
+  readonly addresses?: () => readonly string[];
 }
 
 export class Login {
   readonly #token: string;
   readonly #clock: Clock;
+  readonly #addresses: () => readonly string[];
   readonly #cookieName: string;
   /** Each code's token and its expiry on the monotonic clock, by the code's hash. */
   readonly #codes = new Map<string, SessionToken & { readonly end: number }>();
 
-  constructor({ token, clock }: LoginOptions) {
+  constructor({ token, clock, addresses = () => [] }: LoginOptions) {
+    this.#addresses = addresses;
     this.#token = token;
     this.#clock = clock;
     this.#cookieName = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
@@ -83,15 +92,9 @@ export class Login {
     return { cookie, key: this.#sign("page", body), expires };
   }
 
-  /** Whether the request has a session of the cluster's own token. */
-  isOpen(request: Pick<IncomingMessage, "headers">): boolean {
-    const session = this.sessionOf(request);
-    return session !== undefined && session.hash === undefined;
-  }
-
   /** Returns the token of the request's unexpired session. The caller checks that this token is still good. */
   sessionOf({ headers }: Pick<IncomingMessage, "headers">): SessionToken | undefined {
-    const body = this.#bodyInCookie(headers);
+    const body = this.#bodyInCookie(headers) ?? this.#bodyInRoamingKey(headers);
     return body === undefined ? undefined : { hash: body.split(".")[2] };
   }
 
@@ -106,6 +109,21 @@ export class Login {
     return undefined;
   }
 
+  #bodyInRoamingKey(headers: IncomingMessage["headers"]): string | undefined {
+    const { origin, [pageKeyHeader]: key } = headers;
+    if (typeof key !== "string" || origin === undefined) return undefined;
+    return this.#verify(`roaming ${origin}`, key);
+  }
+
+  /** Returns undefined without a session, and for a page that other masters would refuse. */
+  roamingKey({ headers }: Pick<IncomingMessage, "headers">): string | undefined {
+    const { origin = "" } = headers;
+    const isAdvertised = this.#addresses().some((address) => new URL(address).origin === origin);
+    if (!isAdvertised || !origin.startsWith("https:")) return undefined;
+    const body = this.#bodyInCookie(headers);
+    return body && `${body}.${this.#sign(`roaming ${origin}`, body)}`;
+  }
+
   /** Takes `BODY.SIGNATURE`, and returns the body if a master signed it and it has not expired. */
   #verify(purpose: string, value: string): string | undefined {
     const end = value.lastIndexOf(".");
@@ -115,17 +133,27 @@ export class Login {
     return isOurs && Number.parseInt(expires, 36) > this.#clock.wall() ? body : undefined;
   }
 
-  /** Serves `POST /v1/login` and `POST /v1/logout`, which need no session. Otherwise returns false. */
+  /** Serves login, logout and the request for a roaming key, which bypass the door. Otherwise returns false. */
   serve(request: IncomingMessage, response: ServerResponse, instance: () => string): boolean {
     const { method, url } = request;
-    if (method !== "POST" || (url !== loginPath && url !== logoutPath)) return false;
+    if (method !== "POST" || (url !== loginPath && url !== logoutPath && url !== roamingPath))
+      return false;
     response.setHeader("cache-control", "no-store");
     const refuse = (error: SkeinError) => {
       if (!request.complete) response.setHeader("connection", "close");
       sendRawProblem(response, error, instance());
     };
+    if (url === roamingPath) {
+      const key = this.roamingKey(request);
+      if (key === undefined) response.writeHead(204).end();
+      else
+        response
+          .writeHead(200, { "content-type": "application/json" })
+          .end(JSON.stringify({ key }));
+      return true;
+    }
     if (url === logoutPath) {
-      response.writeHead(204, { "set-cookie": this.#cookie("", 0) }).end();
+      response.writeHead(204, { "set-cookie": this.#cookie("", 0) + secureFor(request) }).end();
       return true;
     }
     if (request.headers["content-type"]?.split(";", 1)[0] !== "application/json") {
@@ -144,7 +172,8 @@ export class Login {
       const hint = "Run `skein ui` for a new code. It works only at the master that created it.";
       return refuse(new SkeinError("unauthorized", message, { hint }));
     }
-    const { cookie, key, expires } = session;
+    const { key, expires } = session;
+    const cookie = session.cookie + secureFor(response.req);
     response.writeHead(200, { "content-type": "application/json", "set-cookie": cookie });
     response.end(JSON.stringify({ key, expires: new Date(expires).toISOString() }));
   }
@@ -168,6 +197,10 @@ export class Login {
     const now = this.#clock.now();
     for (const [code, { end }] of this.#codes) if (end <= now) this.#codes.delete(code);
   }
+}
+
+function secureFor({ headers, socket }: IncomingMessage): string {
+  return (headers.origin?.startsWith("https:") ?? "encrypted" in socket) ? "; Secure" : "";
 }
 
 function hashOf(code: string): string {
