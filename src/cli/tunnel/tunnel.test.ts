@@ -1,0 +1,108 @@
+// `skein ui` with masters that listen by TLS. test/fleet/browser.test.ts adds a browser and a second host.
+
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { silentLog } from "../../lib/log.ts";
+import { startMaster, type RunningMaster } from "../../master/master.ts";
+import { fakeIo, run } from "../fakes.fixture.ts";
+import { runCli } from "../program.ts";
+
+let dataDir = "";
+let first: RunningMaster;
+let here: Record<string, string>;
+const running = new Set<RunningMaster>();
+
+beforeEach(async () => {
+  dataDir = await mkdtemp(join(tmpdir(), "skein-tunnel-"));
+  here = { SKEIN_DATA: dataDir, XDG_CONFIG_HOME: dataDir };
+  first = await start("m1");
+});
+afterEach(async () => {
+  await Promise.all([...running].map(stop));
+  await rm(dataDir, { recursive: true, force: true, maxRetries: 3 });
+});
+
+test("a lone master on this machine needs no tunnel, so the command ends", async () => {
+  const { code, stdout } = await run("ui", { env: here });
+  expect([code, new URL(stdout).origin]).toEqual([0, first.url]);
+});
+
+test("the tunnel adds no token, gives the session the user's role, and ends with Ctrl-C", async () => {
+  await using ui = await openUi(await envOf("viewer"));
+  expect(ui.link.hostname).toBe("127.0.0.1");
+  expect(await ui.get("/v1/whoami", {})).toMatchObject({ status: 401 });
+  expect(await ui.get("/v1/whoami")).toMatchObject({ name: "ana", role: "viewer" });
+  expect(await ui.get("/v1/tokens")).toMatchObject({ status: 403 });
+  ui.io.interrupt();
+  expect(await ui.exited).toBe(0);
+});
+
+test("with several masters on this machine, the tunnel follows the leader and says when none is left", async () => {
+  const second = await start("m2");
+  const listed = async () => (await run("master list", { env: here })).stdout;
+  await expect.poll(listed).toContain("standing by");
+  await using ui = await openUi(here);
+  expect((await run("master step-down", { env: here })).code).toBe(0);
+  await expect.poll(() => ui.io.text.stderr).toContain(`now leads to ${new URL(second.url).host}`);
+  await expect.poll(() => ui.get("/v1/masters?strong=true")).toHaveProperty("items");
+  await Promise.all([first, second].map(stop));
+  await expect.poll(() => ui.io.text.stderr).toContain("No master of this cluster answers");
+});
+
+test("a port that is taken and a worker's token are refused in words", async () => {
+  const taken = await run(`ui --port ${new URL(first.url).port}`, { env: await envOf("viewer") });
+  expect(taken).toMatchObject({
+    code: 2,
+    stdout: "",
+    stderr: expect.stringContaining("is in use"),
+  });
+  const worker = await run("ui", { env: await envOf("worker", "borealis") });
+  expect(worker).toMatchObject({ code: 4, stdout: "", stderr: expect.stringContaining("worker") });
+});
+
+async function start(id: string): Promise<RunningMaster> {
+  const master = await startMaster({ id, dataDir, port: 0, listen: "127.0.0.1", log: silentLog });
+  running.add(master);
+  return master;
+}
+
+async function stop(master: RunningMaster): Promise<void> {
+  running.delete(master);
+  await master[Symbol.asyncDispose]();
+}
+
+async function envOf(role: string, name = "ana"): Promise<Record<string, string>> {
+  const { stdout, stderr } = await run(`token create ${name} --role ${role}`, { env: here });
+  const [, url = "", token = ""] = /SKEIN_URL=(\S+) SKEIN_TOKEN=(\S+)/.exec(stdout) ?? [];
+  expect(token, stderr).not.toBe("");
+  return { ...here, SKEIN_DATA: join(dataDir, "laptop"), SKEIN_URL: url, SKEIN_TOKEN: token };
+}
+
+/** Runs `skein ui`, and logs in as a browser does. */
+async function openUi(env: Record<string, string>) {
+  const io = fakeIo({ env });
+  const exited = runCli(["ui", "--json"], io);
+  await expect.poll(() => io.pieces.length).toBeGreaterThan(0);
+  expect(io.text.stdout, io.text.stderr).toContain("tunnelTo");
+  const link = new URL((JSON.parse(io.text.stdout) as { url: string }).url);
+  const login = await fetch(new URL("/v1/login", link), {
+    method: "POST",
+    headers: { "content-type": "application/json", origin: link.origin },
+    body: JSON.stringify({ code: link.hash.slice(1) }),
+  });
+  const { key } = (await login.json()) as { key: string };
+  const session = { cookie: login.headers.get("set-cookie") ?? "", "skein-page": key };
+  return {
+    io,
+    link,
+    exited,
+    get: async (path: string, headers: Record<string, string> = session): Promise<unknown> =>
+      (await fetch(new URL(path, link), { headers })).json(),
+    async [Symbol.asyncDispose]() {
+      io.interrupt();
+      await exited;
+    },
+  };
+}
