@@ -28,6 +28,8 @@ export default defineConfig({
   root: fileURLToPath(new URL(".", import.meta.url)),
   plugins: [react(), packed()],
   build: {
+    // In kB. This is about the 250 kB of gzipped script that the page may have.
+    chunkSizeWarningLimit: 750,
     outDir,
     emptyOutDir: true,
     target: "es2023",

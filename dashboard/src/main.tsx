@@ -6,6 +6,7 @@ import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { isUnauthorized } from "./api/client.ts";
 import { noteLoggedOut } from "./api/logged-out.ts";
+import { onLogin, reopen } from "./api/session.ts";
 import { router } from "./routes.tsx";
 import { applyTheme, currentTheme } from "./shell/theme.ts";
 import "./style/base.css";
@@ -14,6 +15,8 @@ import "./style/parts.css";
 import "./style/screens.css";
 
 applyTheme(currentTheme());
+// The new session may be another person's, with another role.
+onLogin(reopen);
 
 const queries = new QueryClient({
   queryCache: new QueryCache({

@@ -5,12 +5,27 @@ import { createClient, pageTransport, SkeinError } from "../../../src/client/ind
 import type { Transport } from "../../../src/client/index.ts";
 import { noteDate } from "./clock.ts";
 import { freshness } from "./freshness.ts";
-import { pageKey } from "./session.ts";
+import { noteLoggedOut } from "./logged-out.ts";
+import { isSecure, mayUse, sessionHeader } from "./roaming.ts";
 
-const send = pageTransport((): Record<string, string> => {
-  const key = pageKey();
-  return key === undefined ? {} : { "skein-page": key };
-});
+const send: Transport = async (request) => {
+  const header = await sessionHeader(request.url);
+  const response = await pageTransport(() => header)(request);
+  if (response.status !== 401) return response;
+  const text = await response.text();
+  noteRefusal(text);
+  return { ...response, text: async () => text };
+};
+
+/** The client takes a 401 from a master that it has learned for a wrong address, and would not report it. */
+function noteRefusal(text: string): void {
+  try {
+    const { ended, detail } = JSON.parse(text) as { ended?: boolean; detail?: string };
+    if (ended) noteLoggedOut(detail);
+  } catch {
+    // This is a proxy's response, which the client reports.
+  }
+}
 
 /** A transport that records which master responds and what time its clock shows. */
 const watched: Transport = async (request) => {
@@ -32,7 +47,13 @@ const retryMs = 4_000;
 /** Retries for longer under one idempotency key, for actions that a second click would duplicate. */
 export const untilDone = { retryMs: 60_000 };
 
-export const client = createClient({ masters: [location.origin], transport: watched, retryMs });
+export const client = createClient({
+  masters: [location.origin],
+  accepts: mayUse,
+  // Another machine can vanish without closing its connections, and only a probe notices that.
+  transport: isSecure ? Object.assign(watched, { aside: send }) : watched,
+  retryMs,
+});
 
 export function isUnauthorized(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "unauthorized";

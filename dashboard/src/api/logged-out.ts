@@ -1,16 +1,18 @@
 // Tracks whether a master has rejected this browser's session.
 
-import { onLogin } from "./session.ts";
-
 let loggedOut = false;
+let reason: string | undefined;
 const listeners = new Set<() => void>();
 
 export const isLoggedOut = (): boolean => loggedOut;
 
-export function noteLoggedOut(): void {
+/** The master's sentence, if the session's token has ended. */
+export const whyLoggedOut = (): string | undefined => reason;
+
+export function noteLoggedOut(why?: string): void {
   if (loggedOut) return;
   loggedOut = true;
-  onLogin(() => location.reload());
+  reason = why;
   for (const listener of listeners) listener();
 }
 

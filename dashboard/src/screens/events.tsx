@@ -3,6 +3,7 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { EventView } from "../../../src/client/index.ts";
 import { eventKinds } from "../../../src/protocol/event.ts";
+import { useAccess } from "../api/access.ts";
 import { filterOption, toggled, valuesOf } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";
 import { usePages } from "../api/pages.ts";
@@ -22,22 +23,24 @@ const kinds = {
   Workers: kindsOf("worker."),
   Queues: kindsOf("queue."),
   Masters: kindsOf("master.", "cluster.", "snapshot.", "journal."),
-  Audit: kindsOf("user.", "token."),
 };
+const teamKinds = { ...kinds, Audit: kindsOf("user.", "token.") };
 
 export function Events() {
   const { filter = "" } = useSearch({ from: "/events" });
   const navigate = useNavigate();
   const events = useEvents(filter);
   const { rows, total, more } = usePages(events, idOf);
+  const isTeam =
+    useAccess().person !== undefined || rows.some(({ kind }) => teamKinds.Audit.includes(kind));
   const flag = filterOption(filter);
   useCli([
     { does: "This list", command: `skein events${flag}` },
     { does: "Follow new events", command: `skein events -f${flag}` },
   ]);
   const chosen = valuesOf(filter, "kind");
-  const set = (names: readonly string[]) => {
-    const next = names.reduce((at, name) => toggled(at, "kind", name), filter);
+  const set = (names: readonly string[], field = "kind") => {
+    const next = names.reduce((at, name) => toggled(at, field, name), filter);
     void navigate({ to: "/events", search: next === "" ? {} : { filter: next }, replace: true });
   };
   return (
@@ -47,7 +50,7 @@ export function Events() {
         {events.data ? <Loaded rows={rows.length} total={total} /> : null}
       </div>
       <div className="chips" role="group" aria-label="Filter">
-        {Object.entries(kinds).map(([name, group]) => (
+        {Object.entries(isTeam ? teamKinds : kinds).map(([name, group]) => (
           <button
             key={name}
             type="button"
@@ -56,6 +59,17 @@ export function Events() {
             onClick={() => set(group)}
           >
             {name}
+          </button>
+        ))}
+        {valuesOf(filter, "by").map((name) => (
+          <button
+            key={name}
+            type="button"
+            className="chip on"
+            aria-label={`Remove by:${name}`}
+            onClick={() => set([name], "by")}
+          >
+            <bdi>by:{name}</bdi> <span aria-hidden="true">×</span>
           </button>
         ))}
       </div>
@@ -73,7 +87,7 @@ export function Events() {
         <Table
           key={filter}
           label="Events"
-          columns={columns}
+          columns={isTeam ? teamColumns : columns}
           rows={rows}
           keyOf={idOf}
           onOpen={(event) => {
@@ -147,6 +161,22 @@ const columns: readonly Column<EventView>[] = [
         </Link>
       ) : (
         <Name text={queue ?? master ?? ""} />
+      ),
+  },
+];
+
+const teamColumns: typeof columns = [
+  ...columns,
+  {
+    id: "by",
+    from: 1000,
+    head: "By",
+    width: "96px",
+    cell: ({ by }) =>
+      by === undefined ? null : (
+        <Link to="/events" search={{ filter: `by:${by}` }}>
+          <Name text={by} />
+        </Link>
       ),
   },
 ];

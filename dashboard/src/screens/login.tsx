@@ -1,7 +1,9 @@
-// The login screen. It redeems the one-time code in the URL fragment, or explains how to get one.
+// The login screen. It redeems the one-time code in the URL fragment, explains how to get one, and takes a
+// token instead if the cluster has tokens for people.
 
+import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
-import { logIn } from "../api/session.ts";
+import { logIn, logInWithToken, reopen, takesTokens } from "../api/session.ts";
 import { Command, messageOf } from "../ui/parts.tsx";
 
 export function Login() {
@@ -30,12 +32,13 @@ export function Login() {
   return <LoginNeeded why={trouble} />;
 }
 
-export function LoginNeeded({ why }: { readonly why?: string }) {
+export function LoginNeeded({ why }: { readonly why?: string | undefined }) {
+  const hasTokens = useQuery({ queryKey: ["takes tokens"], queryFn: takesTokens }).data === true;
   return (
     <main className="door" id="main">
       <h1>Skein</h1>
       <p>{why ?? "This browser is not logged in to this master, or its session has expired."}</p>
-      <p>On a machine that has the cluster’s token, run:</p>
+      <p>On a machine that has {hasTokens ? "joined the cluster" : "the cluster’s token"}, run:</p>
       <p>
         <Command text="skein ui" />
       </p>
@@ -43,6 +46,55 @@ export function LoginNeeded({ why }: { readonly why?: string }) {
         It opens this page with a code that is good once, for a minute. No password, and the token
         stays out of the browser.
       </p>
+      {hasTokens ? <TokenForm /> : null}
     </main>
+  );
+}
+
+function TokenForm() {
+  const [trouble, setTrouble] = useState<string>();
+  const [isBusy, setBusy] = useState(false);
+  const submit = async (form: HTMLFormElement) => {
+    const pasted = new FormData(form).get("token");
+    setTrouble(undefined);
+    setBusy(true);
+    try {
+      await logInWithToken(typeof pasted === "string" ? pasted : "");
+      reopen();
+    } catch (error) {
+      setTrouble(messageOf(error));
+      setBusy(false);
+    }
+  };
+  return (
+    <form
+      method="post"
+      onSubmit={(event) => {
+        event.preventDefault();
+        void submit(event.currentTarget);
+      }}
+    >
+      <label htmlFor="token">Or paste a token:</label>
+      <input
+        id="token"
+        name="token"
+        type="password"
+        placeholder="skn_…"
+        required
+        autoComplete="current-password"
+        aria-invalid={trouble !== undefined}
+      />
+      <button type="submit" className="primary" disabled={isBusy}>
+        Log in
+      </button>
+      {trouble === undefined ? null : (
+        <p className="trouble" role="alert">
+          {trouble}
+        </p>
+      )}
+      <p className="dim">
+        An admin makes one with <code>skein token create NAME</code>. This page does not store it.
+      </p>
+    </form>
   );
 }

@@ -5,6 +5,7 @@ import { useState } from "react";
 import type { MasterView } from "../../../src/client/index.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
+import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { bytes, count, duration, plural } from "../ui/format.ts";
@@ -71,7 +72,9 @@ function MasterCard(props: {
         <State state={master.state} />
         <span className="grow" />
         {master.state === "leading" ? (
-          <StepDown term={term} others={others} leader={master.id} />
+          <Allowed>
+            <StepDown term={term} others={others} leader={master.id} />
+          </Allowed>
         ) : null}
       </header>
       <dl className="facts tall">

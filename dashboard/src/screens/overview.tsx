@@ -2,6 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
+import { useAccess } from "../api/access.ts";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
@@ -32,7 +33,6 @@ export function Overview() {
     return (
       <div className="page">
         {headline}
-        <p className="dim">Nothing has been submitted yet. Three things to try in a terminal:</p>
         <FirstSteps />
         <Workers view={data} />
       </div>
@@ -253,6 +253,12 @@ function Failing({ jobs }: { readonly jobs: OverviewView["failing"] }) {
 }
 
 function FirstSteps() {
+  const { person, listens, mayOperate } = useAccess();
+  const addMachine = {
+    title: "Add a machine",
+    text: "skein invite",
+    why: `${mayOperate ? "It" : "An operator runs this. It"} prints a line to paste on the new machine.`,
+  };
   const steps = [
     {
       title: "Run something",
@@ -264,23 +270,29 @@ function FirstSteps() {
       text: "skein map ./square.ts --input 1..1000",
       why: "A TypeScript function, once for each input.",
     },
-    {
-      title: "Add a worker",
-      text: "skein worker --id second",
-      why: "One more process on this machine that runs tasks.",
-    },
+    listens
+      ? addMachine
+      : {
+          title: "Add a worker",
+          text: "skein worker --id second",
+          why: "One more process on this machine that runs tasks.",
+        },
   ];
+  if (person?.role === "viewer") return <p className="dim">Nothing has been submitted yet.</p>;
   return (
-    <section className="first" aria-label="First steps">
-      {steps.map(({ title, text, why }, at) => (
-        <div key={title} className="card">
-          <h2>
-            <span className="step">{at + 1}</span> {title}
-          </h2>
-          <p className="dim">{why}</p>
-          <Command text={text} />
-        </div>
-      ))}
-    </section>
+    <>
+      <p className="dim">Nothing has been submitted yet. Three things to try in a terminal:</p>
+      <section className="first" aria-label="First steps">
+        {steps.map(({ title, text, why }, at) => (
+          <div key={title} className="card">
+            <h2>
+              <span className="step">{at + 1}</span> {title}
+            </h2>
+            <p className="dim">{why}</p>
+            <Command text={text} />
+          </div>
+        ))}
+      </section>
+    </>
   );
 }

@@ -7,6 +7,7 @@ import type { QueueView } from "../../../src/client/index.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { client } from "../api/client.ts";
 import { useQueues } from "../api/queries.ts";
+import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { Dialog } from "../ui/dialog.tsx";
 import { count, wholePercents } from "../ui/format.ts";
@@ -64,7 +65,9 @@ function QueueCard(props: {
         </h2>
         {queue.paused ? <State state="paused" /> : <span className="note">open</span>}
         <span className="grow" />
-        <PauseSwitch queue={queue} />
+        <Allowed>
+          <PauseSwitch queue={queue} />
+        </Allowed>
       </header>
       {queue.paused ? (
         <p className="why-paused" dir="auto">

@@ -2,11 +2,12 @@
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
+import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
 import { useLive } from "../api/live.ts";
 import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
 import { useMasters, useOverview } from "../api/queries.ts";
-import { isLoggedOut, subscribeLogin } from "../api/logged-out.ts";
+import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
 import { logOut } from "../api/session.ts";
 import { LoginNeeded } from "../screens/login.tsx";
 import { duration } from "../ui/format.ts";
@@ -31,7 +32,7 @@ export function Shell() {
   const loggedOut = useSyncExternalStore(subscribeLogin, isLoggedOut);
   const path = useRouterState({ select: (state) => state.location.pathname });
   if (path === "/login") return <Outlet />;
-  if (loggedOut) return <LoginNeeded />;
+  if (loggedOut) return <LoginNeeded why={whyLoggedOut()} />;
   return (
     <CliProvider>
       <Frame />
@@ -86,11 +87,7 @@ function Frame() {
         />
         <Tool icon="theme" label={`Theme: ${theme}`} onClick={actions.t} />
         <Tool icon="keyboard" label="Keyboard help" onClick={actions["?"]} />
-        <Tool
-          icon="out"
-          label="Log out"
-          onClick={() => void logOut().then(() => location.reload())}
-        />
+        <Account />
       </header>
       <Banner paused={paused} />
       <main id="main" tabIndex={-1}>
@@ -108,6 +105,25 @@ function Frame() {
         }}
       />
     </div>
+  );
+}
+
+function Account() {
+  const { person } = useAccess();
+  return (
+    <>
+      {person ? (
+        <span className="person" title={`Logged in as ${person.name}, ${person.role}`}>
+          <span className="hidden">Logged in as </span>
+          <bdi>{person.name}</bdi> <span className="dim">{person.role}</span>
+        </span>
+      ) : null}
+      <Tool
+        icon="out"
+        label="Log out"
+        onClick={() => void logOut().then(() => location.reload())}
+      />
+    </>
   );
 }
 

@@ -30,6 +30,8 @@ export interface TableProps<Row> {
   readonly total: number;
   /** The keys of the selected rows. Without it, rows cannot be selected. */
   readonly chosen?: { readonly has: (key: string) => boolean };
+  /** By default, every row can be chosen. */
+  readonly mayChoose?: (row: Row) => boolean;
   readonly onChoose?: (row: Row) => void;
   readonly nameOf?: (row: Row) => string;
 }
@@ -117,6 +119,7 @@ function TableRow<Row>(props: {
 }) {
   const { row, index, top, template, columns, table } = props;
   const key = table.keyOf(row);
+  const mayChoose = table.mayChoose?.(row) ?? true;
   const isChosen = table.chosen?.has(key) ?? false;
   return (
     <div
@@ -136,7 +139,7 @@ function TableRow<Row>(props: {
         if (event.key === "Enter") table.onOpen(row);
         if (event.key === " " || event.key === "x") {
           event.preventDefault();
-          table.onChoose?.(row);
+          if (mayChoose) table.onChoose?.(row);
         }
       }}
     >
@@ -146,6 +149,7 @@ function TableRow<Row>(props: {
             type="checkbox"
             aria-label={`Choose ${table.nameOf?.(row) ?? key}`}
             checked={isChosen}
+            disabled={!mayChoose}
             onChange={() => table.onChoose?.(row)}
           />
         </span>

@@ -10,6 +10,7 @@ import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob } from "../../api/queries.ts";
+import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, duration, percent, plural, rate, shortId } from "../../ui/format.ts";
@@ -164,7 +165,9 @@ function JobHead({ job }: { readonly job: JobView }) {
         <span className="dim">{sentence(job)}</span>
         {job.reason === null ? null : <span>{job.reason}</span>}
         <span className="grow" />
-        <Actions job={job} />
+        <Allowed job={job}>
+          <Actions job={job} />
+        </Allowed>
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
       <StateBar counts={job.counts} thick />

@@ -4,6 +4,7 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
+import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
@@ -31,6 +32,7 @@ export function ConfirmFilter(props: {
 }) {
   const { verb, onClose } = props;
   const filter = props.filter.trim() === "" ? everything[verb] : props.filter;
+  const { mayOperate } = useAccess();
   const bulk = useBulk(verb, filter);
   const { matched, outcome, trouble, differed } = bulk;
   const close = () => onClose(bulk.isBusy || outcome !== undefined);
@@ -50,7 +52,7 @@ export function ConfirmFilter(props: {
                 : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start.`}
           </p>
           <p className="dim">
-            All jobs that match <code>{filter}</code>
+            All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
           </p>
         </>
       )}

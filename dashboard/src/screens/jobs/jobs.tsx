@@ -5,6 +5,7 @@ import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
 import { jobStates } from "../../../../src/protocol/model.ts";
+import { useAccess } from "../../api/access.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
@@ -68,6 +69,7 @@ function JobRows(props: {
 }) {
   const { filter, rows, total, more } = props;
   const navigate = useNavigate();
+  const { person, maySubmit, mayChange } = useAccess();
   const [chosen, setChosen] = useState<ReadonlyMap<string, JobView>>(new Map());
   // Use each job's current row, or its view at selection if newer jobs have pushed it out.
   const jobs = useMemo(() => {
@@ -84,15 +86,14 @@ function JobRows(props: {
       {rows.length > 0 ? (
         <Table
           label="Jobs"
-          columns={columns}
+          columns={person ? teamColumns : columns}
           rows={rows}
           keyOf={idOf}
           nameOf={(job) => `${jobTitle(job)} ${shortId(job.id)}`}
           onOpen={(job) => void navigate({ to: "/jobs/$job", params: { job: job.id } })}
           more={more}
           total={total}
-          chosen={chosen}
-          onChoose={flip}
+          {...(maySubmit && { chosen, onChoose: flip, mayChoose: mayChange })}
         />
       ) : null}
       <BulkBar chosen={jobs} filter={filter} total={total} onClear={() => setChosen(new Map())} />
@@ -223,6 +224,11 @@ const columns: readonly Column<JobView>[] = [
     ),
   },
 ];
+
+/** In a team, it matters more who submitted a job. */
+const teamColumns = columns.map((column) =>
+  column.id === "by" ? { ...column, from: 680 } : column,
+);
 
 function Chips(props: { readonly filter: string; readonly setFilter: (filter: string) => void }) {
   const { filter, setFilter } = props;

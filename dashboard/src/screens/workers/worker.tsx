@@ -6,6 +6,7 @@ import { useState } from "react";
 import { SkeinError, type WorkerDetailView } from "../../../../src/client/index.ts";
 import { client } from "../../api/client.ts";
 import { useWorker } from "../../api/queries.ts";
+import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { amount, count, plural } from "../../ui/format.ts";
@@ -65,7 +66,9 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
           <Since worker={worker} />
           <span className="dim">{worker.connected ? "connected" : "not connected"}</span>
           <span className="grow" />
-          <Actions worker={worker} />
+          <Allowed>
+            <Actions worker={worker} />
+          </Allowed>
         </div>
         <Fault text={worker.fault} />
       </header>

@@ -3,6 +3,7 @@
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { WorkerView } from "../../../../src/client/index.ts";
 import { useWorkers } from "../../api/queries.ts";
+import { AddMachine } from "../../ui/add-machine.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { amount, count, percent, plural } from "../../ui/format.ts";
 import { Command, Empty, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
@@ -30,6 +31,7 @@ export function Workers() {
         <h1>Workers</h1>
         <span className="dim">{summary(here)}</span>
       </div>
+      <AddMachine />
       {items.length === 0 ? (
         <Empty why="No worker has joined: nothing can run. Start one:">
           <Command text="skein worker" />

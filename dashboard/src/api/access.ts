@@ -1,0 +1,46 @@
+// Who is logged in, and what that role allows (D10). The page only hides actions: masters decide.
+
+import { useQuery } from "@tanstack/react-query";
+import { SkeinError, type JobView } from "../../../src/client/index.ts";
+import { may } from "../../../src/protocol/access/may.ts";
+import { client } from "./client.ts";
+
+export interface Access {
+  /** Undefined until it is known, and for the cluster's own token in a cluster on one machine. */
+  readonly person: { readonly name: string; readonly role: string } | undefined;
+  /** Whether other machines can join the cluster. */
+  readonly listens: boolean;
+  readonly maySubmit: boolean;
+  readonly mayOperate: boolean;
+  /** Whether the role may cancel and retry this job. */
+  readonly mayChange: (job: Pick<JobView, "by">) => boolean;
+}
+
+/** A master of version 0.1.0 lacks the route. It knows only the cluster's own token. */
+const atOldMaster = { name: "", role: "admin", own: true, pin: null };
+const askAgainMs = 2_000;
+
+export function useAccess(): Access {
+  const { data } = useQuery({
+    queryKey: ["whoami"],
+    queryFn: ({ signal }) =>
+      client.whoami({ signal }).catch((error: unknown) => {
+        if (error instanceof SkeinError && error.code === "not_found") return atOldMaster;
+        throw error;
+      }),
+    // A token's name and role never change.
+    staleTime: Infinity,
+    refetchInterval: ({ state }) => (state.data ? false : askAgainMs),
+  });
+  const maySubmit = may.submit.some((role) => role === data?.role);
+  const mayOperate = may.operate.some((role) => role === data?.role);
+  const listens = data !== undefined && data.pin !== null;
+  const own = listens ? { name: "Cluster’s token", role: "admin" } : undefined;
+  return {
+    person: data?.own ? own : data,
+    listens,
+    maySubmit,
+    mayOperate,
+    mayChange: ({ by }) => mayOperate || (maySubmit && by === data?.name),
+  };
+}

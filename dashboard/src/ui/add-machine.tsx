@@ -1,0 +1,15 @@
+// Tells how to add a machine to a cluster that listens for others.
+
+import { useAccess } from "../api/access.ts";
+import { Command } from "./parts.tsx";
+
+export function AddMachine() {
+  const { listens, mayOperate } = useAccess();
+  if (!listens) return null;
+  return (
+    <p className="dim">
+      {mayOperate ? "To add a machine, run" : "To add a machine, ask an operator to run"}{" "}
+      <Command text="skein invite" /> and paste the line that it prints on the new machine.
+    </p>
+  );
+}
