@@ -11,7 +11,14 @@ import { SkeinError } from "../protocol/errors.ts";
 import { isSameAddress, urlOfAddress } from "./address.ts";
 import { clusterName, isAt, isSameCluster, joinedFiles, personFiles } from "./joined.ts";
 import { readIntact, readJoined, rememberMasters, urlsOf, type Joined } from "./joined.ts";
-import { dialerFor, parseMasters, workerFile, type Environment, type Located } from "./locate.ts";
+import {
+  checkTokenIsWhole,
+  dialerFor,
+  parseMasters,
+  workerFile,
+  type Environment,
+  type Located,
+} from "./locate.ts";
 
 export interface Wanted {
   /** A cluster's name, or addresses. */
@@ -32,6 +39,7 @@ export async function chooseJoined(wanted: Wanted, env: Environment): Promise<Lo
   // SKEIN_TOKEN may hold the own token of a cluster on this machine, which must not go to a joined one.
   const token =
     wanted.token ?? (inEnvironment?.startsWith(tokenPrefix) ? inEnvironment : joined.token);
+  checkTokenIsWhole(token, urlsOf(joined));
   const isByAddress = named && named !== clusterName(joined.file) && parseToken(token)?.pin;
   const typed = isByAddress ? parseMasters(named).map(urlOfAddress) : [];
   const learns = joined.role !== "worker" && isSameCluster(token, joined.token);
@@ -56,6 +64,17 @@ async function byName(
   const urls = parseMasters(named).map(urlOfAddress);
   const all = readIntact(joinedFiles(dataDir, env));
   const there = all.filter((joined) => urls.some((url) => isAt(joined, url)));
+  const hasToken = token !== undefined || existsSync(join(dataDir, "token"));
+  if (there.length === 0 && !hasToken && personFiles(env).length > 0) {
+    const names = personFiles(env).map(clusterName).join(", ");
+    throw new SkeinError(
+      "unauthorized",
+      `${named} is not among the clusters joined here: ${names}.`,
+      {
+        hint: "Use one of these names, or set SKEIN_TOKEN. If a cluster has moved: `skein join NEW-ADDRESS`.",
+      },
+    );
+  }
   const left = leftUrls(dataDir).filter((one) => urls.some((url) => isSameAddress(one, url)));
   if (there.length === 0 || (await runsHere(left, there, dataDir))) return undefined;
   const people = there.filter(({ role }) => role !== "worker");
@@ -76,7 +95,7 @@ async function byDefault(
   return existsSync(file) ? readJoined(file) : undefined;
 }
 
-export function severalJoined(files: readonly string[]): SkeinError {
+function severalJoined(files: readonly string[]): SkeinError {
   const names = files.map(clusterName);
   return new SkeinError("usage", `Several clusters are joined here: ${names.join(", ")}.`, {
     hint: `Name one with --url or SKEIN_URL, as in --url ${names[0]}.`,

@@ -6,7 +6,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
 import { urlOfAddress } from "./address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
-import { parseMasters, type Located } from "./locate.ts";
+import { checkTokenIsWhole, parseMasters, type Located } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { Skein } from "./skein.ts";
 
@@ -95,6 +95,7 @@ async function locate(addresses: readonly string[], options: ConnectOptions): Pr
   }
   const masters = addresses.map(urlOfAddress);
   const token = await findToken(options);
+  checkTokenIsWhole(token, masters);
   return { masters, token, dialer: dialerFor(token, dataDir) };
 }
 

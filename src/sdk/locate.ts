@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { Dialer } from "../lib/tls/dialer.ts";
-import { parseToken } from "../protocol/access/token.ts";
+import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -45,6 +45,15 @@ export function mayHaveJoined(dataDir: string, env: Environment): boolean {
 export function dialerFor(token: string, dataDir: string): Dialer {
   const parts = parseToken(token);
   return new Dialer(parts ? { pin: parts.pin } : { certificateFile: join(dataDir, "tls.pem") });
+}
+
+/** A damaged token has no pin, so it would otherwise be reported as a problem with the certificate. */
+export function checkTokenIsWhole(token: string, masters: readonly string[]): void {
+  const isDamaged = token.includes(tokenPrefix) && !parseToken(token);
+  if (!isDamaged || !masters.some((url) => url.startsWith("https:"))) return;
+  throw new SkeinError("unauthorized", "The token was not copied correctly, so it was not sent.", {
+    hint: `Copy it again, without quotes: ${tokenPrefix} and 43 more characters.`,
+  });
 }
 
 /** Splits a comma-separated list of addresses. */

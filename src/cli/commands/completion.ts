@@ -2,6 +2,7 @@
 
 import { Argument, type Command } from "commander";
 import { createClient, type Client } from "../../client/index.ts";
+import { clusterName, personFiles } from "../../sdk/joined.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
@@ -65,6 +66,12 @@ async function namesOf(
 ): Promise<Candidate[]> {
   try {
     const { env, signal: end } = cli.io;
+    if (kind === "clusters") {
+      const names = personFiles(env)
+        .map(clusterName)
+        .filter((name) => name.startsWith(typed));
+      return names.map((value) => ({ value, text: "joined cluster" }));
+    }
     const { masters, token, dialer } = await findCluster(place, env);
     const client = createClient({ masters, token, retryMs: 0, transport: httpTransportBy(dialer) });
     // SKEIN_COMPLETE_MS is for tests on busy machines. It is not a supported setting.
@@ -77,7 +84,10 @@ async function namesOf(
 }
 
 const asked: Readonly<
-  Record<Kind, (client: Client, signal: AbortSignal) => Promise<readonly Candidate[]>>
+  Record<
+    Exclude<Kind, "clusters">,
+    (client: Client, signal: AbortSignal) => Promise<readonly Candidate[]>
+  >
 > = {
   jobs: async (client, signal) => {
     const { items } = await client.jobs({ limit: itemsMax }, { signal });
@@ -89,6 +99,11 @@ const asked: Readonly<
       value: id,
       text: `${state}, on ${hostname}`,
     }));
+  },
+  tokens: async (client, signal) => {
+    const { items } = await client.tokens({}, { signal });
+    const roles = new Map(items.map(({ name, role }) => [name, role]));
+    return [...roles].map(([value, text]) => ({ value, text }));
   },
   queues: async (client, signal) => {
     const { items } = await client.queues({ limit: itemsMax }, { signal });

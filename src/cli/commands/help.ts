@@ -45,10 +45,19 @@ function exitCodePage(style: Style): string {
 
 function environmentPage(style: Style): string {
   const pairs = [
-    ["SKEIN_URL", "comma-separated master addresses (default: from the data directory)"],
-    ["SKEIN_TOKEN", "the cluster's token, for CI; a file is safer (--token-file)"],
+    [
+      "SKEIN_URL",
+      "a joined cluster's name, or comma-separated master addresses (default: a master that runs here, then the joined cluster)",
+    ],
+    [
+      "SKEIN_TOKEN",
+      "a token from `skein token create`, or the cluster's own; a file is safer (--token-file)",
+    ],
+    ["SKEIN_JOIN", '"ADDRESS TOKEN" for `skein join`, hidden from other users'],
     ["SKEIN_DATA", "data directory (default: $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],
+    ["XDG_CONFIG_HOME", "joined clusters are kept in its folder skein (default: ~/.config)"],
+    ["SKEIN_ALLOW_PLAIN_HTTP", "1 lets a token without a pin go to another machine by plain HTTP"],
     ["BROWSER", "the program that `skein ui` opens the dashboard with"],
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],

@@ -7,8 +7,8 @@ export interface Candidate {
   readonly text: string;
 }
 
-/** Names that only the cluster knows. */
-export type Kind = "jobs" | "workers" | "queues";
+/** Names that only the cluster knows, and those of the joined clusters. */
+export type Kind = "jobs" | "workers" | "queues" | "tokens" | "clusters";
 
 export interface Candidates {
   readonly items: readonly Candidate[];
@@ -113,6 +113,8 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
   const name = argument.name();
   const kind = name.startsWith("job") ? "jobs" : kinds.get(name);
   if (kind) return { items, kind };
+  if (command.name() === "end") return { items, kind: "tokens" };
+  if (["name", "address", "token"].includes(name)) return { items };
   if (name !== "topic") return { items, files: true };
   const all = command.parent?.commands.filter((one) => !isHidden(one)) ?? [];
   return { items: all.map((one) => ({ value: one.name(), text: one.summary() })) };
@@ -121,12 +123,14 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
 const kinds: ReadonlyMap<string, Kind> = new Map([
   ["worker", "workers"],
   ["queue", "queues"],
+  ["cluster", "clusters"],
 ]);
 
 const optionKinds: ReadonlyMap<string, Kind> = new Map([
   ["--after", "jobs"],
   ["--job", "jobs"],
   ["--queue", "queues"],
+  ["--url", "clusters"],
   ["--worker", "workers"],
 ]);
 

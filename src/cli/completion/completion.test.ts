@@ -41,7 +41,10 @@ const valuesOf = (lines: readonly string[]) => lines.map((line) => line.split("\
 describe("what is offered", () => {
   test("are commands, and then theirs", async () => {
     await using fake = await cluster();
-    expect(await offered(fake, "jo")).toEqual(["job\tlist, get, cancel, retry, report jobs"]);
+    expect(await offered(fake, "jo")).toEqual([
+      "join\tjoin a cluster with such a line",
+      "job\tlist, get, cancel, retry, report jobs",
+    ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(
       expect.arrayContaining(["list", "get", "cancel", "retry", "report"]),
     );

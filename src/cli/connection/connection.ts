@@ -11,7 +11,7 @@ import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { portDefault, urlOfAddress } from "../../sdk/address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "../../sdk/locate.ts";
-import { parseMasters, type Located } from "../../sdk/locate.ts";
+import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration } from "../text/format.ts";
 import { httpTransportBy } from "./http-transport.ts";
@@ -98,6 +98,7 @@ export async function findCluster(options: ClusterOptions, env: Io["env"]): Prom
   // Likewise, prefer the token in --data only if a master has run there.
   const own = isOfMaster ? await readOwn(dataDir) : undefined;
   const token = given ?? own ?? (await findToken({ dataDir }, env));
+  checkTokenIsWhole(token, place.masters);
   const dirs = tokenFile === undefined ? [dataDir] : [dirname(tokenFile), dataDir];
   const keyDir = dirs.find((dir) => existsSync(join(dir, "tls.pem")));
   const listens = (parseToken(token)?.pin ?? keyDir) !== undefined;

@@ -4,6 +4,8 @@ import type { Case } from "./transcript.fixture.ts";
 
 const line = (text: string, more: Omit<Case, "line"> = {}): Case => ({ line: text, ...more });
 
+const joinFilm = `join $URL skn_${"A".repeat(43)} --as film`;
+
 /** Cases that spawn the compiled CLI. src/cli/compiled.test.ts runs them. */
 export const compiledCases: Readonly<Record<string, readonly Case[]>> = {
   up: [line("up --data state --port 0", { slow: true, endsAt: /First job|"ready":true/ })],
@@ -89,6 +91,22 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   "worker cordon": [line("worker cordon gpu-1 --reason 'driver upgrade'")],
   "worker uncordon": [line("worker uncordon gpu-1"), line("worker uncordon gpu-1 --dry-run")],
   "worker remove": [line("worker remove w3")],
+  invite: [
+    line("invite"),
+    line("invite ana"),
+    line("invite --role viewer"),
+    line("invite", { real: true }),
+  ],
+  join: [line(joinFilm), line("join"), line("join 10.0.0.5 skn_7HqYcutShort")],
+  leave: [line("leave", { after: joinFilm }), line("leave")],
+  token: [line("token")],
+  "token create": [
+    line("token create ci"),
+    line("token create board --role viewer --via https://skein.example.com"),
+    line("token create ci --via http://skein.example.com"),
+  ],
+  "token list": [line("token list")],
+  "token end": [line("token end ana"), line("token end nobody", { real: true })],
   version: [line("version")],
   explain: [
     line("explain journal_full"),

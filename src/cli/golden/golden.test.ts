@@ -12,10 +12,11 @@ import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
 import { Cli } from "../invocation/cli.ts";
 import type { DoctorIo } from "../doctor/examine.ts";
-import { fakeCluster, fakeIo } from "../fakes.fixture.ts";
+import { fakeCluster, fakeIo, wordsOf } from "../fakes.fixture.ts";
 import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
+import { tokenRoutes } from "./tokens.fixture.ts";
 import type { Case, Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
 
@@ -41,7 +42,9 @@ const places = { fake: { url: "", token: "secret" }, real: { url: "", token: "" 
 let home = "";
 
 beforeAll(async () => {
-  const fake = closer.use(await fakeCluster(worldRoutes(() => places.fake.url)));
+  const fake = closer.use(
+    await fakeCluster({ ...tokenRoutes, ...worldRoutes(() => places.fake.url) }),
+  );
   places.fake.url = fake.url;
   const dir = await realpath(await mkdtemp(join(tmpdir(), "skein-golden-")));
   closer.defer(() => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
@@ -72,7 +75,7 @@ describe("every command, as it is seen in a terminal, a pipe and by programs", (
 });
 
 /** Runs a case in its own copy of `home`. */
-function runOf({ real = false }: Case): Run {
+function runOf({ real = false, after }: Case): Run {
   const { url, token } = places[real ? "real" : "fake"];
   return async (argv, io) => {
     const cwd = await mkdtemp(join(home, "..", "run-"));
@@ -82,7 +85,10 @@ function runOf({ real = false }: Case): Run {
     try {
       const place = { SKEIN_URL: url, SKEIN_TOKEN: token, SKEIN_DATA: "state" };
       const withMachine: DoctorIo = { ...io, env: { ...place, HOME: cwd, ...io.env }, machine };
-      return await runCli(argv, withMachine);
+      const filled = (words: readonly string[]) =>
+        words.map((word) => (word === "$URL" ? url : word));
+      if (after) await runCli(filled(wordsOf(after)), { ...fakeIo(), env: withMachine.env });
+      return await runCli(filled(argv), withMachine);
     } finally {
       process.chdir(back);
     }

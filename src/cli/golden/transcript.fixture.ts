@@ -12,6 +12,8 @@ import { plainText, widthOf } from "../text/style.ts";
 export interface Case {
   /** The arguments after "skein". */
   readonly line: string;
+  /** A command that runs first, and whose output is not shown. */
+  readonly after?: string;
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Sends Ctrl-C once the output matches. */

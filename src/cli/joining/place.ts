@@ -2,6 +2,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { silentLog } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shortAddress } from "../../sdk/address.ts";
 import {
@@ -52,7 +53,19 @@ async function fileOfWorker(newcomer: Newcomer, { dataDir, as }: Place): Promise
       hint: "Stop it first, or start a second worker with --id NAME --data DIR.",
     });
   }
+  await checkNoForeignOutcomes(join(dataDir, "workers", newcomer.name, "spool.skein"), newcomer);
   return file;
+}
+
+/** Masters refuse a worker that still has outcomes for another journal, such as that of an earlier `skein up`. */
+async function checkNoForeignOutcomes(spool: string, newcomer: Newcomer): Promise<void> {
+  if (!existsSync(spool)) return;
+  const { loadSpool } = await import("../../worker/reports/spool.ts");
+  const { journalId } = await loadSpool(spool, silentLog);
+  if (journalId === null || journalId === newcomer.journalId) return;
+  throw new SkeinError("conflict", `${spool} has results that another cluster has not received.`, {
+    hint: "Join with another directory, --data DIR, or under another name, --id NAME.",
+  });
 }
 
 function fileOfPerson(newcomer: Newcomer, { env, as }: Omit<Place, "dataDir">): string {

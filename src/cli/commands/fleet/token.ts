@@ -77,8 +77,8 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   const urls = via !== undefined ? [via] : isPinned ? listening : cluster.masters;
   const token = newToken((isPinned && cluster.pin) || undefined);
   const made = await client.makeToken({ name, role, hash: hashOfToken(token), forMs: options.for });
-  const curl = curlLine(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
-  if (options.json) cli.json({ ...made, url: urls.join(), token, curl });
+  const curl = curlParts(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
+  if (options.json) cli.json({ ...made, url: urls.join(), token, curl: curl.join(" ") });
   else {
     const lasts = made.expires
       ? `for ${between(made.created, made.expires, cli.io.now())}`
@@ -86,8 +86,9 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
     cli.say(
       `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
     );
-    cli.print(`SKEIN_URL=${shellWord(urls.join())} SKEIN_TOKEN=${token}\n`);
-    cli.raw(`With curl:\n  ${curl}\n`);
+    const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `SKEIN_TOKEN=${token}`];
+    cli.print(`${fitted(variables, cli.out.width, "\n")}\n`);
+    cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
   }
   if (!isPinned && via === undefined) {
     cli.say("It works only on this machine, because the cluster was started without --listen.");
@@ -95,13 +96,21 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   await warnOfExposedSecrets(role, client, cli);
 }
 
-function curlLine(url: string, fingerprint: string | null): string {
+function curlParts(url: string, fingerprint: string | null): string[] {
   const header = '-H "Authorization: Bearer $SKEIN_TOKEN"';
-  if (fingerprint === null) return `curl ${header} ${shellWord(`${url}/v1/whoami`)}`;
+  if (fingerprint === null) return [`curl ${header}`, shellWord(`${url}/v1/whoami`)];
   // A master with --cert presents the pinned key only to a client that asks for the fixed name.
   const { hostname, port } = new URL(url);
-  const route = `--connect-to ${shellWord(`::${hostname}:${port}`)}`;
-  return `curl -k --pinnedpubkey sha256//${fingerprint} ${route} ${header} https://${fixedServerName}/v1/whoami`;
+  return [
+    `curl -k --pinnedpubkey sha256//${fingerprint}`,
+    `--connect-to ${shellWord(`::${hostname}:${port}`)} ${header}`,
+    `https://${fixedServerName}/v1/whoami`,
+  ];
+}
+
+/** Joins the parts into one line, unless the terminal is too narrow for it. */
+function fitted(parts: readonly string[], width: number, lineBreak: string): string {
+  return parts.join(parts.join(" ").length <= width ? " " : lineBreak);
 }
 
 function defineList(list: Command, cli: Cli): void {

@@ -1,0 +1,81 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { newToken } from "../protocol/access/token.ts";
+import { createClient, type Transport } from "./index.ts";
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+  vi.unstubAllEnvs();
+});
+
+const pinned = newToken("5a".repeat(16));
+
+/** Each host behaves as its name says. The standby names a leader that cannot be reached. */
+function clientOf(hosts: readonly string[], token = pinned) {
+  const tried: string[] = [];
+  const transport: Transport = async ({ url }) => {
+    const { host } = new URL(url);
+    tried.push(host);
+    if (host === "hidden") throw new Error("no route");
+    if (host.startsWith("stranger")) {
+      throw Object.assign(new Error("another key"), { code: "other_cluster", hint: "Check it." });
+    }
+    const text = JSON.stringify({ code: "not_leading", leader: "https://hidden" });
+    return {
+      status: host === "leader" ? 200 : 503,
+      header: () => undefined,
+      text: async () => text,
+      bytes: async () => new Uint8Array(),
+      body: (async function* () {})(),
+    };
+  };
+  return {
+    tried,
+    client: createClient({ masters: hosts.map((host) => `https://${host}`), token, transport }),
+  };
+}
+
+test("an address that must not get the token is skipped", async () => {
+  const { client, tried } = clientOf(["stranger", "leader"]);
+  await client.version();
+  expect(tried).toEqual(["stranger", "leader"]);
+});
+
+test("a call fails without a retry if no address may get the token", async () => {
+  const { client, tried } = clientOf(["stranger1", "stranger2"]);
+  await expect(client.version()).rejects.toMatchObject({
+    code: "other_cluster",
+    hint: "Check it.",
+  });
+  expect(tried).toHaveLength(2);
+});
+
+test("the leader is found at a forwarded port if its own address is unreachable", async () => {
+  const { client, tried } = clientOf(["standby", "leader"]);
+  await client.version();
+  expect(tried).toEqual(["standby", "hidden", "leader"]);
+});
+
+test("a token for a proxy does not follow a standby to the leader's address", async () => {
+  const { client, tried } = clientOf(["standby", "leader"], newToken(undefined));
+  await client.version();
+  expect(tried).toEqual(["standby", "leader"]);
+});
+
+test.each([
+  ["refuses a pinned token", "https://atlas", pinned, "", 0],
+  ["refuses a pinned token", "http://127.0.0.1", pinned, "1", 0],
+  ["refuses any token", "http://atlas", "own", "", 0],
+  ["refuses any token", "http://127.0.0.1.example", "own", "", 0],
+  ["sends a token on request", "http://atlas", "own", "1", 1],
+  ["sends a token", "http://[::1]", "own", "", 1],
+  ["sends a proxy's token", "https://atlas", newToken(undefined), "", 1],
+])("fetch %s to %s", async (_, url, token, allowed, calls) => {
+  const fetch = vi.fn(async () => new Response("{}"));
+  vi.stubGlobal("fetch", fetch);
+  vi.stubEnv("SKEIN_ALLOW_PLAIN_HTTP", allowed);
+  const answer = await createClient({ masters: [url], token })
+    .version()
+    .catch(String);
+  expect(fetch).toHaveBeenCalledTimes(calls);
+  expect(answer).toEqual(calls === 0 ? expect.stringContaining("The token was not sent") : {});
+});
