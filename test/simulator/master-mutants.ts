@@ -174,17 +174,20 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/workers/sessions.ts",
     "checkToken(state.tokens.get(token),",
     "checkToken([...state.tokens.values()].findLast(({ name }) => name === state.tokens.get(token)?.name),",
+    14,
   ),
   one(
     "an ended token keeps its sessions",
     "src/master/performing.ts",
     'kind === "tokensEnded")) sessions.tokensChanged(state);',
     'kind === "tokensEnded")) void state;',
+    10,
   ),
   one(
     "a repeated join needs another use of the invitation to get its token",
     "src/core/commands/tokens.ts",
     "known?.from === from && mayRepeat ?",
     "false ?",
+    25,
   ),
 ];

@@ -217,6 +217,6 @@ export const mutants: readonly Mutant[] = [
     "src/core/elections.ts",
     "  if (position.index > index || position.term > state.term) return false;\n",
     "  if (position.index > 0) return true;\n",
-    19,
+    58,
   ),
 ];
