@@ -30,7 +30,7 @@ import { openLogStore } from "./logs/log-store.ts";
 import { catchUp, copySnapshot } from "./recovery/catch-up.ts";
 import { checkNobodyElse, type DuplicateCheckOptions } from "./recovery/duplicate-check.ts";
 import { onceEngineAnswers } from "./recovery/engine-wait.ts";
-import { copyFiles, copyPayloads } from "./recovery/first-copy.ts";
+import { checkJournal, copyFiles, copyPayloads } from "./recovery/first-copy.ts";
 import { loadState } from "./recovery/load-state.ts";
 import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
@@ -202,6 +202,7 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
   for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
   const { journalId } = journal;
   const joined = joinedAs(options);
+  if (joined) checkJournal(joined, journalId, dir.root);
   const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
   // Repairing and copying must finish before the affected files are opened.
   const others = {

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { addresses, createClient, type Client, type WorkerView } from "../../client/index.ts";
+import { journalFile } from "../../lib/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -13,6 +14,7 @@ import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
+import { examineEtcd } from "./etcd-check.ts";
 import { bad, type Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
@@ -76,7 +78,11 @@ async function examineHere(
     machine.loopbackTrouble(),
     portOwner(machine),
   ]);
-  const secrets = await ownMachine.modesOf([join(dir, "tls.key"), ...joinedFiles(dir, env)]);
+  const secrets = await ownMachine.modesOf([
+    join(dir, "tls.key"),
+    journalFile(dir),
+    ...joinedFiles(dir, env),
+  ]);
   const capacity = machine.capacity();
   const syncMs = place.writable ? await machine.syncTime(place.there) : undefined;
   return [
@@ -95,6 +101,7 @@ async function examineHere(
     local.checkLoopback(loopback),
     local.checkPort(portDefault, owner),
     local.checkProxy(env, masters),
+    ...(await examineEtcd(dir)),
   ];
 }
 

@@ -77,6 +77,11 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   backup: [line("backup new.backup", { real: true })],
   restore: [line("restore night.backup --data new"), line("restore night.backup")],
   master: [line("master --data own --port 0", { env: { SKEIN_TOKEN: "" }, endsAt: /ready/ })],
+  journal: [line("journal")],
+  "journal move": [
+    line("journal move sqlite:other.db"),
+    line("journal move etcd://a/skein --data own"),
+  ],
   "master list": [line("master list")],
   "master step-down": [line("master step-down --to m2"), line("master step-down --dry-run")],
   worker: [

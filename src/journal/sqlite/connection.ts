@@ -9,7 +9,7 @@ import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite"
 import { checkJournalId, newJournalId } from "../batch.ts";
 import { foreignJournal } from "../chain.ts";
 import { JournalHalt } from "../halt.ts";
-import { describe, haltOf, troubleOf } from "./errors.ts";
+import { describe, haltOf, movedAway, troubleOf } from "./errors.ts";
 import { waitForOthers } from "./files.ts";
 import { unusablePath, checkSqliteVersion } from "./preflight.ts";
 import type { OpenAsk, SqliteSettings } from "./calls.ts";
@@ -107,14 +107,6 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
       todo: "Run the version of Skein that wrote it, or a newer one",
     });
   }
-}
-
-export function movedAway(path: string): JournalHalt {
-  return new JournalHalt("preflight", {
-    what: `the journal at ${path} is closed`,
-    why: "it is being moved to etcd, or has been",
-    todo: "Run `skein journal move URL` again with the same URL, then start the master without --journal",
-  });
 }
 
 function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {

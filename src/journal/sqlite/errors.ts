@@ -33,6 +33,8 @@ const troubles: ReadonlyMap<number, SqliteTrouble> = new Map([
 
 /** The file was moved or deleted under the open connection: its next commit would be lost. */
 const readOnlyMoved = 1032;
+/** A trigger refused the statement. The only trigger is that of a journal that has ended (end.ts). */
+const constraintTrigger = 1811;
 
 /** Given the journal's `path`, this also detects a lack of space that SQLite reports as an I/O error. */
 export function troubleOf(error: unknown, path?: string): SqliteTrouble {
@@ -43,6 +45,7 @@ export function troubleOf(error: unknown, path?: string): SqliteTrouble {
 
 /** Returns the result of a failed append. Throws if the master must stop. */
 export function appendTrouble(error: unknown, path?: string): AppendResult {
+  if (sqliteExtendedCode(error) === constraintTrigger) throw movedAway(path ?? "this path");
   const cause = asError(error);
   const trouble = troubleOf(error, path);
   switch (trouble) {
@@ -100,4 +103,12 @@ export function describe(error: unknown): string {
   const { message } = asError(error);
   const code = sqliteExtendedCode(error);
   return code === 0 ? message : `${message}, code ${code}`;
+}
+
+export function movedAway(path: string): JournalHalt {
+  return new JournalHalt("preflight", {
+    what: `the journal at ${path} is closed`,
+    why: "it is being moved to etcd, or has been",
+    todo: "Run `skein journal move URL` again with the same URL, then start the master without --journal",
+  });
 }

@@ -1,7 +1,8 @@
 // Decides which journal a master opens: the one of --journal, the one in the file `journal`, or SQLite.
 
 import { existsSync } from "node:fs";
-import { movedAway } from "../../journal/sqlite/connection.ts";
+import { withEtcd } from "../../journal/etcd.ts";
+import { movedAway } from "../../journal/sqlite/errors.ts";
 import { endOfSqliteJournal } from "../../journal/sqlite/end.ts";
 import { journalFile, readJournalUrl } from "../../lib/journal-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -23,5 +24,13 @@ export function journalUrlOf(
   if (/^etcds?:\/\/.+$/.test(noted)) return noted;
   throw new SkeinError("data_unusable", `The file ${journalFile(root)} holds no etcd URL.`, {
     hint: "Write the journal's URL into it, as one line. The other masters have the same file.",
+  });
+}
+
+/** Returns the endpoints in the URL that do not answer. Rejects if etcd cannot be used at all. */
+export function silentEtcdMembers(url: string): Promise<string[]> {
+  return withEtcd(url, async (client) => {
+    const answering = (await client.statusOfAll()).map(({ endpoint }) => endpoint);
+    return client.place.endpoints.filter((endpoint) => !answering.includes(endpoint));
   });
 }

@@ -131,7 +131,7 @@ export class JournalTail {
       else this.#ports.halt(error);
     } else if (!this.#failing) {
       this.#failing = true;
-      this.#ports.log.warn("the journal cannot be read; trying again", { error });
+      this.#ports.log.warn("the journal cannot be read; trying again", { error: error.message });
     }
   }
 }

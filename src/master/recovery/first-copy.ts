@@ -5,6 +5,8 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { delay } from "../../lib/abort.ts";
+import type { JoinedMaster } from "../../lib/joined-master.ts";
+import { journalFile } from "../../lib/journal-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";
 import { catchUp, type CatchUpOptions } from "./catch-up.ts";
@@ -12,6 +14,15 @@ import { catchUp, type CatchUpOptions } from "./catch-up.ts";
 /** A payload counts as lost after this many rounds without progress. */
 const vainRoundsMax = 5;
 const roundMs = 1_000;
+
+/** A URL with a loopback address or a local name may lead to another etcd from this machine. */
+export function checkJournal(joined: JoinedMaster, found: string, dataDir: string): void {
+  if (found === joined.journalId) return;
+  const message = `This master has joined journal ${joined.journalId}, but from here etcd holds journal ${found}.`;
+  throw new SkeinError("data_unusable", message, {
+    hint: `Make the URL in ${journalFile(dataDir)} name the etcd that the other masters use.`,
+  });
+}
 
 /** Like `catchUp`, but refuses to go on without the state or the archive. */
 export async function copyFiles(options: CatchUpOptions): Promise<void> {

@@ -74,14 +74,15 @@ export async function storeMaster(answer: JoinedView, offer: Offer): Promise<Joi
 export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void> {
   const { dataDir, joined, url, command } = join;
   const { id = joined.id, json = false, exitWithStdin = false } = command.opts();
-  if (id !== joined.id) {
+  // Two machines may get one name before either runs. The second is then refused, and needs another.
+  if (id !== joined.id && joined.payloadsLacking !== undefined) {
     throw usageError(`This machine has joined as master ${joined.id}.`, "Leave out --id.");
   }
   const flags: MasterFlags = { ...joined.flags, ...givenFlags(command) };
   const words = join.wordsExcept([...masterFlags, ...processFlags]);
   const workerWords = words.length > 0 ? words : (joined.workerWords ?? []);
   const masters = [...new Set([url ?? [], joined.masters].flat())];
-  writeJoinedMaster(dataDir, { ...joined, masters, flags, workerWords });
+  writeJoinedMaster(dataDir, { ...joined, id, masters, flags, workerWords });
   checkCertificates(dataDir);
   const hasLevel = command.getOptionValueSource("logLevel") === "cli";
   const logLevel: string = hasLevel ? command.getOptionValue("logLevel") : "warn";

@@ -1,0 +1,23 @@
+// Checks the etcd that the data directory's file `journal` names. With one of three members down, the cluster
+// works as before, so nothing else shows that the next failure will stop it.
+
+import { asError } from "../../lib/as-error.ts";
+import { journalFile, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
+import { bad, ok, warn, type Finding } from "./finding.ts";
+
+/** Finds nothing if the journal is in the directory. */
+export async function examineEtcd(dataDir: string): Promise<Finding[]> {
+  try {
+    const url = readJournalUrl(dataDir);
+    if (url === undefined) return [];
+    const { silentEtcdMembers } = await import("../../master/disk/journal-url.ts");
+    const silent = await silentEtcdMembers(url);
+    if (silent.length === 0) return [ok("etcd", `all members answer at ${shownUrl(url)}`)];
+    const why = `The journal at ${shownUrl(url)} needs a majority of its members.`;
+    const todo = "Start the member. If it has lost its disk, replace it: see docs/etcd.md.";
+    return [warn("etcd", `no answer from ${silent.join(", ")}`, why, todo)];
+  } catch (error) {
+    const todo = `Check that etcd runs, and the URL in ${journalFile(dataDir)}.`;
+    return [bad("etcd", "the journal cannot be reached from here", asError(error).message, todo)];
+  }
+}
