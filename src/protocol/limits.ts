@@ -119,7 +119,7 @@ export const limits = {
   storePatienceMs: 120_000,
   /** Results that masters cannot store may use this much of a worker's disk before they hold up other work. */
   unstoredBytesMax: 2_048 * mib,
-  /** Concurrent downloads of payloads from other masters. */
+  /** Concurrent downloads of payloads from each other master. */
   payloadCopiesMax: 4,
   /** How often a master checks for referenced payloads that it lacks. */
   payloadLookMs: 5_000,

@@ -74,7 +74,7 @@ async function run(args: readonly string[], env = {}, script?: readonly string[]
 describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an etcd)", () => {
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), "skein-move-"));
-    etcd = await EtcdCluster.start({ electionMs: 2_000 });
+    etcd = await EtcdCluster.start({ electionMs: 1_000 });
   });
   afterAll(async () => {
     await etcd[Symbol.asyncDispose]();
@@ -187,9 +187,9 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
 
   test("version 0.1.0 runs until SQLite is closed, and then starts on neither side", async () => {
     using old = installFirstVersion();
-    const { dataDir, url, sqlite, move, moveUntil, start, stored } = oldCluster();
+    const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     const master = ["master", "--data", dataDir, "--port", "0", "--id", "m1"];
-    await moveUntil("prepared");
+    await run([dataDir, url, "prepared"], {}, killedMove);
     const dir = mkdtempSync(join(scratch, "copy-"));
     cpSync(dataDir, dir, { recursive: true });
     await using still = await ProcessCluster.start({
@@ -248,7 +248,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     expect((await skeinAt(cluster, "backup", file)).child.exitCode).toBe(0);
     expect(await run(["restore", file, "--data", restored])).toMatchObject({ code: 0 });
     await moveJournal({ dataDir: restored, url: etcd.url("/restored"), log });
-    const doctor = await run(["doctor", "--data", dir]);
+    const doctor = await run(["doctor", "--json", "--data", dir]);
     expect(doctor.text).toContain(etcd.url(dir));
     expect(early.text + moved.text + doctor.text + cluster.stderr).not.toContain("sesame");
     const holders = execFileSync("grep", ["-rl", "sesame", dir], { encoding: "utf8" });

@@ -16,6 +16,7 @@ import type { AppendResult, EncodedBatch, Journal } from "../../journal/journal.
 import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
+import { ownProcess } from "../../lib/own-process.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
@@ -109,7 +110,7 @@ async function elect(replica: Replica, id: string, journal: Journal): Promise<vo
   const identity = { id, incarnation: randomBytes(8).toString("hex"), addresses, levels };
   const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
   // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.
-  const who = { ...identity, term: at.term, digest: replica.digest() };
+  const who = { ...identity, ...ownProcess(), term: at.term, digest: replica.digest() };
   const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }], newBatchId());
   checkAppended(await journal.append(index, elected));
   replica.fold(decodeBatch(elected.bytes));
