@@ -45,8 +45,8 @@ export class Tokens {
     }
     if (calm) return;
     const worker = random.tokens.pick(workers);
-    if (!this.#held.has(worker.node) || random.tokens.chance(0.3)) this.#join(worker);
-    else if (random.tokens.chance(0.3)) this.#ask({ kind: "endTokens", asker, name: worker.node });
+    if (!this.#held.has(worker.node) || random.tokens.chance(0.3)) return this.#join(worker);
+    if (random.tokens.chance(0.3)) this.#ask({ kind: "endTokens", asker, name: worker.node });
   }
 
   /** The join says that the worker is not connected, as a leader would that cannot hear it. */

@@ -42,6 +42,7 @@ class Master {
       identity: { id, incarnation: `${id}1`, addresses: this.addresses, levels: [1, 1] },
       version: "1.0.0",
       levels: [1, 1],
+      level: () => 1,
       journalId: "journal",
       leads: () => this.leads,
       term: () => 1,
