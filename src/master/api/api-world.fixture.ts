@@ -380,6 +380,7 @@ function withOthers(master: Master, others: Others): Master {
       id: identity.id,
       store,
       token,
+      dialer: master.dialer,
       others: () => others.addresses ?? [],
       log,
     }),
