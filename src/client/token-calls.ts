@@ -7,6 +7,7 @@ import type {
   WhoamiView,
 } from "../protocol/access/token-views.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import type { StatusView } from "../protocol/views.ts";
 import type { AskRoute, RouteBody } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
 
@@ -28,7 +29,14 @@ export interface TokenClient {
   endTokens(name: string, options?: CallOptions): Promise<EndedTokensView>;
 }
 
-export function tokenCalls(ask: AskRoute) {
+export function tokenCalls(askAny: AskRoute) {
+  const ask: AskRoute = async (route, request, options) => {
+    try {
+      return await askAny(route, request, options);
+    } catch (error) {
+      return explainOld(error, askAny, options);
+    }
+  };
   return {
     whoami: (options) => ask("whoami", {}, options),
     join: (body, options) => ask("join", { json: body }, options),
@@ -45,4 +53,13 @@ export function tokenCalls(ask: AskRoute) {
     makeToken: (body, options) => ask("makeToken", { json: body }, options),
     endTokens: (name, options) => ask("endTokens", { params: { name } }, options),
   } satisfies TokenClient;
+}
+
+/** A master of 0.1.0 has none of these routes, so it cannot say by itself that it is too old (L11). */
+async function explainOld(error: unknown, ask: AskRoute, options?: CallOptions): Promise<never> {
+  if (!(error instanceof SkeinError) || !error.message.startsWith("There is no route")) throw error;
+  const { master } = await ask<StatusView>("status", {}, options);
+  const who = master.version === "0.1.0" ? `Master ${master.id}` : "A master";
+  const message = `${who} runs 0.1.0, which cannot read tokens.`;
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }

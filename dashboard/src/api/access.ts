@@ -25,7 +25,7 @@ export function useAccess(): Access {
     queryKey: ["whoami"],
     queryFn: ({ signal }) =>
       client.whoami({ signal }).catch((error: unknown) => {
-        if (error instanceof SkeinError && error.code === "not_found") return atOldMaster;
+        if (error instanceof SkeinError && error.code === "not_yet") return atOldMaster;
         throw error;
       }),
     // A token's name and role never change.
