@@ -98,7 +98,7 @@ export function checkSandbox({ hidden }: SandboxOptions): void {
   const said = trial.error?.message ?? trial.stderr.toString().trim();
   throw refusal(
     `bubblewrap failed with "${said}"`,
-    "The kernel, AppArmor or a container may forbid user namespaces. Allow them (docs/workers.md)",
+    "The kernel, AppArmor or a container may forbid it. See docs/workers.md#sandbox",
   );
 }
 
