@@ -112,6 +112,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   "token list": [line("token list")],
   "token end": [line("token end ana"), line("token end nobody", { real: true })],
+  // A unit names this machine's paths, so systemd/systemd.test.ts checks it instead.
+  systemd: [line("systemd master --lisen"), line("systemd master --listen --new-key")],
   version: [line("version")],
   explain: [
     line("explain journal_full"),
