@@ -184,6 +184,8 @@ async function examineOneMachine(visit: Visit): Promise<Finding[]> {
 async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
   const { found, client, io } = visit;
   const { signal } = io;
+  // The shortest response goes first, since it shares a packet with the handshake. `whoami` repeats any error.
+  await client.version({ signal }).catch(() => {});
   const who = await client.whoami({ signal });
   if (!who.own) yield network.checkBearer(who);
   // A token without a pin goes only to the address that it was given.

@@ -29,7 +29,7 @@ const causes: Readonly<Record<string, Cause>> = {
 export async function reach(address: string, cluster: Cluster, io: Io): Promise<Reached> {
   const begin = performance.now();
   try {
-    const response = await send(address, cluster, io, "version");
+    const response = await senderTo(address, cluster, io)("version");
     const ms = performance.now() - begin;
     const date = Date.parse(response.header("date") ?? "");
     // The Date header is rounded down, by 500 ms on average.
@@ -60,7 +60,11 @@ export async function carry(
 ): Promise<Carried | undefined> {
   const statusOf = async (sentBytes: number, answerBytes: number) => {
     const body = JSON.stringify({ padding: "x".repeat(sentBytes), answerBytes });
-    const response = await send(address, cluster, io, "probe", body).catch(() => undefined);
+    const send = senderTo(address, cluster, io);
+    // The first response on a connection shares its packet with the end of the TLS handshake.
+    const response = await send("version")
+      .then(() => send("probe", body))
+      .catch(() => undefined);
     io.signal.throwIfAborted();
     return response?.status;
   };
@@ -73,19 +77,16 @@ export async function carry(
   return { address, small: small !== undefined, out: out !== undefined, back: back !== undefined };
 }
 
-/** Asks exactly this address, on a new connection. A client would fail over to another master. */
-async function send(
-  address: string,
-  { token, dialer }: Cluster,
-  { signal }: Io,
-  route: "version" | "probe",
-  body?: string,
-) {
-  const [method, path] = addresses[route];
-  const url = new URL(path, address).href;
-  const typed = body !== undefined && { "content-type": "application/json" };
-  const headers = { authorization: `Bearer ${token}`, ...typed };
-  const response = await httpTransportBy(dialer)({ method, url, headers, body, signal, silenceMs });
-  await response.text();
-  return response;
+/** Asks exactly this address, on a connection of its own. A client would fail over to another master. */
+function senderTo(address: string, { token, dialer }: Cluster, { signal }: Io) {
+  const transport = httpTransportBy(dialer);
+  return async (route: "version" | "probe", body?: string) => {
+    const [method, path] = addresses[route];
+    const url = new URL(path, address).href;
+    const typed = body !== undefined && { "content-type": "application/json" };
+    const headers = { authorization: `Bearer ${token}`, ...typed };
+    const response = await transport({ method, url, headers, body, signal, silenceMs });
+    await response.text();
+    return response;
+  };
 }
