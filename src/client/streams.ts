@@ -6,12 +6,12 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { LogRecordReader, type FoundRecord } from "../protocol/log-record.ts";
-import { formatPosition, RecordReader, type OutcomeRecord } from "../protocol/outcome-stream.ts";
+import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { TransportResponse } from "./transport.ts";
 import { retryDelayMs, pause, abortReason } from "./wait.ts";
 
 /** Any outcome record except the heartbeat. */
-export type OutcomeEvent = Exclude<OutcomeRecord, { kind: "pulse" }>;
+export type OutcomeEvent = Exclude<OutcomeStream.OutcomeRecord, { kind: "pulse" }>;
 
 export interface Source<Item> {
   /** Opens the stream at the current position. */
@@ -63,6 +63,9 @@ export interface ResumeOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Loaded when the first stream of outcomes opens. Most commands read none, and start faster without it. */
+let outcomeStream: typeof OutcomeStream;
+
 /** Outcome records after a position; with `follow` until the job has ended. */
 export function outcomeEvents(
   open: (after: string | undefined) => Promise<TransportResponse>,
@@ -71,9 +74,13 @@ export function outcomeEvents(
   let after = options.after;
   let over = false;
   return resume({
-    open: () => open(after),
+    open: async () => {
+      outcomeStream ??= await import("../protocol/outcome-stream.ts");
+      return open(after);
+    },
     signal: options.signal,
     reader: () => {
+      const { formatPosition, RecordReader } = outcomeStream;
       const records = new RecordReader();
       return {
         *push(chunk) {

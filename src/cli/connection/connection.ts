@@ -4,7 +4,9 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { createClient, type Client, type Transport } from "../../client/index.ts";
+// The client's index would also load the decoder of outcomes, which slows every start.
+import { createClient } from "../../client/client.ts";
+import type { Client, Transport } from "../../client/index.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -15,7 +17,6 @@ import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.
 import type { Io } from "../process/io.ts";
 import { duration } from "../text/format.ts";
 import { httpTransportBy } from "./http-transport.ts";
-import { networkReason } from "./network-reason.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;
@@ -163,7 +164,7 @@ function reportingFailures(
       return response;
     } catch (cause) {
       if (request.signal?.aborted || cause instanceof DialRefused) throw cause;
-      const why = networkReason(cause);
+      const why = (await import("./network-reason.ts")).networkReason(cause);
       // A connection that timed out has been failing all the time.
       const timedOut = cause instanceof Error && "code" in cause && cause.code === "ETIMEDOUT";
       troubleSince ??= timedOut ? begin : performance.now();
