@@ -59,11 +59,15 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     expect(await foundOn("is=plain")).toEqual(["own", "key", "person", "process", "any"]);
   });
 
-  test("finds none in a sandbox whose worker has a token file and other data", async () => {
+  test("finds none in a sandbox with a token file, etcd's key and a path to hide", async () => {
     mkdirSync(at("keys"), { mode: 0o700 });
-    writeFileSync(at("keys/token"), a.ownToken());
+    for (const name of ["token", "tls.key", "joined"])
+      writeFileSync(at("keys", name), a.ownToken());
+    mkdirSync(at("w"));
+    writeFileSync(at("w/journal"), `etcds://atlas:2379/skein?key=${at("keys/tls.key")}`);
+    const sandbox = ["--sandbox", "--hide", at("keys/joined")];
     const place = ["--url", "http://127.0.0.1:7420", "--token-file", at("keys/token")];
-    a.start(["worker", "--sandbox", ...place, "--data", at("w"), "--id", "w", "--label", "is=w"]);
+    a.start(["worker", ...sandbox, ...place, "--data", at("w"), "--id", "w", "--label", "is=w"]);
     expect(await foundOn("is=w")).toEqual([]);
     a.sh(`rm -r ${at("keys")}`);
   });

@@ -30,7 +30,7 @@ function verify(unit: string, level = "warning") {
 }
 
 test("a unit runs as its author, lets the worker drain, and restarts it", async () => {
-  const PATH = "/home/a/.npm/_npx/1f/bin:/tmp/node_modules/.bin:.:/opt/bin:/usr/bin:/opt/bin";
+  const PATH = "/srv/.npm/_npx/1f/bin:/tmp/node_modules/.bin:.:/opt/bin:/usr/bin:/opt/bin";
   const { lines, stderr } = await systemd("join", { PATH });
   const wanted = `User=${userInfo().username} Environment=PATH=/opt/bin:/usr/bin
     Environment=SKEIN_DATA=/srv/skein KillMode=mixed TimeoutStopSec=120 Restart=on-failure
@@ -81,7 +81,7 @@ test.each([
 
 test("a unit never points into the cache of npx", () => {
   const main = "node_modules/skein/dist/cli/main.js";
-  expect(() => lasting(`/home/a/.npm/_npx/1f/${main}`)).toThrow("may clear that cache");
+  expect(() => lasting(`/srv/.npm/_npx/1f/${main}`)).toThrow("may clear that cache");
   expect(lasting(`/usr/lib/${main}`)).toBe(`/usr/lib/${main}`);
 });
 

@@ -88,7 +88,7 @@ export function checkSandbox({ hidden }: SandboxOptions): void {
     const why = `it hides ${around}, where Skein or Node is installed`;
     throw refusal(why, "Give the data a directory of its own with --data");
   }
-  const [program = "", ...args] = [...bubblewrap(hidden), "--", process.execPath, "--version"];
+  const [program, ...args] = [...bubblewrap(hidden), "--", process.execPath, "--version"];
   const trial = spawnSync(program, args, { timeout: trialMs, killSignal: "SIGKILL" });
   if (trial.status === 0) return;
   if (trial.status === notFoundCode) {
