@@ -52,7 +52,7 @@ async function diagnose({ hostname, port: text }: URL, error: unknown): Promise<
   return adviceFor(accepts ? "stalled" : "silent", port);
 }
 
-/** Returns undefined if the master is too old to have the route. */
+/** Returns undefined if the master refuses a probe, which then proves nothing. */
 export async function carry(
   address: string,
   cluster: Cluster,
@@ -73,7 +73,7 @@ export async function carry(
     statusOf(limits.probeBytesMax, 0),
     statusOf(0, limits.probeBytesMax),
   ]);
-  if (small !== undefined && small !== 200) return undefined;
+  if ([small, out, back].some((status) => status !== undefined && status !== 200)) return undefined;
   return { address, small: small !== undefined, out: out !== undefined, back: back !== undefined };
 }
 

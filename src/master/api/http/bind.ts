@@ -38,6 +38,7 @@ export function bindRoutes(
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
     part: limits.partBytesMax,
+    probe: limits.probeBytesMax + jsonBytesMax,
   };
   // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
