@@ -289,7 +289,7 @@ describe("modules", () => {
       executor: { bundlePath: () => file },
     });
     const bare = join(trial.dataDir, "abcdef");
-    linkSync(join(trial.dataDir, "bundle.mjs"), bare);
+    linkSync(join(trial.dataDir, "bundles", "bundle.mjs"), bare);
     found(bare);
     expect((await trial.one()).value).toMatch(/\.mjs$/);
   });
