@@ -10,7 +10,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_line:
     "Each line of inputs must be one JSON value. Empty lines and line breaks inside a value are not allowed.",
   unauthorized:
-    "Every request needs the cluster's token, even on loopback. This one had no token, or the token of another cluster. A master writes its token to its data directory, where programs of the same user find it.",
+    "Every request needs a token, even on loopback. This one had no token, a token that has ended, or the token of another cluster. A master writes its token to its data directory, where programs of the same user find it.",
   forbidden:
     "The token is valid, but every token has a role, and this role may not make this request. A submitter may change only the jobs of its own name, and a worker's token is good only for that worker.",
   forbidden_origin:
