@@ -1,8 +1,9 @@
 // Checks that the command line can do everything the dashboard does, through the same API.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
@@ -24,6 +25,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   graph: "`skein job get` names the jobs that a job waits for",
   queue: "`skein queue list` tells the same in a line",
   payload: "`skein results` brings values whole, wherever they are stored",
+  probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
 
 /** Changes that the page does not make, and why. */
@@ -34,6 +36,11 @@ const withoutPage: Readonly<Record<string, string>> = {
   putPayload: "the same",
   pushLogs: "workers alone send it",
   loginCode: "it opens the page",
+  probe: "it changes nothing, and measures the path from the machine that sends it",
+  join: "the machine that joins sends it",
+  leave: "the machine that leaves sends it",
+  makeToken: "a session must not outlive itself by a new token; the page shows the command",
+  endTokens: "tokens are ended where they are made, in a terminal",
   cancelTask: "a job is cancelled as a whole; of one task the page shows the command",
 };
 
@@ -79,6 +86,8 @@ describe.skipIf(chromiumFound === undefined)(
         for (const operation of await operationsOf(line)) byCommand.add(operation);
       }
       for (const operation of await watched(env, asked)) byCommand.add(operation);
+      const invitation = await dashboard.token("ana", "submitter", true);
+      for (const operation of await joinedAndLeft(invitation, env, asked)) byCommand.add(operation);
       const byCall = await operationsByCall();
       const used = callsIn("../../dashboard/src").map((call) => byCall.get(call));
       const wrong: string[] = [];
@@ -164,6 +173,9 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein master step-down",
   "skein events",
   "skein ui --no-open",
+  "skein token create ci",
+  "skein token list",
+  "skein token end ci",
 ];
 
 /** Collects the operations that `skein watch` calls. */
@@ -174,6 +186,25 @@ async function watched(env: Readonly<Record<string, string>>, asked: Set<string>
   await until(() => io.text.stdout !== "");
   io.interrupt();
   await ended;
+  return [...asked];
+}
+
+/** Collects the operations that a person's `skein join` and `skein leave` call. */
+async function joinedAndLeft(
+  invitation: string,
+  env: Readonly<Record<string, string>>,
+  asked: Set<string>,
+) {
+  const home = mkdtempSync(join(tmpdir(), "skein-person-"));
+  asked.clear();
+  try {
+    for (const line of [`join ${env["SKEIN_URL"]} ${invitation}`, "leave"]) {
+      const ran = await run(line, { env: { XDG_CONFIG_HOME: home, SKEIN_DATA: home } });
+      expect(ran.code, ran.stderr).toBe(0);
+    }
+  } finally {
+    rmSync(home, { recursive: true });
+  }
   return [...asked];
 }
 

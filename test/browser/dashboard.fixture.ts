@@ -5,6 +5,9 @@ import { createRequire } from "node:module";
 import { chromium, type Browser, type BrowserContext, type Page } from "playwright-core";
 import type { Client, JobSpecInput } from "skein/client";
 import { createClient } from "skein/client";
+import { hashOfSecret } from "../../src/lib/tls/certificate.ts";
+import { newToken, parseToken } from "../../src/protocol/access/token.ts";
+import type { Role } from "../../src/protocol/model.ts";
 import { ProcessCluster, type ProcessClusterOptions } from "../processes/process-cluster.ts";
 import { findChromium, howToGetChromium } from "../tools/find-chromium.ts";
 
@@ -105,6 +108,13 @@ export class Dashboard implements AsyncDisposable {
     const code = { kind: "command" as const, argv: ["sh", "-c", script] };
     const inputs = Array.from({ length: tasks }, (_, n) => n);
     return this.client.submit({ spec: { task: "sh", code, ...more }, inputs });
+  }
+
+  async token(name: string, role: Role, invitation = false): Promise<string> {
+    const token = newToken(undefined);
+    const hash = hashOfSecret(parseToken(token)?.secret ?? new Uint8Array());
+    await this.client.makeToken({ hash, name, role, invitation });
+    return token;
   }
 
   async ended(job: string): Promise<void> {

@@ -3,9 +3,7 @@
 import type { Page } from "playwright-core";
 import { createClient } from "skein/client";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { hashOfSecret } from "../../src/lib/tls/certificate.ts";
-import { newToken, parseToken } from "../../src/protocol/access/token.ts";
-import type { Role } from "../../src/protocol/model.ts";
+import { newToken } from "../../src/protocol/access/token.ts";
 import { chromiumFound, Dashboard, violations, type Look } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
@@ -33,8 +31,11 @@ describe.skipIf(chromiumFound === undefined)(
 
     test("the login page says why it refuses a token, and stores none that it takes", async () => {
       const refused = [
-        [await tokenOf("borealis", "worker"), "the worker borealis, which may not read jobs"],
-        [await tokenOf("guest", "admin", true), "This is an invitation"],
+        [
+          await dashboard.token("borealis", "worker"),
+          "the worker borealis, which may not read jobs",
+        ],
+        [await dashboard.token("guest", "admin", true), "This is an invitation"],
         [newToken(undefined), "cluster"],
         ["my password", "This is not a token"],
       ] as const;
@@ -46,7 +47,7 @@ describe.skipIf(chromiumFound === undefined)(
       }
       expect(await violations(page)).toEqual([]);
       expect(await page.context().cookies()).toEqual([]);
-      const token = await tokenOf("cy", "viewer");
+      const token = await dashboard.token("cy", "viewer");
       await paste(page, `SKEIN_URL=${dashboard.cluster.url} SKEIN_TOKEN=${token}`);
       await page.getByTitle("Logged in as cy, viewer").waitFor();
       expect(await violations(page)).toEqual([]);
@@ -65,7 +66,7 @@ describe.skipIf(chromiumFound === undefined)(
           (await dashboard.client.masters({ strong: true })).items.map(({ state }) => state);
         await expect.poll(states).toContain("standing by");
         const worker = (await dashboard.client.workers()).items[0]?.id;
-        const page = await pageOf(await tokenOf(`a-${role}`, role));
+        const page = await pageOf(await dashboard.token(`a-${role}`, role));
         const screens = {
           Cancel: `jobs/${id}`,
           Pause: "queues",
@@ -87,7 +88,7 @@ describe.skipIf(chromiumFound === undefined)(
 
     test("a submitter can choose and cancel only her own job, and the events name her", async () => {
       await dashboard.job("true", { needs });
-      const token = await tokenOf("ana", "submitter");
+      const token = await dashboard.token("ana", "submitter");
       const spec = { task: "hers", code: { kind: "command" as const, argv: ["true"] }, needs };
       const ana = createClient({ masters: dashboard.cluster.urls, token });
       const { id } = await ana.submit({ spec, inputs: [0] });
@@ -112,8 +113,8 @@ describe.skipIf(chromiumFound === undefined)(
     });
 
     test("a page says who ended its token, also after a reload, and takes another", async () => {
-      const page = await pageOf(await tokenOf("leaver", "operator"));
-      const token = await tokenOf("boss", "admin");
+      const page = await pageOf(await dashboard.token("leaver", "operator"));
+      const token = await dashboard.token("boss", "admin");
       await createClient({ masters: dashboard.cluster.urls, token }).endTokens("leaver");
       await page.getByText("boss ended this token").waitFor();
       expect(await page.getByRole("navigation").count()).toBe(0);
@@ -124,13 +125,6 @@ describe.skipIf(chromiumFound === undefined)(
     });
   },
 );
-
-async function tokenOf(name: string, role: Role, invitation = false): Promise<string> {
-  const token = newToken(undefined);
-  const hash = hashOfSecret(parseToken(token)?.secret ?? new Uint8Array());
-  await dashboard.client.makeToken({ hash, name, role, invitation });
-  return token;
-}
 
 async function paste(page: Page, text: string): Promise<void> {
   await page.getByLabel("Or paste a token").fill(text);

@@ -28,7 +28,6 @@ const teamKinds = { ...kinds, Audit: kindsOf("user.", "token.") };
 
 export function Events() {
   const { filter = "" } = useSearch({ from: "/events" });
-  const navigate = useNavigate();
   const events = useEvents(filter);
   const { rows, total, more } = usePages(events, idOf);
   const isTeam =
@@ -38,41 +37,13 @@ export function Events() {
     { does: "This list", command: `skein events${flag}` },
     { does: "Follow new events", command: `skein events -f${flag}` },
   ]);
-  const chosen = valuesOf(filter, "kind");
-  const set = (names: readonly string[], field = "kind") => {
-    const next = names.reduce((at, name) => toggled(at, field, name), filter);
-    void navigate({ to: "/events", search: next === "" ? {} : { filter: next }, replace: true });
-  };
   return (
     <div className="page full">
       <div className="head-line">
         <h1>Events</h1>
         {events.data ? <Loaded rows={rows.length} total={total} /> : null}
       </div>
-      <div className="chips" role="group" aria-label="Filter">
-        {Object.entries(isTeam ? teamKinds : kinds).map(([name, group]) => (
-          <button
-            key={name}
-            type="button"
-            className="chip"
-            aria-pressed={group.every((kind) => chosen.includes(kind))}
-            onClick={() => set(group)}
-          >
-            {name}
-          </button>
-        ))}
-        {valuesOf(filter, "by").map((name) => (
-          <button
-            key={name}
-            type="button"
-            className="chip on"
-            aria-label={`Remove by:${name}`}
-            onClick={() => set([name], "by")}
-          >
-            <bdi>by:{name}</bdi> <span aria-hidden="true">×</span>
-          </button>
-        ))}
-      </div>
+      <Chips filter={filter} isTeam={isTeam} />
       {isRefused(events.error) ? <Refused error={events.error} /> : null}
       {events.error && !events.data && !isRefused(events.error) ? (
         <Trouble error={events.error} what="The events" />
@@ -98,6 +69,41 @@ export function Events() {
           total={total}
         />
       ) : null}
+    </div>
+  );
+}
+
+function Chips({ filter, isTeam }: { readonly filter: string; readonly isTeam: boolean }) {
+  const navigate = useNavigate();
+  const chosen = valuesOf(filter, "kind");
+  const set = (names: readonly string[], field = "kind") => {
+    const next = names.reduce((at, name) => toggled(at, field, name), filter);
+    void navigate({ to: "/events", search: next === "" ? {} : { filter: next }, replace: true });
+  };
+  return (
+    <div className="chips" role="group" aria-label="Filter">
+      {Object.entries(isTeam ? teamKinds : kinds).map(([name, group]) => (
+        <button
+          key={name}
+          type="button"
+          className="chip"
+          aria-pressed={group.every((kind) => chosen.includes(kind))}
+          onClick={() => set(group)}
+        >
+          {name}
+        </button>
+      ))}
+      {valuesOf(filter, "by").map((name) => (
+        <button
+          key={name}
+          type="button"
+          className="chip on"
+          aria-label={`Remove by:${name}`}
+          onClick={() => set([name], "by")}
+        >
+          <bdi>by:{name}</bdi> <span aria-hidden="true">×</span>
+        </button>
+      ))}
     </div>
   );
 }
