@@ -57,7 +57,9 @@ export class EtcdConnection {
       this.#end = resolve;
     });
     const settings = { enablePush: false, initialWindowSize: windowBytes };
-    this.#session = connect(endpoint, { ...tls, settings, maxSessionMemory });
+    // The check is written out, or NODE_TLS_REJECT_UNAUTHORIZED=0 would let anybody pose as the journal.
+    const checked = { ...tls, rejectUnauthorized: true };
+    this.#session = connect(endpoint, { ...checked, settings, maxSessionMemory });
     this.closed = new Promise((resolve) => this.#session.once("close", () => resolve()));
     this.#session.on("connect", () => this.#session.setLocalWindowSize(windowBytes));
     this.#session.on("error", (error) => this.destroy(error));
