@@ -98,6 +98,12 @@ describe("an outcome", () => {
     expect(cluster.letters(job)).toBe("a");
   });
 
+  it("of an attempt that runs on another worker is ignored", () => {
+    const { cluster, job } = twice();
+    cluster.report(cluster.worker("w3"), job, [{ task: 0, attempt: 2 }]);
+    expect(cluster.letters(job)).toBe("a");
+  });
+
   it("of an older attempt that failed is ignored", () => {
     const { cluster, job, first } = twice();
     cluster.report(first, job, [{ task: 0, attempt: 1, code: error }]);

@@ -200,6 +200,8 @@ function judge(
     if (reason.state === "succeeded") return "final";
     return mayRetry(job, task, reason) ? "retry" : "final";
   }
+  // This attempt runs on another worker. The state does not say who ran the earlier ones.
+  if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";
   const older = attempt > 0 && attempt <= attemptOf(job.tasks, task);
   const wins = reason.state === "succeeded" && older && !job.spec.fenced;
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";

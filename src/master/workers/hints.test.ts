@@ -54,6 +54,18 @@ describe("what a worker tells of an attempt", () => {
     expect([hints.startedBy(worker), hints.progressOf(job.number, 0)]).toEqual([[], undefined]);
   });
 
+  it("is ignored if the attempt runs on another worker", () => {
+    const job = cluster.submit();
+    progress(job, 0, "own");
+    worker = cluster.worker("other");
+    started(job, 0);
+    progress(job, 0, "foreign");
+    expect([hints.startedBy(worker), hints.progressOf(job.number, 0)?.message]).toEqual([
+      [],
+      "own",
+    ]);
+  });
+
   it("is not kept when its job has ended", () => {
     const job = cluster.submit();
     report(job, 0);

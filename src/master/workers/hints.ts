@@ -2,14 +2,13 @@
 // does no harm, so the oldest are dropped to bound memory.
 //
 // - A hint belongs to one attempt and ends with it. It says nothing about the task's next attempt.
-// - A hint that arrives after its attempt or job has ended is ignored.
+// - A hint that arrives after its attempt or job has ended is ignored. So is one from another worker.
 
-import { attemptOf, stateOf } from "../../core/columns.ts";
 import type { StartedAttempt } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
+import { isCurrent } from "../../core/tasks.ts";
 import type { AttemptRange, TaskProgress, WorkerProgress } from "../../protocol/messages.ts";
-import { taskState } from "../../protocol/model.ts";
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";
 
 /** The limit per worker. */
@@ -36,7 +35,7 @@ export class Hints {
   /** Records a worker's hints. */
   take(state: State, worker: number, said: Pick<WorkerProgress, "started" | "tasks">): void {
     for (const range of said.started) this.#start(state, worker, range);
-    for (const progress of said.tasks) this.#keep(state, progress);
+    for (const progress of said.tasks) this.#keep(state, worker, progress);
   }
 
   /** Attempts of the worker that are known to have begun. */
@@ -76,7 +75,7 @@ export class Hints {
     const own = this.#started.get(worker) ?? { size: 0, attempts: new Map() };
     this.#started.set(worker, own);
     for (let task = first; task < first + Math.min(count, startedMax); task++) {
-      if (!isLive(state, job, task, attempt)) continue;
+      if (!runsOn(state, worker, [job, task, attempt])) continue;
       if (put(own.attempts, job, task, attempt) === undefined) own.size++;
       if (own.size <= startedMax) continue;
       takeOldest(own.attempts);
@@ -84,8 +83,12 @@ export class Hints {
     }
   }
 
-  #keep(state: State, { job, task, attempt, percent, message }: TaskProgress): void {
-    if (!isLive(state, job, task, attempt)) return;
+  #keep(
+    state: State,
+    worker: number,
+    { job, task, attempt, percent, message }: TaskProgress,
+  ): void {
+    if (!runsOn(state, worker, [job, task, attempt])) return;
     const progress = message === undefined ? { attempt, percent } : { attempt, percent, message };
     this.#count(put(this.#progress, job, task, progress), -1);
     this.#count(progress, 1);
@@ -121,10 +124,10 @@ export class Hints {
   }
 }
 
-function isLive(state: State, number: number, task: number, attempt: number): boolean {
+function runsOn(state: State, worker: number, [number, task, attempt]: StartedAttempt): boolean {
   const job = state.jobs.get(number);
   if (!job || job.ended !== "" || task >= job.tasks.count) return false;
-  return stateOf(job.tasks, task) === taskState.assigned && attemptOf(job.tasks, task) === attempt;
+  return isCurrent(job, task, attempt, worker);
 }
 
 /** Stores the value as its job's newest, and returns the previous one. */
