@@ -28,7 +28,7 @@ export interface WorkerOptions {
   readonly pool?: string;
   readonly namespace?: string;
   readonly by?: string;
-  /** The host of the worker's exit port. The default is loopback. */
+  /** The host of the worker's exit port. The default is loopback, and masters probe no other. */
   readonly listenHost?: string;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number;

@@ -31,6 +31,17 @@ test("a refusal at an address of another network says nothing of its worker (W5)
   expect(await asked("boot-1 net:[1] host", "boot-1 net:[1] host")).toBe(false);
 });
 
+test("an address that is not a port on loopback is not dialed, and does not stop the master", async () => {
+  const byName = (await listen()).replace("127.0.0.1", "localhost");
+  let dials = 0;
+  server.on("connection", () => dials++);
+  for (const address of [byName, "127.0.0.1:65536", "127.0.0.1:port", "127.0.0.1:-1"]) {
+    const lives = new Promise((resolve) => exitDial("here")({ address, network: "here" }, resolve));
+    expect(await lives).toBe(true);
+  }
+  expect(dials).toBe(0);
+});
+
 test("a port that goes on answering is a living worker's (W5)", async () => {
   expect(await answers(await listen())).toBe(true);
 });

@@ -1,6 +1,7 @@
 // Probes a worker's own port, so that its exit is confirmed without waiting for the silence timeout.
 
-import { connect } from "node:net";
+import { connect, isIP } from "node:net";
+import { isLoopback } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts } from "./session-ports.ts";
 
@@ -24,6 +25,9 @@ export function dialTwice(address: string, done: (answers: boolean) => void): vo
   const at = address.lastIndexOf(":");
   const host = address.slice(0, at).replace(/^\[|\]$/g, "");
   const port = Number(address.slice(at + 1));
+  // The worker chose this address. It must neither send the master to another host nor make `connect` throw.
+  const isPort = Number.isInteger(port) && port > 0 && port <= 65_535;
+  if (!isPort || isIP(host) === 0 || !isLoopback(host)) return done(true);
   let refusals = 0;
   let answers = 0;
   const dial = () =>
