@@ -9,7 +9,11 @@ import { mastersDir } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerFile } from "../../sdk/locate.ts";
 
-export async function checkMasterPlace(dataDir: string, journalId: string): Promise<void> {
+export async function checkMasterPlace(
+  dataDir: string,
+  journalId: string,
+  invitation: "unused" | "used" = "unused",
+): Promise<void> {
   if (existsSync(workerFile(dataDir))) {
     throw new SkeinError("conflict", `${dataDir} belongs to a machine that joined as a worker.`, {
       hint: "Run `skein leave` first. A master that joins runs a worker too.",
@@ -34,7 +38,9 @@ export async function checkMasterPlace(dataDir: string, journalId: string): Prom
     isFit = (await latestUsable(join(dir, id, "snapshots"), { journalId })).found !== undefined;
   }
   if (isFit) return;
+  const next =
+    invitation === "used" ? "Get a new invitation first." : "The invitation is still good.";
   throw new SkeinError("conflict", `${dataDir} holds the data of another cluster.`, {
-    hint: "Move it away, or join with another directory: --data DIR. The invitation is still good.",
+    hint: `Move it away, or join with another directory: --data DIR. ${next}`,
   });
 }

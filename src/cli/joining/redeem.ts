@@ -77,7 +77,11 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
       if (error instanceof SkeinError && error.code === "conflict") stored();
       throw error;
     });
-  if (answer.role === "master") return { kind: "master", answer, stored };
+  if (answer.role === "master") {
+    // A repeated join learns its role only now, and the directory may have been used since the first try.
+    if (!offered) await checkMasterPlace(offer.dataDir, answer.journalId, "used");
+    return { kind: "master", answer, stored };
+  }
   const redeemed = await store(answer, token);
   stored();
   return redeemed;
