@@ -43,10 +43,10 @@ function renewal({ name, role, invitation, from }: Token): string {
     : `skein invite ${name}${option}`;
 }
 
-/** Formats a time in this master's time zone, with the date unless it is today. */
+/** Formats a time in UTC, because the reader's time zone is unknown. The date is left out if it is today. */
 function at(wall: number, now: number): string {
-  const then = new Date(wall);
-  const day = then.toDateString();
-  const time = `at ${then.toTimeString().slice(0, 5)}`;
-  return day === new Date(now).toDateString() ? time : `${time} on ${day}`;
+  const then = new Date(wall).toISOString();
+  const day = then.slice(0, 10);
+  const time = `at ${then.slice(11, 16)} UTC`;
+  return new Date(now).toISOString().startsWith(day) ? time : `${time} on ${day}`;
 }
