@@ -276,7 +276,7 @@ export class Caller {
 }
 
 /** A token from `--via` has no pin by which to recognize other masters, so it goes only to the given URLs. */
-function isForProxy(token: string | undefined, masters: readonly string[]): boolean {
+export function isForProxy(token: string | undefined, masters: readonly string[]): boolean {
   const parts = parseToken(token ?? "");
   if (!parts || parts.pin !== undefined) return false;
   return masters.some((url) => /^https:/i.test(url));

@@ -14,21 +14,29 @@ import { serveSessions } from "./workers/session-server.ts";
 /** Starts listening, and adds the address to this master's identity. */
 export async function serve(master: Master, plan: ListenPlan, opening: Closer): Promise<Listeners> {
   const api = createApi(master);
-  let listeners: Listeners | undefined;
+  let closePort = async () => {};
   // The port waits for the streams that the API ends, so the two close together.
-  opening.defer(async () => void (await Promise.all([listeners?.close(), api.close()])));
+  opening.defer(async () => void (await Promise.all([closePort(), api.close()])));
   const { server, checkDoor } = api;
   const { log, tls } = master;
   opening.defer(serveUpgrades({ server, checkDoor, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
-  listeners = await openListeners({ http: server, plan, tls, log, onMoved });
+  const listeners = await openListeners({ http: server, plan, tls, log, onMoved });
+  closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);
   return listeners;
 }
 
-export function socketsOf({ sessions, copies, peers, log }: Master): Record<string, ServeSocket> {
+export function socketsOf(master: Master): Record<string, ServeSocket> {
+  const { sessions, copies, peers, log, tls, nearest } = master;
   return {
-    [sessionPath]: serveSessions({ sessions, clock: systemClock, log, copies }),
+    [sessionPath]: serveSessions({
+      sessions,
+      clock: systemClock,
+      log,
+      copies,
+      ...(tls && { nearest }),
+    }),
     [peerPath]: servePeers({ peers, log }),
   };
 }

@@ -1,6 +1,7 @@
 import { copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { backUp } from "../../src/master/backup/backup.ts";
 import { Said } from "../faults/tools.ts";
 import { gated, large, resultOf, work } from "./ledger-tasks.ts";
@@ -72,7 +73,7 @@ test("a backup is taken from a master that lives, whichever was named first", as
   const file = join(cluster.dir, "after.backup");
   const at = { SKEIN_URL: `${dead},${other}`, SKEIN_TOKEN: cluster.token };
   expect(await ends(["backup", file], at)).toMatchObject({ code: 0 });
-  const options = { file, token: cluster.token, journalId: "any" };
+  const options = { file, token: cluster.token, dialer: new Dialer(), journalId: "any" };
   await expect(backUp({ ...options, addresses: [dead] })).rejects.toMatchObject({
     code: "unreachable",
     hint: expect.stringContaining("skein master list") as string,

@@ -2,8 +2,7 @@
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { Dialer } from "../../lib/tls/dialer.ts";
-import { parseToken } from "../../protocol/access/token.ts";
+import { isForProxy } from "../../client/calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
@@ -18,10 +17,11 @@ export function defineBackup(backup: Command, cli: Cli): void {
     async (path: string, options: ClusterOptions) => {
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
-      const { masters, token } = await findCluster(options, cli.io.env);
+      const { masters, token, dialer } = await findCluster(options, cli.io.env);
       const { items } = await client.masters({ signal: cli.io.signal });
       const away = items.filter(({ state }) => state === "away").map(({ address }) => address);
-      const known = items.map(({ address }) => address).filter((one) => !away.includes(one));
+      const learned = isForProxy(token, masters) ? [] : items;
+      const known = learned.map(({ address }) => address).filter((one) => !away.includes(one));
       const living = masters.filter((one) => !away.includes(one));
       const { backUp } = await import("../../master/backup/backup.ts");
       const file = resolve(path);
@@ -29,7 +29,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
         file,
         addresses: [...new Set([...living, ...known, ...masters])],
         token,
-        dialer: new Dialer({ pin: parseToken(token)?.pin }),
+        dialer,
         journalId: journal.id,
         onStep: (what) => cli.progress(`backup: ${what}`),
       });

@@ -4,6 +4,7 @@ import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -159,7 +160,25 @@ class Up {
       ]);
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
+    if (this.#options.listen !== undefined && !this.#options.json) await this.#tellHowToJoin();
     this.#tellReady();
+  }
+
+  /** An invitation is a secret, so it is printed only to a terminal and never to a log. */
+  async #tellHowToJoin(): Promise<void> {
+    const { data } = this.#options;
+    const later = `Add a machine:  skein invite${data === undefined ? "" : ` --data ${this.#dataDir}`}`;
+    if (!this.#cli.io.stderr.isTTY) return this.#note(later);
+    try {
+      // The line is not wrapped, so that it can be copied.
+      this.#cli.raw(`Add a machine within the hour:   ${await this.#cluster.inviteWorkers()}\n`);
+    } catch (error) {
+      if (!(error instanceof SkeinError)) throw error;
+      this.#note(
+        `${this.#cli.err.symbols.warn} No invitation was made. ${error.message} ${error.hint}`,
+      );
+      this.#note(later);
+    }
   }
 
   #tellMasters(leader: string | undefined): void {

@@ -123,6 +123,15 @@ export class LaptopCluster {
     return ready;
   }
 
+  /** Invites any number of workers, and returns the line to paste on their machines. */
+  async inviteWorkers(): Promise<string> {
+    const { makeInvitation } = await import("../connection/invitation.ts");
+    // Without workers, nothing has waited for the election yet.
+    const end = performance.now() + electedMs;
+    while (!(await this.leader()) && performance.now() < end) await delay(lookMs);
+    return (await makeInvitation(this.#clientOf(this.urls), { role: "worker" })).line;
+  }
+
   /** Returns the number of running tasks, or 0 if no master responds. */
   async running(): Promise<number> {
     try {

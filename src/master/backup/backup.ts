@@ -7,10 +7,11 @@
 import { mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
+import { json } from "node:stream/consumers";
 import { asError } from "../../lib/as-error.ts";
 import { delay } from "../../lib/abort.ts";
 import { version } from "../../lib/version.ts";
-import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { fromProblem, SkeinError, type ErrorCode, type Problem } from "../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../recovery/peer-files.ts";
 import { getFromPeer, openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
@@ -193,6 +194,7 @@ async function fetchTo(
   const get = { token, dialer, ...(beginMs === undefined ? {} : { beginMs }) };
   const answer = await getFromPeer(source, path, get).catch(gone(source));
   const { status, headers, body } = answer;
+  if (status === 401 || status === 403) throw await refusalIn(body, source);
   if (status !== 200) {
     body.on("error", () => {}); // The rest of the body is not needed.
     body.destroy();
@@ -212,6 +214,14 @@ async function fetchTo(
   } finally {
     await handle.close();
   }
+}
+
+/** A 401 may come from a stranger at a stale address, so only a 403 keeps the next master from being tried. */
+async function refusalIn(body: Readable, source: string): Promise<SkeinError> {
+  // `fromProblem` expects that fields are missing.
+  const refusal = fromProblem((await json(body).catch(() => ({}))) as Partial<Problem>);
+  if (refusal.code === "forbidden") return refusal;
+  return new SkeinError("unreachable", `${source} refused the request: ${refusal.message}`);
 }
 
 /** Wraps connection errors, so that they are not mistaken for errors of the local disk. */

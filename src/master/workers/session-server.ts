@@ -8,6 +8,7 @@ import type { Log } from "../../lib/log.ts";
 import { may } from "../../protocol/access/may.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
+import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 import { bearerOf } from "../access/bearer.ts";
@@ -24,6 +25,8 @@ export interface SessionServerOptions {
   readonly log: Log;
   /** A result that is a stored payload waits until enough masters have it. */
   readonly copies: Pick<PayloadCopies, "areSecure" | "secure">;
+  /** Turns a master's address into the one for workers on this machine. */
+  readonly nearest?: (address: string) => string;
 }
 
 /** Both sides send a frame at least this often. */
@@ -47,20 +50,22 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     check: (raw) => messages.check(raw),
     weight,
   });
+  const { nearest } = options;
+  const connection = nearest && !("encrypted" in request.socket) ? local(wire, nearest) : wire;
   const failed = (error: unknown) => refuse(wire, error, log);
   const gate = new PayloadGate<WorkerMessage>({
     copies: options.copies,
     named: storedBy,
-    pass: (message) => sessions.received(wire, message),
+    pass: (message) => sessions.received(connection, message),
     failed,
   });
-  sessions.opened(wire, bearerOf(request).hash);
+  sessions.opened(connection, bearerOf(request).hash);
   let quiet = 0;
   let { bytesRead } = request.socket;
   const heard = () => {
     quiet = 0;
     ({ bytesRead } = request.socket);
-    sessions.heard(wire);
+    sessions.heard(connection);
   };
   const stop = keepAlive(clock, pingMs, () => {
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
@@ -77,9 +82,22 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     closed(reason) {
       stop();
       gate.close();
-      sessions.closed(wire, reason);
+      sessions.closed(connection, reason);
     },
   });
+}
+
+/** A worker that came by plain HTTP is told loopback addresses, which outlive a change of network. */
+function local(wire: WorkerConnection, nearest: (address: string) => string): WorkerConnection {
+  const translate = (message: MasterMessage): MasterMessage =>
+    message.kind === "welcome" || message.kind === "masters"
+      ? { ...message, masters: message.masters.map(nearest) }
+      : message;
+  return {
+    remote: wire.remote,
+    send: (messages) => wire.send(messages.map(translate)),
+    close: (reason) => wire.close(reason),
+  };
 }
 
 function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: Log): void {

@@ -65,9 +65,11 @@ function statusView(master: Master, state: State, time: number): StatusView {
   };
 }
 
-function leaderView(master: Master, { leader }: State): StatusView["leader"] {
+function leaderView(master: Master, { leader, masters }: State): StatusView["leader"] {
   if (!leader || !(master.loop.leads || freshLeader(master))) return null;
-  const { id, term, addresses, electedWall } = leader;
+  const { id, term, electedWall } = leader;
+  // The machine's address may have changed since the election.
+  const { addresses } = masters.get(id) ?? leader;
   return { id, term, address: addresses[0] ?? "", since: new Date(electedWall).toISOString() };
 }
 

@@ -1,0 +1,50 @@
+// Real masters in the test's own process, which serve TLS on loopback. Everything ends with the test.
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Agent, request } from "undici";
+import { expect, onTestFinished } from "vitest";
+import { silentLog } from "../lib/log.ts";
+import { Dialer } from "../lib/tls/dialer.ts";
+import { certificateFile } from "./disk/key-files.ts";
+import { startMaster, type MasterOptions } from "./master.ts";
+
+export const patient = { timeout: 60_000 };
+
+export function newFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "skein-listen-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+interface Call {
+  /** A call with a body is a POST. */
+  readonly body?: object | string;
+  readonly headers?: Readonly<Record<string, string | undefined>>;
+  readonly at?: string;
+}
+
+export async function listening(dataDir: string, more: Partial<MasterOptions> = {}) {
+  const usual = { dataDir, listen: "127.0.0.1", port: 0, log: silentLog };
+  const master = await startMaster({ ...usual, ...more });
+  const dialer = new Dialer({ certificateFile: certificateFile(dataDir) });
+  const dispatcher = new Agent({ connect: dialer.connector() });
+  onTestFinished(() => dispatcher.destroy().then(() => master.stop()));
+  const own = { authorization: `Bearer ${master.token}`, "content-type": "application/json" };
+  const call = async (path: string, { body, headers, at = master.address }: Call = {}) => {
+    const response = await request(`${at ?? master.url}${path}`, {
+      dispatcher,
+      method: body === undefined ? "GET" : "POST",
+      headers: { ...own, ...headers },
+      body: typeof body === "object" ? JSON.stringify(body) : (body ?? null),
+    });
+    const text = await response.body.text();
+    const json = (text.startsWith("{") ? JSON.parse(text) : {}) as Record<string, unknown>;
+    return { status: response.statusCode, headers: response.headers, text, json };
+  };
+  /** Waits until a route's response matches. */
+  const shows = (path: string, pattern: RegExp) =>
+    expect.poll(async () => (await call(path)).text, patient).toMatch(pattern);
+  return { ...master, call, shows };
+}
