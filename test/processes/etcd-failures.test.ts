@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { fill, nextBatch, patiently } from "../../src/journal/batches.fixture.ts";
 import { openEtcdJournal, type EtcdJournal } from "../../src/journal/etcd.ts";
 import { methods, opPut, txn } from "../../src/journal/etcd/messages.ts";
@@ -198,6 +198,10 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
       const untrusted = openEtcdJournal({ url: `etcds://${place}` });
       await expect(untrusted).rejects.toMatchObject({ kind: "preflight" });
       await expect(openEtcdJournal({ url: `etcd://${place}` })).rejects.toThrow(/etcd/);
+      vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
+      onTestFinished(() => void vi.unstubAllEnvs());
+      const unchecked = openEtcdJournal({ url: `etcds://${place}?cert=${cert}&key=${key}` });
+      await expect(unchecked).rejects.toMatchObject({ kind: "preflight" });
     },
   );
 
