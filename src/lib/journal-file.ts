@@ -1,7 +1,7 @@
 // The file `journal` of a data directory. It holds the URL of a journal that is not in the directory. The URL
 // may contain a password, so only the owner can read the file.
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { writeWholeSync } from "./files/whole-file.ts";
 
@@ -12,7 +12,9 @@ export function journalFile(dataDir: string): string {
 /** Returns undefined if the journal is in the directory. */
 export function readJournalUrl(dataDir: string): string | undefined {
   const file = journalFile(dataDir);
-  return existsSync(file) ? readFileSync(file, "utf8").trim() : undefined;
+  return existsSync(file) && statSync(file).isFile()
+    ? readFileSync(file, "utf8").trim()
+    : undefined;
 }
 
 export function writeJournalUrl(dataDir: string, url: string): void {

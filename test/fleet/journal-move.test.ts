@@ -39,7 +39,7 @@ function oldCluster() {
   const [key, end, url] = [`${dataDir}/`, `${dataDir}0`, etcd.url(dataDir)];
   const call = async (op: Buffer) =>
     txnAnswer(await etcd.call(0, methods.txn, txn({ success: [op] })));
-  const move = (to = url, onStep = (_: MoveStep) => {}) =>
+  const move = (to = url, onStep: (step: MoveStep) => void = () => {}) =>
     moveJournal({ dataDir, url: to, log, onStep });
   return {
     dataDir,

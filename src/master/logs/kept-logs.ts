@@ -1,5 +1,6 @@
 // Reads stored logs for the API, from this master and from the others (docs/logs.md).
 
+import { unlessAborted } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { getFromPeer, peerLogPaths, type PeerAccess } from "../peers/peer-http.ts";
 import type { LogAddress, LogBytes, LogExtent, DamagedRange, LogRead } from "./log-calls.ts";
@@ -142,7 +143,11 @@ export class KeptLogs {
   async #get(address: string, path: string, ask: object) {
     const { token, dialer } = this.#o;
     const full = `${path}?ask=${encodeURIComponent(JSON.stringify(ask))}`;
-    const answer = await getFromPeer(address, full, { token, dialer, beginMs });
+    // A dead machine does not even refuse the connection, so the time to connect counts too.
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error("no response in time")), beginMs);
+    const sent = getFromPeer(address, full, { token, dialer, signal: late.signal });
+    const answer = await unlessAborted(sent, late.signal).finally(() => clearTimeout(timer));
     if (answer.status === 200) return answer;
     answer.body.on("error", () => {}); // The rest of the body is not needed.
     answer.body.destroy();

@@ -89,7 +89,13 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   if (joined.payloadsLacking === undefined && !json) cli.say("Copying the cluster's data…");
   const { runUp } = await import("../up.ts");
   const usual = { listen: true, port: 7420, masters: 1, workers: 1, restart: true } as const;
-  const own = { data: dataDir, json, exitWithStdin, logLevel };
+  const own = {
+    data: dataDir,
+    json,
+    exitWithStdin,
+    logLevel,
+    sandbox: workerWords.includes("--sandbox"),
+  };
   // `up` must know of a sandbox, so that it hides the file of --key too.
   const sandbox = workerWords.includes("--sandbox");
   await runUp({ ...usual, ...flags, ...own, workerWords, sandbox }, cli);
