@@ -1,5 +1,6 @@
 // The command lines in the golden files, by command. The --help and --json variants are added automatically.
 
+import { makeMovedDir, movedUrl } from "../../master/moving/moved.fixture.ts";
 import type { Case } from "./transcript.fixture.ts";
 
 const line = (text: string, more: Omit<Case, "line"> = {}): Case => ({ line: text, ...more });
@@ -79,6 +80,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   master: [line("master --data own --port 0", { env: { SKEIN_TOKEN: "" }, endsAt: /ready/ })],
   journal: [line("journal")],
   "journal move": [
+    line(`journal move ${movedUrl} --data moved`, { prepare: makeMovedDir }),
     line("journal move sqlite:other.db"),
     line("journal move etcd://a/skein --data own"),
   ],

@@ -75,7 +75,7 @@ describe("every command, as it is seen in a terminal, a pipe and by programs", (
 });
 
 /** Runs a case in its own copy of `home`. */
-function runOf({ real = false, after }: Case): Run {
+function runOf({ real = false, after, prepare }: Case): Run {
   const { url, token } = places[real ? "real" : "fake"];
   return async (argv, io) => {
     const cwd = await mkdtemp(join(home, "..", "run-"));
@@ -87,6 +87,7 @@ function runOf({ real = false, after }: Case): Run {
       const withMachine: DoctorIo = { ...io, env: { ...place, HOME: cwd, ...io.env }, machine };
       const filled = (words: readonly string[]) =>
         words.map((word) => (word === "$URL" ? url : word));
+      await prepare?.();
       if (after) await runCli(filled(wordsOf(after)), { ...fakeIo(), env: withMachine.env });
       return await runCli(filled(argv), withMachine);
     } finally {

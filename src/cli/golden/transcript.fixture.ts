@@ -14,6 +14,8 @@ export interface Case {
   readonly line: string;
   /** A command that runs first, and whose output is not shown. */
   readonly after?: string;
+  /** Creates files in the folder where the command runs. */
+  readonly prepare?: () => Promise<void>;
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Sends Ctrl-C once the output matches. */

@@ -16,7 +16,6 @@ import type { AppendResult, EncodedBatch, Journal } from "../../journal/journal.
 import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
-import { ownProcess } from "../../lib/own-process.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
@@ -52,7 +51,7 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   const replica = await catchUpFolder(first, journal, log);
   await elect(replica, basename(first), journal);
   for (const dir of usable) await keepSnapshot(dir, await catchUpFolder(dir, journal, log));
-  return lastBatch(replica, options.to);
+  return lastBatch(replica, basename(first), options.to);
 }
 
 /** Leaves out the folders that a trim has overtaken. Their masters copy from another when they start. */
@@ -110,8 +109,11 @@ async function elect(replica: Replica, id: string, journal: Journal): Promise<vo
   const identity = { id, incarnation: randomBytes(8).toString("hex"), addresses, levels };
   const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
   // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.
-  const who = { ...identity, ...ownProcess(), term: at.term, digest: replica.digest() };
-  const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }], newBatchId());
+  const who = { ...identity, term: at.term, digest: replica.digest() };
+  // After an interrupted move, version 0.1.0 would take a leader of its own name for a running process. The
+  // term and the index fence the last batch, so it needs no leader.
+  const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
+  const elected = replica.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
   checkAppended(await journal.append(index, elected));
   replica.fold(decodeBatch(elected.bytes));
 }
@@ -124,11 +126,12 @@ async function keepSnapshot(dir: string, replica: Replica): Promise<void> {
   decodeSnapshot(await readSnapshot(file)); // Throws unless it gives the same state (A4).
 }
 
-function lastBatch(replica: Replica, to: LastBatchOptions["to"]): EncodedBatch {
+function lastBatch(replica: Replica, own: string, to: LastBatchOptions["to"]): EncodedBatch {
   const { masters, index, term, time, wall } = replica.state;
+  const others = [...masters.keys()].filter((id) => id !== own);
   const requests = [
     // The other masters are stopped, and may be on record with an old version. Each joins when it starts.
-    ...[...masters.keys()].map((id) => ({ kind: "forgetMaster", id }) as const),
+    ...others.map((id) => ({ kind: "forgetMaster", id }) as const),
     { kind: "noteSnapshot", index, digest: replica.digest(), file: snapshotName(index) },
     { kind: "trim", below: index + 1 },
     { kind: "moveJournal", ...to },

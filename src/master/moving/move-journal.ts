@@ -41,6 +41,8 @@ export interface MovedJournal {
   readonly index: number;
   /** The directory had no cluster before. */
   readonly isNew: boolean;
+  /** An earlier run had finished the move. */
+  readonly wasDone: boolean;
 }
 
 export async function moveJournal(options: MoveOptions): Promise<MovedJournal> {
@@ -51,7 +53,7 @@ export async function moveJournal(options: MoveOptions): Promise<MovedJournal> {
   const ended = endOfSqliteJournal(path);
   // The file is read again, because another move may have held the locks.
   const noted = readJournalUrl(dataDir);
-  if (ended && noted === withAbsolutePaths(url)) return summaryOf(ended);
+  if (ended && noted === withAbsolutePaths(url)) return { ...summaryOf(ended), wasDone: true };
   if (noted !== undefined) throw movedAlready(dataDir, noted);
   return await withEtcd(url, async (etcd, { notes }) => {
     for (const note of notes) log.warn("about etcd", { note });
@@ -128,5 +130,5 @@ function movedAlready(dataDir: string, url: string): SkeinError {
 }
 
 function summaryOf({ journalId, index, term }: StoredBatch): MovedJournal {
-  return { journalId, index, isNew: term === 1 };
+  return { journalId, index, isNew: term === 1, wasDone: false };
 }

@@ -114,7 +114,7 @@ function checkCertificates(dataDir: string): void {
   const missing = unreadableFiles(readJournalUrl(dataDir) ?? "");
   if (missing.length === 0) return;
   const message = `This machine has joined, but files for etcd are missing or unreadable here: ${missing.join(", ")}.`;
-  throw new SkeinError("data_unusable", message, {
+  throw new SkeinError("usage", message, {
     hint: `Put them there, or correct their paths in ${journalFile(dataDir)}. Then run \`skein join\`: it needs no new invitation.`,
   });
 }

@@ -56,12 +56,17 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
     throw explained(error);
   });
   if (json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
+  if (moved.wasDone)
+    return cli.say(`${cli.err.symbols.ok} The journal is already in etcd: ${shownUrl(url)}`);
   const place = homePath(dataDir, cli.io.env["HOME"]);
   const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal of ${place}`;
   cli.say(`${cli.err.symbols.ok} ${what} is now in etcd: ${shownUrl(url)}`);
-  cli.say("  The snapshot is on this machine only, until other masters have joined.");
   const where = data === undefined ? "" : ` --data ${data}`;
-  cli.say(`  Next:  skein up --listen${where}     skein invite --role master --uses 2${where}`);
+  cli.sayNext(
+    "The snapshot is on this machine only, until other masters have joined.",
+    ["start", `skein up --listen${where}`],
+    ["invite", `skein invite --role master --uses 2${where}`],
+  );
 }
 
 /** The errors of engines and stores already say what to do. They only lack an exit code. */
@@ -72,6 +77,10 @@ function explained(cause: unknown): unknown {
       hint: "Check that etcd runs and that its port is open. Then run this command again: it continues where it stopped.",
       cause,
     });
+  }
+  if ("kind" in cause && cause.kind === "preflight") {
+    const hint = "Correct this, then run the command again. See docs/etcd.md.";
+    return new SkeinError("usage", cause.message.replace(/^no /, "No "), { hint, cause });
   }
   const isOfData = cause.name === "JournalHalt" || cause.name === "StoreTrouble";
   return isOfData ? new SkeinError("data_unusable", cause.message, { cause }) : cause;
