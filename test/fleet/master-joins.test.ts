@@ -60,7 +60,9 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
     for (const file of files) renameSync(`${file}.away`, file);
     // A try that was killed between two copies has a snapshot and no archive.
     const own = join(borealis.dataDir, "masters", "borealis");
-    borealis.sh(`mkdir -p ${own}; cp -r ${atlas.dataDir}/masters/m1/snapshots ${own}`);
+    // The copy is retried, because the running master may prune a file meanwhile.
+    const copy = `cp -r ${atlas.dataDir}/masters/m1/snapshots ${own}`;
+    borealis.sh(`mkdir -p ${own}; until ${copy}; do sleep 0.1; done`);
 
     const again = borealis.start(["join", "--log-level", "info"], { SKEIN_SNAPSHOT_BATCHES: "20" });
     await again.says(/master borealis stands by\. It has a full copy\./);
