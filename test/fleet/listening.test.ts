@@ -104,7 +104,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     for (const host of [a, b]) onlyIpv6(host);
-    const command = `stty cols 80; ${process.execPath} ${cli} up --listen --workers 0`;
+    const command = `${process.execPath} ${cli} up --listen --workers 0`;
     const terminal = a.spawn(["script", "-qfc", command, "/dev/null"], { stdio: "pipe" });
     let screen = "";
     terminal.stdout?.on("data", (text: Buffer) => (screen += text.toString()));

@@ -104,7 +104,8 @@ function sinkOf(stream: NodeJS.WriteStream, signal: AbortSignal): Sink {
       return stream.isTTY === true;
     },
     get columns() {
-      return stream.isTTY ? stream.columns : undefined;
+      // A terminal that was never given a size reports 0.
+      return stream.isTTY ? stream.columns || 80 : undefined;
     },
     get rows() {
       return stream.isTTY ? stream.rows : undefined;
