@@ -98,3 +98,20 @@ test("why a worker takes nothing is known until it takes work again, whatever be
   cluster.ask(drainOf(worker, { undo: true }));
   expect(cluster.workerOf(worker).drainReason).toBe("");
 });
+
+test.each(["in its session", "as it registers", "as it returns from a loss"])(
+  "a cordon outlives an orderly restart, which the worker announces %s",
+  (when) => {
+    const cluster = new Cluster();
+    const worker = cluster.worker("w1");
+    cluster.ask(drainOf(worker, { reason: "bad disk" }));
+    if (when === "as it returns from a loss") cluster.lose(worker);
+    if (when === "in its session")
+      cluster.ask(drainOf(worker, { exit: true, incarnation: "w1-1" }));
+    else cluster.worker("w1", { cpu: 1_000 }, {}, { deadlineMs: 0 });
+    cluster.lose(worker);
+    cluster.worker("w1", { cpu: 1_000 }, { incarnation: "w1-2" });
+    expect(cluster.letters(cluster.submit())).toBe("r");
+    expect(cluster.workerOf(worker).drainReason).toBe("bad disk");
+  },
+);

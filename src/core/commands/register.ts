@@ -59,7 +59,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   const anew = state.workers.get(worker);
   // A drain applies to the machine and survives a restart, unless it told the process to exit.
   const { leaving } = request;
-  if (anew && leaving && !(isDraining(anew) && anew.drainExit)) {
+  if (anew && leaving && !isCordoned && !isDraining(anew)) {
     changeTo(turn, anew, "draining", { deadline: deadlineOf(turn, leaving), exit: true });
   } else if (anew && isCordoned && !isDraining(anew)) {
     changeTo(turn, anew, "draining", { deadline: 0, exit: false, reason: known.drainReason });

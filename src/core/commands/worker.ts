@@ -77,6 +77,8 @@ export function drain(turn: Turn, request: DrainRequest): Answer {
     if (isDraining(worker)) changeTo(turn, worker, "active", { deadline: 0, exit: false });
     return { ok: true };
   }
+  // A process that shuts down keeps its own deadline. Noting its exit would end the machine's cordon.
+  if (request.incarnation !== undefined && keepsOut(worker)) return { ok: true };
   const { exit, reason = "" } = request;
   changeTo(turn, worker, "draining", { deadline: deadlineOf(turn, request), exit, reason });
   return { ok: true };

@@ -81,6 +81,8 @@ export class Leaving {
 
   begin(wish: DrainRequest): void {
     const own = this.#wish?.own === true ? this.#wish : undefined;
+    // The leader repeats a cordon at each registration, which must not lift the deadline of a shutdown.
+    if (own && !wish.exit && wish.deadlineMs === 0) return;
     this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
     this.#deadline?.();
     const { clock, kill } = this.#o;
