@@ -183,7 +183,7 @@ export class Host {
 }
 
 export function shellOn(machine: Machine, script: string): string {
-  const [program = "", ...words] = [...machine.enter, "sh", "-ec", script];
+  const [program, ...words] = [...machine.enter, "sh", "-ec", script];
   return execFileSync(program, words, { encoding: "utf8", stdio: "pipe", timeout: 60_000 });
 }
 
