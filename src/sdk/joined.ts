@@ -26,6 +26,8 @@ export interface Joined {
   readonly journalId?: string | undefined;
   /** The hash of the invitation, to recognize a line that is pasted again. */
   readonly invitation?: string | undefined;
+  /** The options of `skein join` for a worker. */
+  readonly workerWords?: readonly string[] | undefined;
 }
 
 const extension = ".json";
@@ -74,8 +76,10 @@ function parseJoined(file: string, text: string): Joined | undefined {
   try {
     // The fields are checked below. `trim` removes the byte order mark that some editors add.
     const joined = { ...(JSON.parse(text.trim()) as Joined), file };
-    const { token, name, role, url, masters } = joined;
-    const hasTexts = [token, name, role].every((field) => typeof field === "string");
+    const { token, name, role, url, masters, workerWords = [] } = joined;
+    const hasTexts =
+      Array.isArray(workerWords) &&
+      [token, name, role, ...workerWords].every((field) => typeof field === "string");
     const hasUrls = [url, ...masters].every((one) => /^https?:$/.test(new URL(one).protocol));
     return hasTexts && hasUrls && parseToken(token) ? joined : undefined;
   } catch {

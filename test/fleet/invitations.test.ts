@@ -15,7 +15,11 @@ describe("an invitation", () => {
     const [cluster, desk, key] = [await listeningCluster(), new Desk(), newKey()];
     const relay = await relayTo(cluster, { tls: { key, cert: certificateFor(key) } });
     const line = ["join", relay.address, await cluster.token("invite ana")];
-    await desk.says(line.join(" "), 7, /proxy reads along. The token was not sent[^]*--via/);
+    await desk.says(
+      line.join(" "),
+      7,
+      /proxy reads along. The token was not sent[^]*new key[^]*--via/,
+    );
     const careless = new Said(line, { ...desk.env, NODE_TLS_REJECT_UNAUTHORIZED: "0" });
     expect(await careless.ended()).toBe(7);
     expect(relay.seen).toEqual({ text: "", connections: 2 });
@@ -94,7 +98,7 @@ describe("a joined worker", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     const line = await cluster.invite("--uses 1");
     const first = await desk.work(`${line} --id w1 --cpus 1 --label zone=a`);
-    expect(first.said).toContain("Again: skein join --cpus 1 --label zone=a");
+    expect(first.said).toMatch(/Again: +skein join$/m);
     await first.stop();
     await (await desk.work("join")).stop();
     await desk.says("join --id w2", 2, "good for that id only");
@@ -139,13 +143,14 @@ describe("a joined worker", () => {
     expect(desk.files()).toContain("skein/workers/w1/spool.skein");
   });
 
-  test("joins again with a new line after the cluster got a new key", async () => {
+  test("joins again with a new line after the cluster got a new key, and keeps its options", async () => {
     const [old, desk] = [await listeningCluster(), new Desk()];
-    await (await desk.work(await old.invite())).stop();
+    await (await desk.work(`${await old.invite()} --label zone=b`)).stop();
     await old.stop();
     const renewed = await listeningCluster({ newKey: true }, old.desk);
     await desk.work(`${await renewed.invite()} --id w1`);
     expect(await renewed.holders()).toEqual(["w1"]);
+    expect(await renewed.client.worker("w1")).toMatchObject({ labels: { zone: "b" } });
   });
 });
 

@@ -121,6 +121,23 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     expect(stdout).not.toContain("SKEIN_JOIN");
   });
 
+  test("a worker keeps its options across restarts, until it starts with others", async () => {
+    const labels = async () => (await atlas.client().worker("borealis")).labels;
+    await restartWorker(["join", "--label", "zone=b"]);
+    expect((await on(borealis, "join --label zone=second")).code).not.toBe(0);
+    worker.signal("SIGTERM");
+    await worker.ended();
+    expect(worker.stderr.split("the worker is exiting")[1]).not.toContain("lost a master");
+    expect((await on(borealis, "join --cpus many")).code).toBe(2);
+    await restartWorker(["join"]);
+    expect(await labels()).toMatchObject({ zone: "b" });
+    await restartWorker(["join", "--label", "rack=7"]);
+    expect(worker.stderr).toContain("earlier ones: --label zone=b");
+    await restartWorker(["join"]);
+    expect(await labels()).toMatchObject({ rack: "7" });
+    expect(await labels()).not.toHaveProperty("zone");
+  });
+
   test("when the master has a new address, `skein join ADDRESS` goes on with the same tokens", async () => {
     const before = await atlas.client().tokens();
     worker.signal("SIGTERM");

@@ -171,7 +171,7 @@ class Up {
     if (!this.#cli.io.stderr.isTTY) return this.#note(later);
     try {
       // The line is not wrapped, so that it can be copied.
-      this.#cli.raw(`Add a machine within the hour:   ${await this.#cluster.inviteWorkers()}\n`);
+      this.#cli.raw(`Add a machine within the hour:\n  ${await this.#cluster.inviteWorkers()}\n`);
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
       this.#note(

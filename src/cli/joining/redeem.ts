@@ -14,7 +14,7 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import type { JoinedView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { writeJoined, type Joined } from "../../sdk/joined.ts";
+import { readIntact, writeJoined, type Joined } from "../../sdk/joined.ts";
 import { clientOf } from "../connection/connection.ts";
 import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
@@ -51,7 +51,9 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
       invitation,
       token,
     };
-    const joined = { ...fields, file: await fileFor(fields, offer) };
+    const file = await fileFor(fields, offer);
+    // A worker that is invited again, as after --new-key, must not lose its sandbox.
+    const joined = { ...fields, file, workerWords: readIntact([file])[0]?.workerWords };
     writeJoined(joined);
     return { kind: "stored", joined };
   };

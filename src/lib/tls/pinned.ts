@@ -103,7 +103,8 @@ async function firstContact(endpoint: Endpoint, pin: string): Promise<string> {
     "other_cluster",
     `${name} does not have the key that this token expects. It is another cluster, or a proxy reads along. ` +
       "The token was not sent.",
-    "Check the address and the token. If a proxy decrypts TLS, exempt this address or use " +
+    "Check the address and the token. If the cluster has a new key, ask for a new invitation. " +
+      "If a proxy decrypts TLS, exempt this address or use " +
       "`skein token create --via`.",
   );
 }

@@ -81,6 +81,7 @@ export class MasterConnections {
   #lastList = "";
   #wasWelcomed = false;
   #stopped = false;
+  #isExiting = false;
 
   constructor(options: MasterConnectionsOptions) {
     this.#o = options;
@@ -127,6 +128,11 @@ export class MasterConnections {
 
   urlOf(session: SessionNumber | undefined): string | undefined {
     return session === undefined ? undefined : this.#open.get(session)?.url;
+  }
+
+  /** A master closes the session of a worker that has left, which is no reason for a warning. */
+  expectClosing(): void {
+    this.#isExiting = true;
   }
 
   /** Stops reconnecting but leaves open sessions alone. */
@@ -239,7 +245,8 @@ export class MasterConnections {
     if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) master.tries = 0;
     if (outcome.kind === "refused") this.#refused(master, outcome);
     else master.refused = undefined;
-    if (outcome.kind === "lost") this.#tellLost(master, outcome.reason, wasOpen);
+    if (outcome.kind === "lost" && !this.#isExiting)
+      this.#tellLost(master, outcome.reason, wasOpen);
     if (outcome.kind === "closed") master.state = "kept back";
     else this.#dialLater(master);
     if (wasOpen) this.#release();

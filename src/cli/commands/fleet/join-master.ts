@@ -17,6 +17,7 @@ import { listenOptions, type ListenFlags } from "../../daemon/listen-flags.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import type { Offer } from "../../joining/redeem.ts";
+import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-words.ts";
 import { usageError } from "../../text/errors.ts";
 
 interface MasterFlags extends ListenFlags {
@@ -30,12 +31,9 @@ export interface MasterJoin {
   /** Another address to copy from. */
   readonly url?: string | undefined;
   readonly command: Command;
-  /** Returns the options on the command line as words, except the named ones. */
-  readonly wordsExcept: (names: readonly string[]) => string[];
 }
 
 const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key"] as const;
-const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exitWithStdin"];
 
 export function masterOptions(join: Command): Command {
   return listenOptions(
@@ -79,8 +77,8 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
     throw usageError(`This machine has joined as master ${joined.id}.`, "Leave out --id.");
   }
   const flags: MasterFlags = { ...joined.flags, ...givenFlags(command) };
-  const words = join.wordsExcept([...masterFlags, ...processFlags]);
-  const workerWords = words.length > 0 ? words : (joined.workerWords ?? []);
+  const words = wordsExcept(command, [...masterFlags, ...processFlags]);
+  const workerWords = chooseWords(words, joined.workerWords, (text) => cli.say(text));
   const masters = [...new Set([url ?? [], joined.masters].flat())];
   writeJoinedMaster(dataDir, { ...joined, id, masters, flags, workerWords });
   checkCertificates(dataDir);

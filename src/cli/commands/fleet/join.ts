@@ -21,6 +21,7 @@ import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
 import { renamed } from "../../joining/place.ts";
 import { clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
+import { rememberedFlags } from "../../joining/worker-words.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
 import { masterOptions, refuseMasterOptions, runJoinedMaster, storeMaster } from "./join-master.ts";
@@ -37,7 +38,7 @@ export function defineJoin(join: Command, cli: Cli): void {
     [
       "skein join 10.0.0.5 TOKEN --cpus 4",
       'SKEIN_JOIN="10.0.0.5 TOKEN" skein join   hide the token from other users',
-      "skein join                               go on after a restart",
+      "skein join                               go on with the same options",
       "skein join 10.0.0.9                      the cluster has moved there",
     ],
   );
@@ -74,9 +75,8 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   hideInvitation();
   const place = { dataDir: options.data ?? defaultDataDir(env), env, as: options.as };
   const { dataDir } = place;
-  const wordsExcept = (names: readonly string[]) => lastingOptions(command, names);
   const serve = (joined: JoinedMaster, url?: string) =>
-    runJoinedMaster({ dataDir, joined, url, command, wordsExcept }, cli);
+    runJoinedMaster({ dataDir, joined, url, command }, cli);
   const master = readJoinedMaster(dataDir);
   if (master && line.kind === "again")
     return serve(master, line.address && urlOfAddress(line.address));
@@ -128,34 +128,22 @@ async function goOn(all: readonly Joined[], command: Command, cli: Cli): Promise
   }
 }
 
-function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
+async function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
   refuseMasterOptions(command);
-  return runWorker({ ...options, id: joined.name }, cli, {
+  const tell = (text: string) =>
+    logsAsText(options, cli) ? cli.say(text) : makeLog(options, cli).info(text);
+  const flags = await rememberedFlags(joined, command, cli, tell);
+  return runWorker({ ...flags, id: joined.name }, cli, {
     masters: urlsOf(joined),
     token: joined.token,
     onMasters: (urls) => rememberMasters(joined, urls),
     onConnected: ({ id, url, offer }) => {
       const text = `worker ${id} works for ${shortAddress(url)}`;
-      if (!logsAsText(options, cli)) return makeLog(options, cli).info(text);
-      const again = ["skein join", ...lastingOptions(command).map(shellWord)].join(" ");
+      if (!logsAsText(options, cli)) return tell(text);
+      const again = `skein join${options.data === undefined ? "" : ` --data ${shellWord(options.data)}`}`;
       cli.sayNext(`${cli.err.symbols.ok} ${text}   ${offer}`, ["End", "Ctrl-C"], ["Again", again]);
     },
-  });
-}
-
-/** Returns the options that the next start needs again, because only the id is stored. */
-function lastingOptions(command: Command, except: readonly string[] = []): string[] {
-  return command.options.flatMap((option) => {
-    const [name, flag] = [option.attributeName(), `--${option.name()}`];
-    if (["id", ...except].includes(name) || command.getOptionValueSource(name) !== "cli") return [];
-    const value: boolean | number | string | object = command.getOptionValue(name);
-    if (typeof value === "boolean") return [flag];
-    if (typeof value !== "object") return [flag, String(value)];
-    return Object.entries(value).flatMap(([key, one]) => [
-      flag,
-      Array.isArray(value) ? String(one) : `${key}=${one}`,
-    ]);
   });
 }
 
@@ -177,6 +165,6 @@ async function welcome(joined: Joined, { json }: JoinOptions, cli: Cli): Promise
     `${cli.err.symbols.ok} ${name} may ${rights[role] ?? "work"} from here.`,
     ["look", `skein status${flag}`],
     ["dashboard", `skein ui${flag}`],
-    ["program", `SKEIN_URL=${cluster} node main.ts`],
+    ["program", `SKEIN_URL=${cluster} npx tsx main.ts`],
   );
 }

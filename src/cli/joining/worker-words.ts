@@ -1,0 +1,65 @@
+// Remembers the options of a joined machine's worker, so that a plain `skein join` starts the same worker.
+
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { writeJoined, type Joined } from "../../sdk/joined.ts";
+import { defaultDataDir } from "../../sdk/locate.ts";
+import { shellWord } from "../connection/invitation.ts";
+import { checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { workerRuns } from "./place.ts";
+
+/** These options apply to one start only. */
+export const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exitWithStdin"];
+
+/** Returns the options on the command line as words, except --id and the named ones. */
+export function wordsExcept(command: Command, except: readonly string[]): string[] {
+  return command.options.flatMap((option) => {
+    const [name, flag] = [option.attributeName(), `--${option.name()}`];
+    if (["id", ...except].includes(name) || command.getOptionValueSource(name) !== "cli") return [];
+    const value: boolean | number | string | object = command.getOptionValue(name);
+    if (typeof value === "boolean") return [flag];
+    if (typeof value !== "object") return [flag, String(value)];
+    // The next start may be in another directory.
+    if (name === "hide") return Object.values(value).flatMap((path) => [flag, resolve(path)]);
+    return Object.entries(value).flatMap(([key, one]) => [
+      flag,
+      Array.isArray(value) ? String(one) : `${key}=${one}`,
+    ]);
+  });
+}
+
+/** New options replace all the earlier ones, because nothing else could turn off a flag such as --sandbox. */
+export function chooseWords(
+  given: readonly string[],
+  before: readonly string[] | undefined,
+  tell: (text: string) => void,
+): readonly string[] {
+  if (!before?.length || given.join() === before.join()) return given;
+  const earlier = before.map(shellWord).join(" ");
+  if (given.length === 0) {
+    tell(`The worker keeps its options: ${earlier}`);
+    return before;
+  }
+  tell(`The new options replace all of the worker's earlier ones: ${earlier}`);
+  if (before.includes("--sandbox") && !given.includes("--sandbox"))
+    tell("Tasks now run without a sandbox. To keep it, add --sandbox.");
+  return given;
+}
+
+/** Returns the worker's options. New ones are stored only if the worker can start with them. */
+export async function rememberedFlags(
+  joined: Joined,
+  command: Command,
+  cli: Cli,
+  tell: (text: string) => void,
+): Promise<WorkerFlags> {
+  const options = command.opts<WorkerFlags>();
+  if (await workerRuns(options.data ?? defaultDataDir(cli.io.env), joined.name)) return options;
+  await checkWorkerFlags({ ...options, id: joined.name }, cli);
+  const given = wordsExcept(command, processFlags);
+  const workerWords = chooseWords(given, joined.workerWords, tell);
+  if (given.length === 0) command.parseOptions([...workerWords]);
+  else if (given.join() !== joined.workerWords?.join()) writeJoined({ ...joined, workerWords });
+  return command.opts<WorkerFlags>();
+}
