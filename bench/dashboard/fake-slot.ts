@@ -1,7 +1,7 @@
 /**
  * A slot that runs nothing; a seed decides how its attempts end. Attempts normally end at once and in
  * batches, like no-ops. A job's `pace` label makes them take about that many milliseconds, which keeps the
- * cluster busy without using CPU.
+ * cluster busy without using CPU. A task named `noop` never fails and returns its input, as the real one does.
  */
 import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
@@ -12,6 +12,7 @@ import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 const retriedPerMille = 30;
 const finalPerMille = 4;
 const quickMicros = 900;
+const noopMicros = 1;
 const nothing = new Uint8Array(0);
 const messages = ["cannot read frame 17", "connection refused", "out of range: 4096", "bad header"];
 
@@ -50,7 +51,7 @@ class FakeSlot implements Slot {
   }
 
   give(attempts: readonly SlotAttempt[]): void {
-    this.#queue.push(...attempts.map((attempt) => ({ ...attempt, input: nothing })));
+    this.#queue.push(...attempts);
     this.#turnSoon();
   }
 
@@ -118,6 +119,9 @@ class FakeSlot implements Slot {
   }
 
   #end(attempt: SlotAttempt, micros: number): OutcomeItem {
+    if (this.#job.task === "noop") {
+      return endOf(attempt, endReasons.succeeded.code, noopMicros, attempt.input);
+    }
     const perMille = this.#chance(attempt, 2) * 1_000;
     if (perMille >= retriedPerMille + finalPerMille) {
       return endOf(attempt, endReasons.succeeded.code, micros, utf8(String(attempt.task)));

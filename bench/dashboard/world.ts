@@ -134,7 +134,11 @@ async function pastOf(
   return past;
 }
 
-function startCrowd({ url, token, dir }: ProcessCluster, { workers, seed }: Size): ChildProcess {
+/** Starts the process of the simulated workers. */
+export function startCrowd(
+  { url, token, dir }: ProcessCluster,
+  { workers, seed }: Pick<Size, "workers" | "seed">,
+): ChildProcess {
   const args = ["--import", "tsx", crowdProgram, url, String(workers), String(seed)];
   const env = { ...process.env, SKEIN_TOKEN: token, TEST_CLUSTER: dir };
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"], env });
