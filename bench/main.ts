@@ -14,6 +14,7 @@ import { parseArgs } from "node:util";
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runFailover } from "./failover/main.ts";
+import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
 import { describeMachine } from "./machine.ts";
 import { runPeers } from "./peers/peers.ts";
@@ -26,6 +27,7 @@ const suite = new Map([
   ["dashboard", runDashboard],
   ["commands", runCommands],
   ["fleet", runFleet],
+  ["first-version", runFirstVersion],
 ]).get(process.argv[2] ?? "");
 if (suite) {
   await suite(process.argv.slice(3));

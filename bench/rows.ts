@@ -1,10 +1,10 @@
-/** A measured figure beside its goal, and the table of such figures. */
+/** A measured figure beside its goal, and the tables of such figures. */
 
 export interface Row {
   readonly what: string;
   readonly value: number;
   readonly unit: string;
-  readonly goal: { readonly atMost: number } | { readonly atLeast: number };
+  readonly goal?: { readonly atMost: number } | { readonly atLeast: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
   readonly samples: readonly number[];
@@ -12,13 +12,27 @@ export interface Row {
 
 export function formatRows(rows: readonly Row[]): string {
   const width = Math.max(...rows.map(({ what }) => what.length));
-  const lines = rows.map(({ what, value, unit, goal, note = "" }) => {
-    const isMet = "atMost" in goal ? value <= goal.atMost : value >= goal.atLeast;
-    const wanted = "atMost" in goal ? `≤ ${figure(goal.atMost)}` : `≥ ${figure(goal.atLeast)}`;
-    const measured = `${figure(value)} ${unit}`.padStart(12);
-    return `${isMet ? "✔" : "✖"} ${what.padEnd(width)} ${measured}   goal ${wanted.padEnd(9)} ${note}`;
-  });
-  return lines.map((line) => line.trimEnd()).join("\n");
+  const line = ([what, measured, goal, note]: Cells) =>
+    `${what.padEnd(width)} ${measured.padStart(14)}   ${goal.padEnd(17)} ${note}`.trimEnd();
+  return rows.map(cellsOf).map(line).join("\n");
+}
+
+export function rowsAsMarkdown(rows: readonly Row[]): string {
+  const lines = rows.map((row) => `| ${cellsOf(row).join(" | ")} |`);
+  return ["| what | measured | goal | note |", "| --- | ---: | --- | --- |", ...lines].join("\n");
+}
+
+type Cells = readonly [what: string, measured: string, goal: string, note: string];
+
+function cellsOf(row: Row): Cells {
+  return [row.what, `${figure(row.value)} ${row.unit}`, verdictOf(row), row.note ?? ""];
+}
+
+function verdictOf({ value, goal }: Row): string {
+  if (!goal) return "";
+  const isMet = "atMost" in goal ? value <= goal.atMost : value >= goal.atLeast;
+  const wanted = "atMost" in goal ? `≤ ${figure(goal.atMost)}` : `≥ ${figure(goal.atLeast)}`;
+  return `${wanted}, ${isMet ? "met" : "missed"}`;
 }
 
 /** Rounds to three significant digits. */

@@ -10,7 +10,7 @@ import { until } from "../../test/processes/tools.ts";
 import { Network, type Host } from "../../test/tools/hosts.ts";
 import { figure, type Row } from "../rows.ts";
 import { median, percentile } from "../statistics.ts";
-import { openDesk } from "./desk.ts";
+import { openDesk } from "../desk.ts";
 
 const payloadBytes = 256 * 2 ** 20;
 
@@ -100,12 +100,12 @@ export async function leaderSilent(rounds: number): Promise<Row> {
     const leader = await servers.leader();
     await servers.leadEtcdFrom(round % 2 === 0 ? leader : servers.without(leader)[0]);
     await desk("startNaps");
-    await desk("runOne");
+    await desk("oneByOne");
     // The cut falls at a different moment between two heartbeats in each round.
     await sleep(500 + ((round * 137) % 500));
     network.cut(leader);
     const began = performance.now();
-    await desk("runOne");
+    await desk("oneByOne");
     samples.push(performance.now() - began);
     network.heal();
     restarted += await desk("endNaps");

@@ -8,7 +8,8 @@ import { Network, type Host } from "../../test/tools/hosts.ts";
 import { behindNat } from "../../test/tools/wires.ts";
 import { figure, type Row } from "../rows.ts";
 import { median, percentile } from "../statistics.ts";
-import { openDesk } from "./desk.ts";
+import { openDesk, type Desk } from "../desk.ts";
+import { ratioOfRates } from "../pairs.ts";
 
 /** `RestartSec` in the units of `skein systemd`. */
 const restartMs = 500;
@@ -42,17 +43,12 @@ export async function tlsAgainstPlain(rounds: number): Promise<Row> {
   const { master, line } = await startMaster(network);
   const other = await network.add("borealis");
   await joinAsWorker(other, [...line, "--cpus", "2"]);
-  const tls = { desk: openDesk(other, await createToken(master, "bench")), rates: [] as number[] };
-  const plain = { desk: openDesk(other, await startPlain(master, other)), rates: [] as number[] };
-  for (const { desk } of [tls, plain, tls, plain]) await desk("rate");
-  for (let round = 0; round < rounds; round++) {
-    const order = round % 2 === 0 ? [tls, plain] : [plain, tls];
-    for (const { desk, rates } of order) rates.push(await desk("rate"));
-  }
-  const samples = tls.rates.map((rate, round) => rate / (plain.rates[round] ?? Number.NaN));
-  const what = "no-op tasks a second, TLS ÷ plain";
-  const note = `${figure(median(tls.rates))} and ${figure(median(plain.rates))} a second`;
-  return { what, value: median(samples), unit: "×", goal: { atLeast: 0.85 }, note, samples };
+  const rate = (desk: Desk) => () => desk("map", 200_000);
+  const tls = rate(openDesk(other, await createToken(master, "bench")));
+  const plain = rate(openDesk(other, await startPlain(master, other)));
+  for (const warmUp of [tls, plain, tls, plain]) await warmUp();
+  const ratio = await ratioOfRates(rounds, tls, plain);
+  return { what: "no-op tasks a second, TLS ÷ plain", goal: { atLeast: 0.85 }, ...ratio };
 }
 
 /** A master serves plain HTTP only on loopback, so the kernel forwards a port of the link to it. */
