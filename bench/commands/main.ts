@@ -7,18 +7,16 @@
  *
  * Not measured: a network, a terminal, a shell, or a cold disk cache.
  */
-import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { arch, cpus, loadavg, release } from "node:os";
 import { parseArgs } from "node:util";
 import { cli, ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { writeSection } from "../document.ts";
 import { median, percentile } from "../statistics.ts";
 import { noop } from "../tasks.ts";
+import { timeInTurns, type Spent } from "./timing.ts";
 
 const targets = { helpMs: 120, readMs: 200 } as const;
 const roundsOfWhole = 20;
-const warmups = 3;
 const tasks = 1_000;
 const document = new URL("../../docs/performance.md", import.meta.url);
 
@@ -56,44 +54,11 @@ export async function runCommands(args: readonly string[]): Promise<void> {
     read("events"),
   ];
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  const times = commands.map((): Spent[] => []);
-  for (let round = -warmups; round < Number(values.rounds); round++) {
-    for (const [i, { argv }] of commands.entries()) {
-      const spent = await timeOf(argv, env);
-      if (round >= 0) times[i]?.push(spent);
-    }
-  }
+  const starts = commands.map(({ argv }) => ({ argv, env }));
+  const times = await timeInTurns(starts, Number(values.rounds));
   const report = formatReport(commands, times);
   console.log(report);
   if (Number(values.rounds) >= roundsOfWhole) writeSection(document, "commands", report);
-}
-
-interface Spent {
-  readonly ms: number;
-  /** Summed over all cores. */
-  readonly cpuMs: number;
-}
-
-async function timeOf(argv: readonly string[], env: NodeJS.ProcessEnv): Promise<Spent> {
-  const cpuBefore = childrenCpuMs();
-  const began = performance.now();
-  const child = spawn(process.execPath, argv, { env, stdio: "ignore" });
-  const code = await new Promise((resolve) => child.once("exit", resolve));
-  if (code !== 0) throw new Error(`${argv.join(" ")} ended with ${String(code)}`);
-  return { ms: performance.now() - began, cpuMs: childrenCpuMs() - cpuBefore };
-}
-
-const tickMs = 10;
-
-/** CPU time of all exited children, or NaN without /proc. It counts in ticks, so only averages are precise. */
-function childrenCpuMs(): number {
-  try {
-    const [, rest = ""] = readFileSync("/proc/self/stat", "utf8").split(") ");
-    const [user, system] = rest.split(" ").slice(13, 15).map(Number);
-    return ((user ?? 0) + (system ?? 0)) * tickMs;
-  } catch {
-    return Number.NaN;
-  }
 }
 
 function formatReport(commands: readonly Command[], times: readonly (readonly Spent[])[]): string {

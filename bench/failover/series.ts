@@ -31,7 +31,11 @@ export interface Series {
   readonly errors: readonly string[];
 }
 
-const targetsMs = { killed: 500, stopped: 2_500, worker: 1_000 } as const;
+export const targetsMs = { killed: 200, stopped: 2_500, worker: 1_000 } as const;
+export const afterKill = {
+  start: "leader killed → first new start",
+  gap: "leader killed: slowest submit",
+} as const;
 const slowMax = 10;
 
 export async function runSeries(
@@ -110,9 +114,9 @@ function rowsOf(engine: Engine, { kills, stops, handOvers, againMs, load }: Meas
   const starts = (rounds: readonly Round[]) => rounds.map(({ startMs }) => startMs);
   const submits = (rounds: readonly Round[]) => rounds.map(({ submitMs }) => submitMs);
   const slowest = (rounds: readonly Round[]) => rounds.map(({ at }) => slowestSubmit(load, at));
-  add("leader killed → first new start", starts(kills), targetsMs.killed);
+  add(afterKill.start, starts(kills), targetsMs.killed);
   add("leader killed → first new submit acknowledged", submits(kills));
-  add("leader killed: slowest submit", slowest(kills));
+  add(afterKill.gap, slowest(kills), targetsMs.killed);
   add("leader silent → first new start", starts(stops), targetsMs.stopped);
   add("leader silent → first new submit acknowledged", submits(stops));
   add("leader silent: slowest submit", slowest(stops));
