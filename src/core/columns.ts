@@ -2,6 +2,7 @@
 // are allocated only when first needed, usually at the job's first assignment.
 
 import { taskState } from "../protocol/model.ts";
+import { allocate } from "./arrays.ts";
 import type { Columns, Job, Part, RunColumns } from "./state.ts";
 
 /** Bytes per task, as counted against the memory limit of the state. */
@@ -38,7 +39,7 @@ export function growColumns(columns: Columns, count: number): void {
   const needed = columns.count + count;
   if (needed > columns.state.length) {
     const capacity = columns.count === 0 ? needed : Math.max(needed, columns.count * 2);
-    const grown = new Uint8Array(capacity);
+    const grown = allocate(Uint8Array, capacity);
     grown.set(columns.state);
     columns.state = grown;
     if (columns.run !== null) columns.run = growRun(columns.run, capacity);
@@ -53,12 +54,12 @@ export function runColumns(columns: Columns): RunColumns {
 
 function growRun(old: RunColumns | null, capacity: number): RunColumns {
   const run: RunColumns = {
-    attempt: new Uint32Array(capacity),
-    worker: new Uint32Array(capacity),
-    fence: new Float64Array(capacity),
-    since: new Float64Array(capacity),
-    failures: new Uint16Array(capacity),
-    reason: new Uint8Array(capacity),
+    attempt: allocate(Uint32Array, capacity),
+    worker: allocate(Uint32Array, capacity),
+    fence: allocate(Float64Array, capacity),
+    since: allocate(Float64Array, capacity),
+    failures: allocate(Uint16Array, capacity),
+    reason: allocate(Uint8Array, capacity),
   };
   if (old === null) return run;
   run.attempt.set(old.attempt);

@@ -8,6 +8,11 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantBroken(message);
 }
 
+/** For checks of every task, where building the message for `assert` would cost more than the work. */
+export function broken(message: string): never {
+  throw new InvariantBroken(message);
+}
+
 export function present<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new InvariantBroken(`${what} is missing`);
   return value;

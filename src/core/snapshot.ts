@@ -3,6 +3,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { armTimers } from "./arm-timers.ts";
+import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve } from "./classes.ts";
 import { noteRetirable } from "./commands/end-job.ts";
 import { isAway } from "./commands/worker.ts";
@@ -15,7 +16,7 @@ import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 /** Version 2 adds tokens, the pin and `moved`. A state without them is written as version 1 (L11). */
 const snapshotVersion = 2;
 
-/** Maps become arrays of pairs, and typed arrays are copied as bytes. */
+/** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
   | null
   | boolean
@@ -25,6 +26,7 @@ export type Plain =
   | readonly Plain[]
   | { readonly [name: string]: Plain };
 
+/** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
 export function encodeState(state: State): Plain {
   const {
     timers: _timers,
@@ -61,37 +63,32 @@ export function encodeState(state: State): Plain {
   });
 }
 
-function encodeJob(job: Job): Plain {
+function encodeJob(job: Job): unknown {
   const { tasks, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
   const { count, run } = tasks;
-  return plain({
+  return {
     ...rest,
-    parts: job.parts.map((part) => ({ ...part, offsets: part.offsets?.slice() ?? null })),
     tasks: {
       count,
-      state: tasks.state.slice(0, count),
+      state: tasks.state.subarray(0, count),
       counts: [...tasks.counts],
       held: tasks.held,
       readyFrom: tasks.readyFrom,
       run: run && {
-        attempt: run.attempt.slice(0, count),
-        worker: run.worker.slice(0, count),
-        fence: run.fence.slice(0, count),
-        since: run.since.slice(0, count),
-        failures: run.failures.slice(0, count),
-        reason: run.reason.slice(0, count),
+        attempt: run.attempt.subarray(0, count),
+        worker: run.worker.subarray(0, count),
+        fence: run.fence.subarray(0, count),
+        since: run.since.subarray(0, count),
+        failures: run.failures.subarray(0, count),
+        reason: run.reason.subarray(0, count),
       },
     },
-  });
+  };
 }
 
-/** Makes a deep copy, so the result shares nothing with the state. */
 function plain(value: unknown): Plain {
   if (value === null || typeof value !== "object") return scalar(value);
-  if (value instanceof Uint8Array) return value.slice();
-  if (ArrayBuffer.isView(value)) {
-    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  }
+  if (ArrayBuffer.isView(value)) return bytesOf(value);
   if (value instanceof Map) return [...value].map(([key, item]) => [plain(key), plain(item)]);
   if (value instanceof Set) return [...value].map(plain);
   if (Array.isArray(value)) return value.map(plain);
@@ -213,7 +210,7 @@ function decodeWorker(item: Loose): unknown {
 function decodeJob(item: Loose): Job {
   const tasks = item["tasks"] as Loose;
   const run = tasks["run"] as Record<string, Uint8Array> | null;
-  const bytes = (name: string) => aligned(run?.[name]);
+  const bytes = (name: string) => asBytes(run?.[name]);
   return {
     ...item,
     waitsFor: new Set(item["waitsFor"] as number[]),
@@ -225,31 +222,27 @@ function decodeJob(item: Loose): Job {
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({
       ...part,
-      bytes: part["bytes"] === null ? null : new Uint8Array(aligned(part["bytes"])),
-      offsets: part["offsets"] === null ? null : new Uint32Array(aligned(part["offsets"])),
+      bytes: part["bytes"] === null ? null : copyAs(Uint8Array, asBytes(part["bytes"])),
+      offsets: part["offsets"] === null ? null : copyAs(Uint32Array, asBytes(part["offsets"])),
     })),
     tasks: {
       ...tasks,
-      state: new Uint8Array(aligned(tasks["state"])),
+      state: copyAs(Uint8Array, asBytes(tasks["state"])),
       counts: Int32Array.from(tasks["counts"] as number[]),
       run: run && {
-        attempt: new Uint32Array(bytes("attempt")),
-        worker: new Uint32Array(bytes("worker")),
-        fence: new Float64Array(bytes("fence")),
-        since: new Float64Array(bytes("since")),
-        failures: new Uint16Array(bytes("failures")),
-        reason: new Uint8Array(bytes("reason")),
+        attempt: copyAs(Uint32Array, bytes("attempt")),
+        worker: copyAs(Uint32Array, bytes("worker")),
+        fence: copyAs(Float64Array, bytes("fence")),
+        since: copyAs(Float64Array, bytes("since")),
+        failures: copyAs(Uint16Array, bytes("failures")),
+        reason: copyAs(Uint8Array, bytes("reason")),
       },
     },
   } as unknown as Job;
 }
 
-/** Copies the bytes into a new buffer, so that wider elements are aligned. */
-function aligned(value: unknown): ArrayBuffer {
-  const bytes = value instanceof Uint8Array ? value : new Uint8Array(0);
-  const copy = new ArrayBuffer(bytes.length);
-  new Uint8Array(copy).set(bytes);
-  return copy;
+function asBytes(value: unknown): Uint8Array {
+  return value instanceof Uint8Array ? value : new Uint8Array(0);
 }
 
 /** Rebuilds the job's share of the derived state: its class, and any pending sweep or settling. */

@@ -11,6 +11,7 @@ import { readyChanged } from "./classes.ts";
 import {
   attemptOf,
   bytesOfPart,
+  growColumns,
   isHeld,
   runBytesPerTask,
   runColumns,
@@ -18,12 +19,24 @@ import {
   sumTask,
   workerOf,
 } from "./columns.ts";
-import { assert, present } from "./invariants.ts";
+import { assert, broken, present } from "./invariants.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
 import { addTimer } from "./timers.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
+
+/** Appends tasks to the job, either ready or waiting. */
+export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
+  const first = job.tasks.count;
+  const to = areReady ? taskState.ready : taskState.waiting;
+  growColumns(job.tasks, added);
+  job.tasks.state.fill(to, first, first + added);
+  count(job, to, added);
+  present(state.queues.get(job.spec.queue), "queue").waiting += added;
+  if (areReady) becameReady(state, job, first, added);
+  for (let task = first; task < first + added; task++) sumTask(job, task, 1);
+}
 
 /** Waiting or backed-off tasks in the range become ready; others stay as they are. */
 export function wake(state: State, job: Job, first: number, count: number): number {
@@ -57,11 +70,9 @@ export function assign(
   const run = runOf(state, job);
   const since = state.time - job.createdTime;
   for (let task = range.first; task < range.first + range.count; task++) {
-    assert(job.tasks.state[task] === taskState.ready, `task ${job.id}/${task} is not ready`);
-    assert(
-      range.attempt > (run.attempt[task] ?? 0),
-      `attempt ${range.attempt} of ${job.id}/${task} is not new`,
-    );
+    if (job.tasks.state[task] !== taskState.ready) broken(`task ${job.id}/${task} is not ready`);
+    const isNew = range.attempt > (run.attempt[task] ?? 0);
+    if (!isNew) broken(`attempt ${range.attempt} of ${job.id}/${task} is not new`);
     sumTask(job, task, -1);
     job.tasks.state[task] = taskState.assigned;
     run.attempt[task] = range.attempt;
@@ -114,7 +125,8 @@ function takeBack(
   const run = runOf(state, job);
   const since = range.since - job.createdTime;
   for (let task = range.first; task < range.first + range.count; task++) {
-    assert(job.tasks.state[task] === taskState.assigned, `task ${job.id}/${task} is not assigned`);
+    if (job.tasks.state[task] !== taskState.assigned)
+      broken(`task ${job.id}/${task} is not assigned`);
     sumTask(job, task, -1);
     job.tasks.state[task] = range.to;
     run.worker[task] = 0;
@@ -141,7 +153,7 @@ export function endTask(
   end: { readonly state: 4 | 5 | 6; readonly reason: number; readonly attemptOver: boolean },
 ): void {
   const before = stateOf(job.tasks, task);
-  assert(before < taskState.succeeded, `task ${job.id}/${task} has ended before`);
+  if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const held = before === taskState.assigned && !end.attemptOver;
   if (before === taskState.assigned) queue.assigned--;
@@ -245,7 +257,7 @@ function useKey(state: State, job: Job, change: number): void {
 
 /** Inputs leave the heap part by part, when all tasks of a part have ended. */
 function dropInput(state: State, job: Job, task: number): void {
-  const part = present(partOf(job, task), `part of task ${job.id}/${task}`);
+  const part = partOf(job, task) ?? broken(`part of task ${job.id}/${task} is missing`);
   sumPart(job, part, -1);
   part.left--;
   sumPart(job, part, 1);

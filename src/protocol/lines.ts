@@ -6,8 +6,11 @@ const newline = 10;
 const at = 64;
 
 /** Returns count + 1 line offsets, the last of which is the end. Throws if the count is wrong. */
-export function splitLines(bytes: Uint8Array, count: number): Uint32Array {
-  const offsets = new Uint32Array(count + 1);
+export function splitLines(
+  bytes: Uint8Array,
+  count: number,
+  offsets: Uint32Array = new Uint32Array(count + 1),
+): Uint32Array {
   let offset = 0;
   for (let i = 0; i < count; i++) {
     const end = bytes.indexOf(newline, offset);

@@ -144,7 +144,7 @@ export class World {
 
   /** Restarts the master, from a snapshot or from the journal alone. */
   restart(from: "snapshot" | "journal"): void {
-    const before = this.#loop.peek(encodeState);
+    const before = structuredClone(this.#loop.peek(encodeState));
     this.#loop.stop();
     this.hearing.clear();
     this.recalls.clear();

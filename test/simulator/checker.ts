@@ -71,7 +71,7 @@ export class Checker {
 
   /** Saves the checker's knowledge, and returns a function that restores it. */
   copy(): () => void {
-    const state = encodeState(this.shadow);
+    const state = structuredClone(encodeState(this.shadow));
     const { ackedMax, newsIndex } = this;
     const term = this.#term;
     const jobs = [...this.jobs].map(([number, memory]) => {

@@ -3,7 +3,8 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
-import { taskState, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { allocate, copyAs } from "../arrays.ts";
 import { classKeyOf, sortedAmounts } from "../classes.ts";
 import {
   bytesOfPart,
@@ -11,10 +12,8 @@ import {
   bytesPerJob,
   bytesPerPart,
   createColumns,
-  growColumns,
   runBytesPerTask,
   stateBytesPerTask,
-  sumTask,
 } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
@@ -23,7 +22,7 @@ import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Part, State } from "../state.ts";
 import { sumDependent, sumPart } from "../sums.ts";
-import { wake } from "../tasks.ts";
+import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
@@ -261,18 +260,15 @@ function addPart(turn: Turn, job: number, partNumber: number, input: PartInput):
 export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   // Copy the bytes: they may be a view into a whole batch or request, which the state must not keep alive.
-  const bytes = new Uint8Array(entry.bytes);
+  const bytes = copyAs(Uint8Array, entry.bytes);
   const first = job.tasks.count;
-  growColumns(job.tasks, entry.count);
-  job.tasks.counts[taskState.waiting] = (job.tasks.counts[taskState.waiting] ?? 0) + entry.count;
-  for (let task = first; task < first + entry.count; task++) sumTask(job, task, 1);
   const made: Part = {
     first,
     count: entry.count,
     createdTime: state.time,
     sum: entry.sum,
     bytes,
-    offsets: splitLines(bytes, entry.count),
+    offsets: splitLines(entry.bytes, entry.count, allocate(Uint32Array, entry.count + 1)),
     left: entry.count,
   };
   job.parts.push(made);
@@ -280,9 +276,10 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   for (const hash of entry.payloads) useStored(state, job, hash);
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes += bytesOfPart(made) + entry.count * perTask;
-  present(state.queues.get(job.spec.queue), "queue").waiting += entry.count;
-  if (isFree(state, job)) wake(state, job, first, entry.count);
-  else state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
+  const areReady = isFree(state, job);
+  addTasks(state, job, entry.count, areReady);
+  if (!areReady)
+    state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;
     const { count } = entry;
