@@ -34,7 +34,10 @@ export function bindRoutes(
   { router, submitBytesMax, answerMs }: BindOptions,
 ): void {
   addParsers(app);
-  app.addHook("onSend", async (_request, reply) => void reply.headers(context.reads.headers()));
+  app.addHook("onSend", (_request, reply, _payload, done) => {
+    reply.headers(context.reads.headers());
+    done();
+  });
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
     part: limits.partBytesMax,
@@ -77,6 +80,7 @@ function checkType(route: Route) {
   const takes = route.takes ?? (route.body === undefined ? [] : ["application/json"]);
   return (request: FastifyRequest, _reply: FastifyReply, done: (error?: Error) => void): void => {
     const { "content-type": type, "content-length": length = "0" } = request.headers;
+    if (type !== undefined && takes.includes(type)) return done();
     const hasBody = length !== "0" || request.headers["transfer-encoding"] !== undefined;
     if (!hasBody && type === undefined) return done();
     const plain = type?.split(";", 1)[0]?.trim().toLowerCase() ?? "none";
@@ -95,7 +99,8 @@ async function handle(
   reply: FastifyReply,
 ): Promise<unknown> {
   const route: Route = routes[name];
-  await context.reads.checkSeen(request);
+  const checking = context.reads.checkSeen(request);
+  if (checking) await checking;
   if (route.method === "GET") {
     const wanted = parse(readQuery, request.query, "bad_request", "The query") as ReadQuery;
     await context.reads.ready(wanted);

@@ -5,10 +5,8 @@
 
 import type { FastifyInstance } from "fastify";
 import type { IncomingHttpHeaders } from "node:http";
-import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 
-const zip = promisify(gzip);
 /** A smaller response fits into one packet anyway. */
 const compressedBytesMin = 1_024;
 /** Level 6 takes twice as long and saves only about 3% more. */
@@ -26,15 +24,17 @@ export function isCompressed(headers: IncomingHttpHeaders, text: string | Uint8A
 }
 
 export function addCompression(app: FastifyInstance): void {
-  app.addHook("onSend", async (request, reply, payload) => {
+  app.addHook("onSend", (request, reply, payload, done) => {
     const isText = /json|text/.test(String(reply.getHeader("content-type")));
     const text = payload ?? "";
-    if (!isText || !(typeof text === "string" || text instanceof Uint8Array)) return payload;
+    if (!isText || !(typeof text === "string" || text instanceof Uint8Array)) return done();
     // Append, because the door may have set Vary too. A 304 also needs it (RFC 9110, 15.4.5).
     reply.raw.appendHeader("vary", "accept-encoding");
-    if (!isCompressed(request.headers, text)) return payload;
-    const packed = await zip(text, { level, chunkSize });
-    reply.header("content-encoding", "gzip").removeHeader("content-length");
-    return packed;
+    if (!isCompressed(request.headers, text)) return done();
+    gzip(text, { level, chunkSize }, (error, packed) => {
+      if (error) return done(error);
+      reply.header("content-encoding", "gzip").removeHeader("content-length");
+      done(null, packed);
+    });
   });
 }

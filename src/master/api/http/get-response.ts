@@ -11,8 +11,9 @@ import { isCompressed } from "./compression.ts";
 /** Returns the names in `fields=`, checked against the list's item schema. Undefined means all fields. */
 export function chosenFields(route: Route, query: unknown): readonly string[] | undefined {
   const { fields } = (query ?? {}) as { readonly fields?: string };
+  if (fields === undefined) return undefined;
   const known = itemFields(route);
-  if (fields === undefined || known.length === 0) return undefined;
+  if (known.length === 0) return undefined;
   const chosen = fields.split(",").map((name) => name.trim());
   for (const name of chosen) {
     if (known.includes(name)) continue;
@@ -64,6 +65,7 @@ export function hasAlready({ headers }: FastifyRequest, tag: string): boolean {
 /** `Prefer: wait=30` (RFC 7240) in milliseconds. */
 export function preferredWaitMs({ headers }: FastifyRequest): number | undefined {
   const { prefer } = headers;
-  const seconds = /(?:^|[,;\s])wait\s*=\s*"?(\d{1,6})"?/i.exec(String(prefer ?? ""))?.[1];
+  if (prefer === undefined) return undefined;
+  const seconds = /(?:^|[,;\s])wait\s*=\s*"?(\d{1,6})"?/i.exec(String(prefer))?.[1];
   return seconds === undefined ? undefined : Math.min(Number(seconds) * 1_000, 300_000);
 }

@@ -42,14 +42,17 @@ export class Reads {
   headers(): Record<string, string> {
     const { loop, leadership } = this.#master;
     const age = leadership.newsAgeMs();
+    const index = loop.durableIndex;
+    const headers: Record<string, string> = {};
     const position = loop.peek(positionOf);
-    const at = position && positionText({ ...position, index: loop.durableIndex });
-    return {
-      ...(at === null ? {} : { [positionHeader]: at }),
-      "skein-term": String(loop.peek((state) => state.term)),
-      "skein-index": String(loop.durableIndex),
-      "skein-age-ms": String(age),
-    };
+    if (position) {
+      const { term, incarnation } = position;
+      headers[positionHeader] = positionText({ term, incarnation, index });
+    }
+    headers["skein-term"] = String(loop.peek((state) => state.term));
+    headers["skein-index"] = String(index);
+    headers["skein-age-ms"] = String(age);
+    return headers;
   }
 
   /** Waits until the state is as fresh as requested. @throws SkeinError `stalled`, `not_leading` */
@@ -61,15 +64,16 @@ export class Reads {
 
   /**
    * Refuses a client that has seen a batch that this journal does not contain. An older copy was restored in
-   * that case, so the request could be misinterpreted. @throws SkeinError `older_copy`, `stalled`,
-   * `not_leading`
+   * that case, so the request could be misinterpreted. Returns a promise only if the batch is not found at once.
+   *
+   * @throws SkeinError `older_copy`, `stalled`, `not_leading`
    */
-  async checkSeen({ headers }: { readonly headers: IncomingHttpHeaders }): Promise<void> {
+  checkSeen({ headers }: { readonly headers: IncomingHttpHeaders }): Promise<void> | undefined {
     const seen = parsePositionText(headers[seenHeader]);
-    if (!seen) return;
+    if (!seen) return undefined;
     const { loop } = this.#master;
     const isHere = () => loop.peek((state) => containsPosition(state, seen));
-    await this.#check(seen.index, isHere);
+    return isHere() ? undefined : this.#check(seen.index, isHere);
   }
 
   /** Refuses to resume a stream after a nonexistent batch, where it would hang. Throws like `checkSeen`. */

@@ -8,6 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 
 const newline = 10;
 const carriageReturn = 13;
+const shortLineBytes = 48;
 
 interface Cut {
   readonly from: number;
@@ -50,11 +51,10 @@ function cutLines(bytes: Uint8Array): Cut[] {
   let start = 0;
   let count = 0;
   let task = 0;
-  // On short lines, a byte loop is several times faster than searching for each newline.
-  for (let i = 0; i < bytes.length; i++) {
-    if (bytes[i] !== newline) continue;
-    checkLine(bytes, start, i, task);
-    const next = i + 1;
+  while (start < bytes.length) {
+    const end = lineEnd(bytes, start);
+    checkLine(bytes, start, end, task);
+    const next = end + 1;
     if (next - from > limits.partBytesMax) {
       cuts.push({ from, to: start, count });
       from = start;
@@ -69,6 +69,13 @@ function cutLines(bytes: Uint8Array): Cut[] {
     throw new SkeinError("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
   }
   return cuts;
+}
+
+/** The bytes must end with a newline. A loop is faster on short lines, and a native search on long ones. */
+function lineEnd(bytes: Uint8Array, start: number): number {
+  const shortEnd = start + shortLineBytes;
+  for (let i = start; i < shortEnd; i++) if (bytes[i] === newline) return i;
+  return bytes.indexOf(newline, shortEnd);
 }
 
 function checkLine(bytes: Uint8Array, start: number, end: number, task: number): void {

@@ -23,7 +23,7 @@ export function awaitEnd(
   wait: JobWait,
   done: (how: WaitEnd) => void,
 ): () => void {
-  const { response, onBlock } = wait;
+  const { response, onBlock = () => {} } = wait;
   const stop = () => {
     clearTimeout(timer);
     unlisten();
@@ -37,7 +37,7 @@ export function awaitEnd(
   const gone = () => finish("gone");
   const timer = setTimeout(() => finish("over"), wait.ms);
   const unlisten = context.master.hub.listen(wait.job, {
-    ...(onBlock && { onBlock }),
+    onBlock,
     onEnd: () => finish("ended"),
     // The job may have ended in the missed batches. The next read finds out.
     onMissed: () => finish("over"),

@@ -128,7 +128,7 @@ export class OutcomeFeed {
     if (this.#waitingBytes > limits.readerBytesMax) {
       this.#waiting = [];
       this.#dropped = true;
-    } else this.#waiting.push({ ...at, block });
+    } else this.#waiting.push({ index: at.index, n: at.n, block });
     this.#wake();
   }
 }

@@ -129,11 +129,14 @@ function decided(
       const { job, isNew } = answer;
       const resolve = (text: JsonText | Promise<JsonText>) =>
         settle(isNew ? text : Promise.resolve(text).then(asKnown));
-      const view = peekJob(context.master, job);
       if (decision.open) context.watch.opened(job);
-      if (!view || waitMs === 0) return resolve(answerLater(context, job, view));
-      if (view.ended !== null) return resolve(withOutcome(context, job, view));
-      waitForOutcome(context, { job, ms: waitMs, response }, resolve, reject);
+      if (waitMs > 0 && loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
+        return waitForOutcome(context, { job, ms: waitMs, response }, resolve, reject);
+      }
+      const view = peekJob(context.master, job);
+      resolve(
+        view && waitMs > 0 ? withOutcome(context, job, view) : answerLater(context, job, view),
+      );
     });
   });
 }
@@ -167,7 +170,7 @@ function waitForOutcome(
   const onBlock = (at: Position, block: Uint8Array) => {
     last = { at, block };
   };
-  awaitEnd(context, { ...wait, onBlock }, (how) => {
+  awaitEnd(context, { onBlock, ...wait }, (how) => {
     if (how === "gone")
       return reject(new SkeinError("unreachable", "The client has disconnected."));
     // The state is known to be durable here only if the job's end triggered this callback.

@@ -9,7 +9,7 @@ import { decodeJob, jobRecord } from "../../archive/job-json.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
-  return { ...jobRecord(job), ...commandOf(job.spec.code) };
+  return Object.assign(jobRecord(job), commandOf(job.spec.code));
 }
 
 /** The view for a request for one job, which includes the full command. */
