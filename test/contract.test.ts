@@ -48,6 +48,7 @@ describe("CLI and SDK", () => {
 const talkers = new Set([
   "client/transport.ts",
   "sdk/node-transport.ts",
+  "sdk/exchange.ts",
   "sdk/laptop.ts",
   "cli/connection/http-transport.ts",
   "cli/doctor/machine.ts",

@@ -23,9 +23,9 @@ export interface AskRequest {
   readonly query?: Values;
   /** Sent as JSON. */
   readonly json?: unknown;
-  readonly lines?: Uint8Array | string;
-  readonly key?: string;
-  readonly headers?: Readonly<Record<string, string>>;
+  readonly lines?: Uint8Array | string | undefined;
+  readonly key?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly waitMs?: number | undefined;
 }
 
@@ -49,8 +49,8 @@ export function makeAsk(caller: Caller) {
         key: request.key,
         waitMs: request.waitMs,
         silenceMs: silenceMs + (request.waitMs ?? 0),
-        ...(typed || headers ? { headers: { ...typed, ...headers } } : {}),
-        ...(body === undefined ? {} : { body }),
+        headers: headers ? { ...typed, ...headers } : typed,
+        body,
       },
       options,
       // Responses are trusted and not validated.

@@ -38,8 +38,8 @@ export interface CallRequest {
   readonly method: string;
   /** Includes the query string. */
   readonly path: string;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array | string;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly body?: Uint8Array | string | undefined;
   /** Idempotency-Key. */
   readonly key?: string | undefined;
   readonly silenceMs?: number;
@@ -141,15 +141,11 @@ export class Caller {
     const guard = this.#guard(master, signal);
     let streams = false;
     const { method, body } = request;
-    let headers = request.headers ? { ...this.#headers, ...request.headers } : this.#headers;
-    if (this.#position !== undefined && headers["authorization"] !== undefined)
-      headers = { ...headers, [seenHeader]: this.#position };
-    if (request.key !== undefined) headers = { ...headers, "idempotency-key": request.key };
     try {
       const response = await this.#transport({
         method,
         url: master + this.#pathOf(request, options),
-        headers,
+        headers: this.#headersOf(request),
         body,
         signal: guard.signal,
         silenceMs: request.silenceMs ?? silenceMsDefault,
@@ -180,6 +176,16 @@ export class Caller {
       // The signal must be able to abort a stream for as long as it is being read.
       if (!streams) guard.unlink();
     }
+  }
+
+  #headersOf(request: CallRequest): Record<string, string> {
+    // On Node 20, adding a field to the result of a spread takes microseconds.
+    const headers: Record<string, string> = {};
+    Object.assign(headers, this.#headers, request.headers);
+    if (this.#position !== undefined && headers["authorization"] !== undefined)
+      headers[seenHeader] = this.#position;
+    if (request.key !== undefined) headers["idempotency-key"] = request.key;
+    return headers;
   }
 
   #see(response: TransportResponse): void {

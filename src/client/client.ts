@@ -316,10 +316,10 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const { waitMs } = options;
       if (options.signal?.aborted) throw abortReason(options.signal);
       const { traceparent } = options;
-      const headers = traceparent === undefined ? {} : { headers: { traceparent } };
-      const request = { query: { wait: waitMs }, waitMs, ...headers, ...submitBody(submit) };
+      const headers = traceparent === undefined ? undefined : { traceparent };
+      const { json, lines } = submitBody(submit);
       const send = async (key?: string) => {
-        const keyed = key === undefined ? request : { ...request, key };
+        const keyed = { query: { wait: waitMs }, waitMs, headers, json, lines, key };
         try {
           return await ask<SubmittedView>("submit", keyed, options);
         } catch (error) {

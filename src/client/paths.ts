@@ -72,14 +72,21 @@ export type Values = Readonly<Record<string, string | number | boolean | undefin
 
 /** Builds a route's path and query string. Undefined query values are omitted. */
 export function pathOf(name: RouteName, params: Values = {}, query: Values = {}): string {
-  const filled = addresses[name][1].replace(
-    /\/:([a-z]+)/g,
-    (_, key: string) => `/${encodeURIComponent(String(params[key] ?? ""))}`,
-  );
-  const pairs = Object.entries(query).flatMap(([key, value]) =>
-    value === undefined ? [] : [`${key}=${encodeURIComponent(String(value))}`],
-  );
-  return pairs.length === 0 ? filled : `${filled}?${pairs.join("&")}`;
+  let path: string = addresses[name][1];
+  if (path.includes("/:")) {
+    path = path.replace(
+      /\/:([a-z]+)/g,
+      (_, key: string) => `/${encodeURIComponent(String(params[key] ?? ""))}`,
+    );
+  }
+  let separator = "?";
+  for (const key of Object.keys(query)) {
+    const value = query[key];
+    if (value === undefined) continue;
+    path += `${separator}${key}=${encodeURIComponent(value)}`;
+    separator = "&";
+  }
+  return path;
 }
 
 /** Converts query values to strings. They are `unknown` because that is the input type of zod's coercions. */

@@ -4,9 +4,9 @@
 import { setMaxListeners } from "node:events";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
-import { unlessAborted } from "../lib/abort.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { Exchange } from "./exchange.ts";
 
 export interface NodeTransport {
   readonly transport: Transport;
@@ -46,26 +46,17 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
       if (closing.signal.aborted)
         throw new SkeinError("unreachable", "The connection to the cluster was closed.");
       const slash = url.indexOf("/", 8);
-      const sent = poolOf(url.slice(0, slash)).request({
-        method: method as "GET",
+      const request = {
+        method,
         path: url.slice(slash),
         headers,
         body: body ?? null,
-        signal: signal ?? null,
         headersTimeout: silenceMs,
         bodyTimeout: silenceMs,
-      });
-      const response = await unlessAborted(sent, signal);
-      return {
-        status: response.statusCode,
-        header: (name) => {
-          const value = response.headers[name];
-          return Array.isArray(value) ? value[0] : value;
-        },
-        body: response.body,
-        text: () => response.body.text(),
-        bytes: () => response.body.bytes(),
       };
+      const exchange = new Exchange(signal);
+      poolOf(url.slice(0, slash)).dispatch(request, exchange);
+      return exchange.response;
     };
   };
   return {

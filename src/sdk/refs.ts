@@ -63,6 +63,8 @@ export function stringifyWithRefs(value: unknown): {
   readonly json: string | undefined;
   readonly refs: readonly OutputRef[];
 } {
+  // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
+  if (Number.isFinite(value)) return { json: String(value), refs: none };
   collecting = true;
   try {
     // TypeScript's declaration omits that undefined and functions yield undefined.

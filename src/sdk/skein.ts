@@ -75,10 +75,10 @@ export class Skein implements AsyncDisposable {
   ): Promise<Output> {
     const { signal } = options;
     const job = await this.#one(task, input, options, runWaitMs);
-    const handle = new TaskHandle<Output>(this.client, job.id);
     try {
       const outcome = await this.#outcomeOf(job.outcome, { signal });
-      if (outcome === undefined) return await handle.result({ signal });
+      if (outcome === undefined)
+        return await new TaskHandle<Output>(this.client, job.id).result({ signal });
       if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
       // Types do not cross the wire, so trust the task's definition.
       return outcome.value as Output;

@@ -39,10 +39,9 @@ export function toSpec(
   checkNames("", policy, policyNames);
   checkNames("", options, submitNames);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
-  // An option that is set to undefined does not override the definition.
-  const timeouts = { ...policy.timeouts, ...defined(options.timeouts ?? {}) };
-  const retry = { ...policy.retry, ...defined(options.retry ?? {}) };
-  const needs = { ...policy.needs, ...defined(options.needs ?? {}) };
+  const timeouts = merged(policy.timeouts, options.timeouts);
+  const retry = merged(policy.retry, options.retry);
+  const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, ["queued", "run", "silence"]);
   checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors"]);
   const concurrency = options.concurrency ?? policy.concurrency;
@@ -104,6 +103,11 @@ const submitNames: readonly string[] = [
   // Only `map` uses this option.
   "onJob",
 ];
+
+/** An option that is set to undefined does not override the definition. */
+function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {
+  return options ? { ...definition, ...defined(options) } : (definition ?? {});
+}
 
 /** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
 function checkNames(where: string, given: object, names: readonly string[]): void {

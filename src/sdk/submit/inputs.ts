@@ -17,8 +17,8 @@ import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-sc
 
 /** One request's worth of inputs. */
 export interface InputPart {
-  /** NDJSON. */
-  readonly body: Uint8Array;
+  /** NDJSON. A small part stays text, so that it is encoded only once, together with the head of its submit. */
+  readonly body: Uint8Array | string;
   readonly tasks: number;
   /** The stored payloads that the lines reference, by hash. */
   readonly payloads: ReadonlyMap<string, Uint8Array>;
@@ -80,9 +80,9 @@ export class PartBuilder {
 
   /** Returns everything added since the last call as one part. */
   take(): InputPart {
-    this.#pack();
-    const [only = new Uint8Array()] = this.#packs;
-    const body = this.#packs.length <= 1 ? only : Buffer.concat(this.#packs);
+    const isSmall = this.#packs.length === 0;
+    if (!isSmall) this.#pack();
+    const body = isSmall ? this.#takeLines() : Buffer.concat(this.#packs);
     const part = { body, tasks: this.#tasks, payloads: this.#payloads };
     this.#packs = [];
     this.#bytes = 0;
@@ -124,12 +124,18 @@ export class PartBuilder {
   }
 
   #pack(): void {
-    if (this.#lines.length === 0) return;
-    const bytes = Buffer.from(`${this.#lines.join("\n")}\n`);
+    const bytes = Buffer.from(this.#takeLines());
     this.#packs.push(bytes);
     this.#bytes += bytes.length;
+  }
+
+  #takeLines(): string {
+    // The empty string gives the last line its newline, without a second copy of the text.
+    this.#lines.push("");
+    const text = this.#lines.join("\n");
     this.#lines = [];
     this.#chars = 0;
+    return text;
   }
 }
 

@@ -122,15 +122,15 @@ export class JobWriter {
 
   /** Submits the whole job in one request. With `waitMs`, the response waits for the job to end. */
   async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
-    const { options, traceparent } = this.#plan;
+    const { bundle, options, traceparent } = this.#plan;
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
-    const payloads = new Map([...this.#plan.bundle, ...part.payloads]);
+    const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const job = await this.#submitted(() =>
       this.#uploads.sendWith(payloads, signal, () =>
         this.#client.submit(
           { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
-          { signal, cancelOnAbort: true, traceparent, ...(waitMs === undefined ? {} : { waitMs }) },
+          { signal, cancelOnAbort: true, traceparent, waitMs },
         ),
       ),
     );
@@ -257,22 +257,28 @@ export class JobWriter {
   }
 
   #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {
-    const { options, dependencies } = this.#plan;
+    let { spec } = this.#plan;
     const bundle = this.#packedBefore;
-    const code = bundle === undefined ? {} : { code: { kind: "function" as const, bundle } };
-    const spec = { ...this.#plan.spec, ...code };
+    if (bundle !== undefined) spec = { ...spec, code: { kind: "function", bundle } };
+    const after = this.#dependencies(jobs);
+    // JSON omits the fields that are undefined.
+    return {
+      spec: after.length > 0 ? { ...spec, after } : spec,
+      key: this.#plan.options.key,
+      open: more.open,
+      payloads: more.payloads?.length ? more.payloads : undefined,
+    };
+  }
+
+  #dependencies(jobs: ReadonlySet<string>): Dependency[] {
+    const { options, dependencies } = this.#plan;
+    if (jobs.size === 0 && dependencies.length === 0 && !options.after) return [];
     const paired = new Set(dependencies.map(({ job }) => job));
     const named = [...jobs].filter((job) => !paired.has(job));
-    const after = allDependencies(options, [
+    return allDependencies(options, [
       ...named.map((job) => ({ job, mode: "all" as const })),
       ...dependencies,
     ]);
-    return {
-      spec: after.length > 0 ? { ...spec, after } : spec,
-      ...(options.key === undefined ? {} : { key: options.key }),
-      ...(more.open ? { open: true } : {}),
-      ...(more.payloads?.length ? { payloads: more.payloads } : {}),
-    };
   }
 
   /** A job's dependencies are fixed when it is opened, so later inputs cannot add any. */
