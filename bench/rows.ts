@@ -1,4 +1,5 @@
 /** A measured figure beside its goal, and the tables of such figures. */
+import { median } from "./statistics.ts";
 
 export interface Row {
   readonly what: string;
@@ -8,6 +9,12 @@ export interface Row {
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
   readonly samples: readonly number[];
+}
+
+/** Returns the median of some rounds, with their range as the note. */
+export function medianOf(samples: readonly number[]): Pick<Row, "value" | "note" | "samples"> {
+  const note = `${figure(Math.min(...samples))} to ${figure(Math.max(...samples))}`;
+  return { value: median(samples), note, samples };
 }
 
 export function formatRows(rows: readonly Row[]): string {
