@@ -64,6 +64,8 @@ export class LeaderLink {
     this.#leader = leader?.id === this.#ports.identity.id ? null : leader;
     if (isSameProcess(before, this.#leader)) return this.#judge(this.#call?.welcome ?? null);
     this.#leave("this master follows another");
+    // The cut says nothing about the next leader, so clients are sent there at once.
+    if (this.#leader) this.#cutAt = -Infinity;
     this.#stood = false;
     this.#failures = 0;
     this.#refusing.clear();

@@ -47,6 +47,17 @@ test("a leader that died is told gone as soon as its port refuses, once a term",
   expect(standby.gone).toEqual([3]);
 });
 
+test("the cut from a dead leader is forgotten as soon as the next leader is known", () => {
+  leader.elect(3, standby);
+  net.clock.pass(1_000);
+  net.listeners.delete(leader.address);
+  net.cutAll();
+  net.clock.pass(10);
+  expect(standby.peers.leaderCutMs()).toBeLessThanOrEqual(10);
+  new Fellow(net, "c").elect(4, standby);
+  expect(standby.peers.leaderCutMs()).toBe(Infinity);
+});
+
 test("a connection that was cut and comes back is no evidence", () => {
   leader.elect(3, standby);
   net.clock.pass(1_000);
