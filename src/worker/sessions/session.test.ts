@@ -124,6 +124,24 @@ test("a lost connection is dialled again and gets a new number", async () => {
   expect(side.last).toBeGreaterThan(first);
 });
 
+test("the loss of one master ends the backoff from another, which is dialled only once", async () => {
+  await using leader = await FakeMaster.start();
+  await using standby = await FakeMaster.start();
+  const clock = new HandClock();
+  using side = new Side([leader.url, standby.url], null, clock);
+  const open = () => side.sessions.openUrls(undefined);
+  await leader.until(() => open().length === 2);
+  clock.pass(1_100);
+  standby.sockets[0]?.terminate();
+  await standby.until(() => side.closed.length === 1);
+  leader.sockets[0]?.terminate();
+  // The clock stands still, so no backoff runs out.
+  await standby.until(() => open().includes(standby.url));
+  clock.pass(200);
+  await leader.until(() => open().length === 2);
+  expect(standby.sockets).toHaveLength(2);
+});
+
 test("a silent master is given up and dialled again", async () => {
   await using master = await FakeMaster.start();
   master.greet = () => [master.welcome({ suspectAfterMs: 300 })];

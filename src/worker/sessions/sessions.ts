@@ -8,7 +8,7 @@
 // with a token of its own gives up on that token only when a master says that it was ended (D9).
 
 import { backoffMs } from "../../lib/backoff.ts";
-import type { Clock } from "../../lib/clock.ts";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -51,6 +51,7 @@ interface Master {
   welcome: MasterWelcome | undefined;
   openedAt: number;
   tries: number;
+  cancelWait: CancelTimer;
 }
 
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
@@ -177,6 +178,7 @@ export class MasterConnections {
       welcome: undefined,
       openedAt: 0,
       tries: 0,
+      cancelWait: () => {},
     };
     this.#masters.set(url, master);
     this.#dial(master);
@@ -242,7 +244,10 @@ export class MasterConnections {
     if (wasOpen) this.#o.onClosed(session);
     if (this.#stopped) return;
     // Keep backing off from a master that closes each connection right away.
-    if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) master.tries = 0;
+    if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) {
+      master.tries = 0;
+      this.#dialWaiting();
+    }
     if (outcome.kind === "refused") this.#refused(master, outcome);
     else master.refused = undefined;
     if (outcome.kind === "lost" && !this.#isExiting)
@@ -276,7 +281,16 @@ export class MasterConnections {
     master.state = "waiting";
     const againMs = this.#isStranger(master) ? strangerMs : refusedMs;
     const waitMs = master.refused ? againMs : backoffMs(master.tries, dialBackoff);
-    this.#o.clock.after(waitMs, () => this.#dial(master));
+    master.cancelWait = this.#o.clock.after(waitMs, () => this.#dial(master));
+  }
+
+  /** Ends the backoff from the other masters. One that has just returned may be the next leader. */
+  #dialWaiting(): void {
+    for (const master of this.#masters.values()) {
+      if (master.state !== "waiting" || master.refused) continue;
+      master.cancelWait();
+      this.#dial(master);
+    }
   }
 
   /** Retries duplicate addresses, which may now be the only way to reach their master. */
