@@ -2,9 +2,18 @@
 
 import { execFile, spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync } from "node:fs";
-import { mkdtemp, realpath, rm } from "node:fs/promises";
+import {
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  realpath,
+  rm,
+  utimes,
+  writeFile,
+} from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -63,6 +72,45 @@ test.skipIf(!existsSync("/dev/full"))("output into a full disk is an error that 
   expect(ran.stderr).toMatch(/^error: stdout: no space is left on the disk\.\n/);
 });
 
+describe("a bundled command", () => {
+  function skein(main: string, ...args: readonly string[]) {
+    const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args]);
+    return { status, stdout: String(stdout), stderr: String(stderr) };
+  }
+
+  test("prints the same help as the modules", async () => {
+    const files = await readdir(compiled("bundles"));
+    expect(files).toContain("skein-run.cjs");
+    for (const file of files) {
+      const args = [...basename(file, ".cjs").split("-").slice(1), "--help"];
+      const { stdout } = skein(compiled("main.js"), "--no-color", ...args);
+      expect(skein(compiled("main.js"), ...args)).toEqual({ status: 0, stdout, stderr: "" });
+    }
+  }, 120_000);
+
+  test("gives way to modules that were compiled later", async () => {
+    const program = (name: string) =>
+      `{ runCli: () => console.log("${name}"), processIo() {}, endProcess() {} }`;
+    const put = async (path: string, text: string) => {
+      await mkdir(dirname(join(folder, "dist", path)), { recursive: true });
+      await writeFile(join(folder, "dist", path), text);
+      return join(folder, "dist", path);
+    };
+    await put("package.json", '{ "type": "module" }');
+    await put("cli/process/io.js", "");
+    await put(
+      "cli/program.js",
+      `export const { runCli, processIo, endProcess } = ${program("modules")}`,
+    );
+    const bundle = await put("cli/bundles/skein-run.cjs", `module.exports = ${program("bundle")}`);
+    const main = await put("cli/main.js", await readFile(compiled("main.js"), "utf8"));
+    await utimes(bundle, 1, 1);
+    expect(skein(main, "run").stdout).toBe("bundle\n");
+    await put("client/tsconfig.tsbuildinfo", "");
+    expect(skein(main, "run").stdout).toBe("modules\n");
+  });
+});
+
 /**
  * Keeps `skein --help` and simple queries fast. Each slow module costs more than everything else they load.
  * `npm run bench -- commands` measures the time.
@@ -84,11 +132,21 @@ describe("a start loads little:", () => {
     ["status", 48],
     ["job list", 54],
   ])("skein %s: at most %d files", async (line, filesMax) => {
-    const loaded = await loadedBy(line.split(" "));
+    // A flag before the command makes the CLI load the modules, which are also what a bundle runs.
+    const loaded = await loadedBy(["--ascii", ...line.split(" ")]);
     expect(loaded.filter((name) => slow.test(name))).toEqual([]);
     const files = loaded.filter((name) => name.startsWith("file:"));
     expect(files.length, files.join("\n")).toBeLessThanOrEqual(filesMax);
   });
+
+  test.each(["--help", "run --help", "status", "job list"])(
+    "skein %s: no module besides its bundle (needs `npm run build`)",
+    async (line) => {
+      const loaded = await loadedBy(line.split(" "));
+      const modules = loaded.filter((name) => /^file:.*\.m?js$/.test(name));
+      expect(modules.map((url) => fileURLToPath(url))).toEqual([compiled("main.js")]);
+    },
+  );
 
   /** Returns the URLs of the loaded modules and the names of the loaded built-ins. */
   async function loadedBy(args: readonly string[]): Promise<string[]> {

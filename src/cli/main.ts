@@ -1,7 +1,37 @@
 #!/usr/bin/env node
 // The `skein` command.
+//
+// A short command spends most of its time loading modules, so the build packs each into one file
+// (scripts/bundle-commands.mjs). All other commands load the modules. This file imports nothing at its top,
+// because every start would pay for it.
 
-import { endProcess, processIo } from "./process/io.ts";
-import { runCli } from "./program.ts";
+type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
 
-await endProcess(await runCli(process.argv.slice(2), processIo()));
+const bundledLayers = ["cli", "sdk", "client", "protocol", "lib"];
+
+const argv = process.argv.slice(2);
+const { runCli, processIo, endProcess } = loadBundle() ?? (await loadModules());
+await endProcess(await runCli(argv, processIo()));
+
+function loadBundle(): Program | undefined {
+  const [first = "--help"] = argv;
+  const isOverview = argv.length <= 1 && (first === "--help" || first === "-h");
+  if (!isOverview && !/^[a-z]{1,20}$/.test(first)) return undefined;
+  const file = `./bundles/${isOverview ? "skein" : `skein-${first}`}.cjs`;
+  const bundledAt = writtenAt(file);
+  if (bundledAt === undefined) return undefined;
+  // In a checkout, `npm run dev` compiles without bundling. An installed package has no such files.
+  const compiledAt = bundledLayers.map((layer) => writtenAt(`../${layer}/tsconfig.tsbuildinfo`));
+  if (compiledAt.some((at) => at !== undefined && at > bundledAt)) return undefined;
+  // A bundle exports what `loadModules` returns.
+  return process.getBuiltinModule("node:module").createRequire(import.meta.url)(file) as Program;
+}
+
+function writtenAt(path: string): number | undefined {
+  const { statSync } = process.getBuiltinModule("node:fs");
+  return statSync(new URL(path, import.meta.url), { throwIfNoEntry: false })?.mtimeMs;
+}
+
+async function loadModules(): Promise<Program> {
+  return { ...(await import("./program.ts")), ...(await import("./process/io.ts")) };
+}
