@@ -21,7 +21,7 @@ import { openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, readSnapshot, snapshotName } from "../snapshots/snapshots.ts";
+import { latestUsableFile, readSnapshot, snapshotName } from "../snapshots/snapshots.ts";
 
 export interface CatchUpOptions extends PeerAccess {
   /** The master's own directory; nothing in it is open but the journal. */
@@ -91,8 +91,8 @@ function lacking({ log }: CatchUpOptions, trimmed: number, lacks: readonly strin
 
 async function newestSnapshot({ dir, journal }: CatchUpOptions): Promise<number> {
   const { journalId } = journal;
-  const { found } = await latestUsable(join(dir, "snapshots"), { journalId });
-  return found?.file.index ?? 0;
+  const found = await latestUsableFile(join(dir, "snapshots"), { journalId });
+  return found?.index ?? 0;
 }
 
 /** Tries each master in turn until one succeeds or the time is up. */

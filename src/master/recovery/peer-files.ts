@@ -6,7 +6,7 @@ import { basename, join } from "node:path";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { listSegments } from "../history/history-folder.ts";
-import { latestUsable } from "../snapshots/snapshots.ts";
+import { latestUsableFile } from "../snapshots/snapshots.ts";
 
 export interface PeerFile {
   readonly name: string;
@@ -43,8 +43,8 @@ export class PeerFiles {
 
   async snapshot(): Promise<PeerFile | undefined> {
     const { dir, journalId } = this.#options;
-    const { found } = await latestUsable(join(dir, "snapshots"), { journalId });
-    return found && fileAt(found.file.file);
+    const found = await latestUsableFile(join(dir, "snapshots"), { journalId });
+    return found && fileAt(found.file);
   }
 
   /** Makes one copy at a time, because each is as large as the archive and blocks the archive's thread. */

@@ -16,7 +16,7 @@
 
 import { join } from "node:path";
 import type { State } from "../../core/state.ts";
-import type { Journal, StoredBatch } from "../../journal/journal.ts";
+import { readBytesDefault, type Journal, type StoredBatch } from "../../journal/journal.ts";
 import type { Log } from "../../lib/log.ts";
 import { ThreadCaller } from "../../lib/thread-calls.ts";
 import { startThread } from "../../lib/thread.ts";
@@ -31,7 +31,7 @@ import type { Loop } from "../loop/loop.ts";
 import type { StandbyProgress } from "../peers/peer-ports.ts";
 import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
 import type { SnapshotCalls } from "./snapshot-thread.ts";
-import { latestUsable, type SnapshotFile } from "./snapshots.ts";
+import { latestUsable, latestUsableFile, type SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
 import { shareOf } from "../disk/usage-watch.ts";
 
@@ -59,6 +59,8 @@ const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
 /** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
+/** About this many batches pass through the main thread at a time, because requests wait meanwhile. */
+const foldBatches = 64;
 
 export class SnapshotKeeper implements AsyncDisposable {
   readonly #options: SnapshotKeeperOptions;
@@ -175,10 +177,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       });
       let index = await thread.call("begin", journal.journalId, from?.file);
       if (index < (await journal.trimmed())) index = await this.#giveMemory(thread, loop);
-      while (index < upTo && !this.#closed) {
-        const batches = (await journal.readAfter(index)).filter((batch) => batch.index <= upTo);
-        index = await thread.call("fold", batches);
-      }
+      await this.#fold(thread, index, upTo);
       if (this.#closed) return;
       const made = await thread.call("finish", this.#dir);
       await archive.flush();
@@ -200,14 +199,30 @@ export class SnapshotKeeper implements AsyncDisposable {
     const { journal } = this.#options;
     await using thread = startSnapshotThread("refold");
     const from = await this.#usable(index - 1);
-    let at = await thread.call("begin", journal.journalId, from?.file);
-    while (at < index - 1) {
-      const batches = (await journal.readAfter(at)).filter((batch) => batch.index < index);
-      if (batches.length === 0) throw new Error(`the journal has no batch ${at + 1}`);
-      at = await thread.call("fold", batches);
-    }
+    const at = await thread.call("begin", journal.journalId, from?.file);
+    await this.#fold(thread, at, index - 1);
+    this.#ending.signal.throwIfAborted();
     const own = await thread.call("digest");
     return { own, recorded: digestIn(await journal.read(index)) };
+  }
+
+  /** Feeds the thread the batches after `from`, until it reaches `upTo` or the master stops. */
+  async #fold(thread: SnapshotThread, from: number, upTo: number): Promise<void> {
+    const { journal } = this.#options;
+    let batchBytes = 1024;
+    for (let at = from; at < upTo && !this.#closed;) {
+      const limitBytes = Math.min(readBytesDefault, foldBatches * batchBytes);
+      const read = await journal.readAfter(at, limitBytes);
+      const batches = read.filter((batch) => batch.index <= upTo);
+      if (batches.length === 0) {
+        if ((await journal.head()).index > at) continue; // A read may lag behind the head.
+        throw new Error(`the journal has no batch ${at + 1}`);
+      }
+      batchBytes = Math.ceil(
+        read.reduce((sum, { encoded }) => sum + encoded.length, 0) / read.length,
+      );
+      at = await thread.call("fold", batches);
+    }
   }
 
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
@@ -252,9 +267,9 @@ export class SnapshotKeeper implements AsyncDisposable {
   }
 
   /** The newest snapshot up to an index that verifies. */
-  async #usable(indexMax: number): Promise<SnapshotFile | undefined> {
+  #usable(indexMax: number): Promise<SnapshotFile | undefined> {
     const { journalId } = this.#options.journal;
-    return (await latestUsable(this.#dir, { journalId, indexMax })).found?.file;
+    return latestUsableFile(this.#dir, { journalId, indexMax });
   }
 
   /** Whether the history has these batches, or the journal is too full to wait for it. */

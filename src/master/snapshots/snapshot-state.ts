@@ -4,10 +4,10 @@ import { decode, encode } from "@msgpack/msgpack";
 import { createDigestMemory, digest, touchAll } from "../../core/digest.ts";
 import { decodeState, encodeState, type Plain } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
-import type { Snapshot } from "./snapshots.ts";
+import { roomFor, type Snapshot } from "./snapshots.ts";
 
 export function encodeSnapshot(state: State): Uint8Array {
-  return encode(encodeState(state), { maxDepth: 64 });
+  return encode(encodeState(state), { maxDepth: 64, initialBufferSize: roomFor(state.bytes) });
 }
 
 export function decodeWhole(bytes: Uint8Array): State {

@@ -17,7 +17,7 @@ export interface SnapshotCalls {
   /** Applies contiguous batches. Returns the new index. */
   fold(batches: readonly StoredBatch[]): number;
   digest(): string;
-  /** Writes the snapshot into `dir` and verifies it. */
+  /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
   finish(dir: string): Promise<{ index: number; digest: string; file: string }>;
 }
 
@@ -55,18 +55,17 @@ async function finish(dir: string) {
     throw new Error(`digest ${found} before batch ${at}, the journal says ${recorded}`);
   }
   const own = digestOfAll();
-  const bytes = encodeSnapshot(state);
-  const written = await writeSnapshot(dir, {
-    journalId,
-    index,
-    term,
-    time,
-    wall,
-    digest: own,
-    bytes,
-  });
+  const header = { journalId, index, term, time, wall, digest: own };
+  const written = await writeSnapshot(dir, { ...header, bytes: takeBytes() });
   decodeSnapshot(await readSnapshot(written.file));
   return { index, digest: own, file: written.file };
+}
+
+/** Encodes the state and lets go of it, so that it can be collected before the file is loaded. */
+function* takeBytes(): Iterable<Uint8Array> {
+  const bytes = encodeSnapshot(state);
+  state = createState("");
+  yield bytes;
 }
 
 /** A digest from scratch: everything counts as touched. */

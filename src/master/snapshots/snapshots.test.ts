@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { latestUsable, listSnapshots, readSnapshot, writeSnapshot } from "./snapshots.ts";
-import { snapshotName } from "./snapshots.ts";
+import { latestUsableFile, snapshotName } from "./snapshots.ts";
 
 let dir = "";
 beforeEach(() => {
@@ -61,6 +61,18 @@ test("any flipped bit and any cut is found, and the one before is used", async (
   expect(found?.file.file).toBe(older.file);
   expect(problems).toHaveLength(1);
   expect(problems[0]).toMatchObject({ trouble: "corrupt" });
+});
+
+test("the search for a usable file finds damage anywhere in a large snapshot", async () => {
+  await writeSnapshot(dir, draft(1));
+  const { file } = await writeSnapshot(dir, draft(2, new Uint8Array(2_500_000)));
+  expect(await latestUsableFile(dir, { journalId: "j1" })).toMatchObject({ index: 2 });
+  expect(await latestUsableFile(dir, { journalId: "j2" })).toBeUndefined();
+  const good = readFileSync(file);
+  for (const at of [20, 1_500_000, good.length - 33, good.length - 1]) {
+    writeFileSync(file, good.with(at, good.readUInt8(at) ^ 1));
+    expect(await latestUsableFile(dir, { journalId: "j1" })).toMatchObject({ index: 1 });
+  }
 });
 
 test("a damaged snapshot is neither removed nor counted among those kept", async () => {

@@ -12,7 +12,7 @@
 // - `readSnapshot` only returns verified data. The newest snapshot that verifies is the one to use.
 // - Damaged files are reported and do not count toward the two snapshots that are kept.
 
-import { createHash, type Hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { renameDurably } from "../../lib/files/whole-file.ts";
@@ -50,8 +50,8 @@ export interface Snapshot extends SnapshotHeader {
   readonly hash: string;
 }
 
-export interface Usable {
-  readonly found: { readonly file: SnapshotFile; readonly snapshot: Snapshot } | undefined;
+export interface Usable<Read> {
+  readonly found: { readonly file: SnapshotFile; readonly snapshot: Read } | undefined;
   /** The reasons why newer snapshots cannot be used. */
   readonly problems: readonly StoreTrouble[];
 }
@@ -131,22 +131,33 @@ function prefixOf(header: SnapshotHeader): Uint8Array {
 }
 
 /** Reads and verifies a snapshot. Throws StoreTrouble: corrupt, version, gone, or failed. */
-export async function readSnapshot(file: string): Promise<Snapshot> {
+export function readSnapshot(file: string): Promise<Snapshot> {
+  return verify(file, Infinity);
+}
+
+/** Verifies a snapshot like `readSnapshot`, without holding the state in memory. */
+function checkSnapshot(file: string): Promise<SnapshotHeader> {
+  return verify(file, magic.length + 4 + headerBytesMax);
+}
+
+/** Hashes the whole file, and parses its first `keptMax` bytes. */
+async function verify(file: string, keptMax: number): Promise<Snapshot> {
   const handle = await open(file, "r").catch((cause: unknown) => {
     throw openTrouble(cause, file);
   });
   try {
     const { size } = await handle.stat();
     if (size < magic.length + 4 + hashBytes) throw corrupt(file, `it has only ${size} bytes`);
-    const all = Buffer.allocUnsafeSlow(size);
-    const hasher = createHash("sha256");
-    await fill(handle, all, hasher);
-    const hash = hasher.digest();
-    if (!all.subarray(0, magic.length).equals(magic)) throw unknownKind(file, all);
-    if (!hash.equals(all.subarray(size - hashBytes))) {
+    const hashed = size - hashBytes;
+    const keptBytes = Math.min(hashed, keptMax);
+    const kept = Buffer.allocUnsafeSlow(roomFor(keptBytes)).subarray(0, keptBytes);
+    const hash = await readAndHash(handle, hashed, kept);
+    const recorded = await handle.read(Buffer.alloc(hashBytes), 0, hashBytes, hashed);
+    if (!kept.subarray(0, magic.length).equals(magic)) throw unknownKind(file, kept);
+    if (!hash.equals(recorded.buffer)) {
       throw corrupt(file, "its hash does not match its bytes");
     }
-    return { ...parse(file, all), hash: hash.toString("hex") };
+    return { ...parse(file, kept), hash: hash.toString("hex") };
   } catch (cause) {
     throw diskTrouble(cause, `Snapshot ${basename(file)} cannot be read`);
   } finally {
@@ -154,26 +165,37 @@ export async function readSnapshot(file: string): Promise<Snapshot> {
   }
 }
 
-/** Reads and hashes in slices, so that a large snapshot does not block the event loop. */
-async function fill(handle: FileHandle, all: Buffer, hasher: Hash): Promise<void> {
-  const hashed = all.length - hashBytes;
-  for (let at = 0; at < all.length;) {
-    const { bytesRead } = await handle.read(all, at, Math.min(sliceBytes, all.length - at), at);
-    if (bytesRead === 0) return; // The file was truncated, so the hash check will fail.
-    hasher.update(all.subarray(Math.min(at, hashed), Math.min(at + bytesRead, hashed)));
+/**
+ * The size to allocate for a snapshot's bytes. glibc returns a freed block of 32 MiB or more to the system,
+ * but tends to keep smaller ones. The pages that are never written take no memory.
+ */
+export function roomFor(bytes: number): number {
+  return bytes <= sliceBytes ? bytes : bytes + 32 * 1024 * 1024;
+}
+
+/** Hashes `length` bytes and leaves the first in `kept`. Slices keep the event loop from being blocked. */
+async function readAndHash(handle: FileHandle, length: number, kept: Buffer): Promise<Buffer> {
+  const hasher = createHash("sha256");
+  const scratch = Buffer.allocUnsafeSlow(Math.min(sliceBytes, length - kept.length));
+  for (let at = 0; at < length;) {
+    const slice = at < kept.length ? kept.subarray(at, at + sliceBytes) : scratch;
+    const { bytesRead } = await handle.read(slice, 0, Math.min(slice.length, length - at), at);
+    if (bytesRead === 0) break; // The file was truncated, so the hash check will fail.
+    hasher.update(slice.subarray(0, bytesRead));
     at += bytesRead;
   }
+  return hasher.digest();
 }
 
 function parse(file: string, all: Buffer): SnapshotHeader & { bytes: Uint8Array } {
   const length = all.readUInt32BE(magic.length);
   const start = magic.length + 4;
-  if (length > headerBytesMax || start + length + hashBytes > all.length) {
+  if (length > headerBytesMax || start + length > all.length) {
     throw corrupt(file, `its header claims ${length} bytes`);
   }
   // Verified by the hash: it is what `prefixOf` wrote.
   const header = JSON.parse(all.toString("utf8", start, start + length)) as SnapshotHeader;
-  return { ...header, bytes: all.subarray(start + length, all.length - hashBytes) };
+  return { ...header, bytes: all.subarray(start + length) };
 }
 
 /** Lists snapshots newest first, without verifying them. A missing folder counts as empty. */
@@ -192,16 +214,34 @@ export async function listSnapshots(dir: string): Promise<SnapshotFile[]> {
   return files.sort((a, b) => b.index - a.index);
 }
 
-/** Finds this journal's newest snapshot up to `indexMax` that verifies. */
-export async function latestUsable(
+interface Wanted {
+  readonly journalId?: string;
+  readonly indexMax?: number;
+}
+
+/** Reads this journal's newest snapshot up to `indexMax` that verifies. */
+export function latestUsable(dir: string, wanted: Wanted = {}): Promise<Usable<Snapshot>> {
+  return latest(dir, wanted, readSnapshot);
+}
+
+/** Finds the file that `latestUsable` would read. */
+export async function latestUsableFile(
   dir: string,
-  { journalId, indexMax = Infinity }: { journalId?: string; indexMax?: number } = {},
-): Promise<Usable> {
+  wanted: Wanted,
+): Promise<SnapshotFile | undefined> {
+  return (await latest(dir, wanted, checkSnapshot)).found?.file;
+}
+
+async function latest<Read extends SnapshotHeader>(
+  dir: string,
+  { journalId, indexMax = Infinity }: Wanted,
+  read: (file: string) => Promise<Read>,
+): Promise<Usable<Read>> {
   const problems: StoreTrouble[] = [];
   for (const file of await listSnapshots(dir)) {
     if (file.index > indexMax) continue;
     try {
-      const snapshot = await readSnapshot(file.file);
+      const snapshot = await read(file.file);
       checkHeader(file, snapshot, journalId);
       return { found: { file, snapshot }, problems };
     } catch (cause) {
@@ -211,7 +251,7 @@ export async function latestUsable(
   return { found: undefined, problems };
 }
 
-function checkHeader(file: SnapshotFile, snapshot: Snapshot, journalId?: string): void {
+function checkHeader(file: SnapshotFile, snapshot: SnapshotHeader, journalId?: string): void {
   if (snapshot.index !== file.index) {
     throw corrupt(file.file, `it has index ${snapshot.index}`);
   }
@@ -241,7 +281,7 @@ async function pruneSnapshots(
 }
 
 async function isSound(file: string): Promise<boolean> {
-  return readSnapshot(file).then(
+  return checkSnapshot(file).then(
     () => true,
     () => false,
   );
