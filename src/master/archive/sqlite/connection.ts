@@ -79,7 +79,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   db.exec("PRAGMA checkpoint_fullfsync = ON");
   db.exec("PRAGMA wal_autocheckpoint = 1000"); // 16 MiB
   db.exec("PRAGMA journal_size_limit = 67108864");
-  db.exec("PRAGMA cache_size = -32768");
+  db.exec("PRAGMA cache_size = -8192"); // 8 MiB holds a transaction. The system caches the rest.
   // Read the settings back, because some SQLite builds default to weaker ones.
   const settings = [single(db, "PRAGMA journal_mode"), single(db, "PRAGMA synchronous")];
   if (settings.join() !== "wal,2") {

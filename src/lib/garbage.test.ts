@@ -1,0 +1,39 @@
+import { setImmediate as pause } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
+import { collectInSteps, collectWhenIdle } from "./garbage.ts";
+import { HandClock } from "./hand-clock.fixture.ts";
+
+test.each([
+  ["once after each burst of work", [4_000, 5, 5, 5, 300, 5, 5], [1, 5]],
+  ["after a burst, although some load remains", [400, 4_000, 400, 400, 400], [2]],
+  ["by V8 alone under a high load", [5_000, 2_000, 5_000, 1_500], []],
+  ["by V8 alone while nothing happens", [5, 40, 5, 5], []],
+])("garbage is collected %s", async (_, loadsMs, expected) => {
+  const clock = new HandClock();
+  const periods: number[] = [];
+  let busyMs = 0;
+  const collect = async () => {
+    periods.push(clock.now() / 5_000 - 1);
+    busyMs += 800;
+  };
+  using _collection = collectWhenIdle({ busyMs: () => busyMs, collect }, clock);
+  for (const loadMs of loadsMs) {
+    busyMs += loadMs;
+    clock.pass(5_000);
+    await pause();
+  }
+  expect(periods).toEqual(expected);
+});
+
+test("a collection frees what is unreachable, and prints no warning", async () => {
+  using warn = vi.spyOn(process, "emitWarning");
+  const buffer = new WeakRef(new ArrayBuffer(1_000));
+  // A collection that is already under way may keep the buffer.
+  for (let i = 0; i < 3; i++) {
+    await pause();
+    await collectInSteps();
+  }
+  expect(buffer.deref()).toBeUndefined();
+  expect(warn).not.toHaveBeenCalled();
+  expect(process).toHaveProperty("emitWarning", warn);
+}, 60_000);
