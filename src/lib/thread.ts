@@ -12,13 +12,40 @@ import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { Worker, type WorkerOptions } from "node:worker_threads";
+import { Worker } from "node:worker_threads";
+
+/** The threads that were started early, and that nobody has taken yet. */
+const spares = new Map<Worker, { readonly href: string; readonly name: string }>();
 
 /** Starts the module at `url` (usually `new URL("./x-thread.ts", import.meta.url)`). */
-export function startThread(url: URL, options: WorkerOptions = {}): Worker {
-  const file = runnableFile(url);
+export function startThread(url: URL, { name = "" }: { readonly name?: string } = {}): Worker {
+  for (const [thread, spare] of spares) {
+    if (spare.href !== url.href || spare.name !== name) continue;
+    spares.delete(thread);
+    return thread;
+  }
+  return newThread(url, name);
+}
+
+/** Starts threads, by name, for later calls of `startThread`. Disposal ends those that were not taken. */
+export function startThreadsEarly(urls: Readonly<Record<string, URL>>): AsyncDisposable {
+  const threads = Object.entries(urls).map(([name, url]) => {
+    const thread = newThread(url, name);
+    spares.set(thread, { href: url.href, name });
+    // The caller of `startThread` then gets a new thread, and sees the failure for itself.
+    const drop = () => spares.delete(thread);
+    return thread.once("error", drop).once("exit", drop);
+  });
+  return {
+    async [Symbol.asyncDispose]() {
+      for (const thread of threads) if (spares.delete(thread)) await thread.terminate();
+    },
+  };
+}
+
+function newThread(url: URL, name: string): Worker {
   // The thread runs plain JavaScript, so the parent's loader flags would only slow its startup.
-  return new Worker(pathToFileURL(file), { execArgv: [], ...options });
+  return new Worker(pathToFileURL(runnableFile(url)), { execArgv: [], name });
 }
 
 const bundled = new Map<string, string>();

@@ -200,7 +200,9 @@ function wireLeadership(options: WiringOptions, loop: Loop, parts: () => Master)
     askNamesake: (leader, done) => {
       const { token, dialer } = options;
       const asks = { token, dialer, journalId: stores.journal.journalId, identity };
-      void namesakeAnswers(leader.addresses, asks).then(done, () => done(false));
+      // This master's own address was checked before it listened. Now it would only answer itself.
+      const elsewhere = leader.addresses.filter((one) => !identity.addresses.includes(one));
+      void namesakeAnswers(elsewhere, asks).then(done, () => done(false));
     },
     halt: options.halt,
     standing: () => parts().stoppedWriters?.standing(),

@@ -107,6 +107,9 @@ export async function runMaster(
   const log = makeLog(options, cli);
   const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.
+  const { startStoreThreads } = await import("../../master/early-threads.ts");
+  await using spareThreads = startStoreThreads();
+  const { collectWhenIdle } = await import("../../lib/garbage.ts");
   const { startMaster } = await import("../../master/master.ts");
   const settings = { ...settingsOf(options), ...testSettings(cli.io.env) };
   await using _tracing = startExport("skein-master", log);
@@ -129,6 +132,8 @@ export async function runMaster(
   });
   isStarting = false;
   if (!master) return;
+  await spareThreads[Symbol.asyncDispose]();
+  using _collection = collectWhenIdle();
   const { url, address, shutOut } = master;
   const warned = shutOut.length > 0 && { shutOut };
   const id = idOf(options);

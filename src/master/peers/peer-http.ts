@@ -1,7 +1,7 @@
 // HTTP reads from one master to another: payloads, logs, and the files that a new master starts from.
 
 import type { Readable } from "node:stream";
-import { Agent, request } from "undici";
+import type { Agent } from "undici";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
@@ -36,13 +36,17 @@ export async function getFromPeer(
   path: string,
   { token, dialer, signal, range, beginMs = idleMs }: PeerGet,
 ): Promise<PeerAnswer> {
+  // Imported lazily, because it is a hundred files that a lone master never needs.
+  const { Agent, request } = await import("undici");
+  const pool = pools.get(dialer) ?? new Agent({ connect: dialer.connector() });
+  pools.set(dialer, pool);
   const { statusCode, headers, body } = await request(new URL(path, address), {
     headers: {
       authorization: `Bearer ${token}`,
       [fromPeerHeader]: "1",
       ...(range && { range: `bytes=${range.start}-` }),
     },
-    dispatcher: poolOf(dialer),
+    dispatcher: pool,
     headersTimeout: beginMs,
     bodyTimeout: idleMs,
     ...(signal && { signal }),
@@ -52,12 +56,6 @@ export async function getFromPeer(
 
 /** A pool needs no closing: its idle connections time out, and keep no process alive. */
 const pools = new WeakMap<Dialer, Agent>();
-
-function poolOf(dialer: Dialer): Agent {
-  const pool = pools.get(dialer) ?? new Agent({ connect: dialer.connector() });
-  pools.set(dialer, pool);
-  return pool;
-}
 
 /** Returns the body of a successful response, and throws on any other status. */
 export async function openFromPeer(address: string, path: string, get: PeerGet): Promise<Readable> {

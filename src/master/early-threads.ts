@@ -1,0 +1,15 @@
+// Starts the threads of a master's stores, so that they load while the main thread loads the master's code.
+// This file must import next to nothing.
+
+import { startThreadsEarly } from "../lib/thread.ts";
+
+/** Dispose of the result once the master has started. A master on etcd leaves two threads unused. */
+export function startStoreThreads(): AsyncDisposable {
+  const journal = new URL("../journal/sqlite/journal-thread.ts", import.meta.url);
+  return startThreadsEarly({
+    journal,
+    "journal-reads": journal,
+    archive: new URL("./archive/sqlite/archive-thread.ts", import.meta.url),
+    logs: new URL("./logs/log-thread.ts", import.meta.url),
+  });
+}
