@@ -12,16 +12,17 @@ const restMs = 60_000;
 
 /**
  * Runs small jobs and then one large job on the same cluster, and checks every result. The leader's memory is
- * read from outside, without the probe, so nothing but the leader itself collects its garbage. Both readings
- * follow a minute of rest.
+ * read from outside, without the probe, so nothing but the leader itself collects its garbage. "Before" is
+ * read after the small jobs and a rest. The leader still holds their columns then, 28 bytes for each task.
  */
 export async function largeJob(tasks: number): Promise<Row[]> {
   await using cluster = await ProcessCluster.start({ workers: 2 });
   await using skein = await cluster.connect();
+  const fresh = residentMiB(cluster);
   await noopRate(skein, smallTasks);
   const small: number[] = [];
   for (let i = 0; i < smallRounds; i++) small.push(await noopRate(skein, smallTasks));
-  await sleep(restMs);
+  await sleep(restMs / 3);
   const before = residentMiB(cluster);
   const large = await noopRate(skein, tasks);
   const atEnd = residentMiB(cluster);
@@ -41,7 +42,7 @@ export async function largeJob(tasks: number): Promise<Row[]> {
       value: after / before,
       unit: "×",
       goal: { atMost: 1.1 },
-      note: `${figure(before)} MiB before, ${figure(atEnd)} at the end, ${figure(after)} a minute later`,
+      note: `${figure(fresh)} MiB when new, ${figure(before)} before, ${figure(atEnd)} at the end, ${figure(after)} a minute later`,
       samples: [after / before],
     },
   ];

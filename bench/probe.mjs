@@ -1,15 +1,11 @@
 // Loaded into a measured process by NODE_OPTIONS=--import. On SIGUSR2, it writes to $SKEIN_PROBE.<pid> the
-// memory use after a full garbage collection, and the event loop stalls since the last signal.
+// memory use, and the event loop stalls since the last signal. It collects no garbage: that is up to the process.
 import { writeFileSync, renameSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { isMainThread } from "node:worker_threads";
 
 const role = process.env.SKEIN_PROBE_ROLE ?? "master";
 if (isMainThread && process.env.SKEIN_PROBE && process.argv.includes(role)) {
-  setFlagsFromString("--expose-gc");
-  const collect = runInNewContext("gc");
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
   process.on("SIGUSR2", () => {
@@ -18,8 +14,6 @@ if (isMainThread && process.env.SKEIN_PROBE && process.argv.includes(role)) {
       p999Ms: delays.percentile(99.9) / 1e6,
       n: delays.count,
     };
-    collect();
-    collect();
     const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage();
     const seen = { rss, heapUsed, external, arrayBuffers, cpu: process.cpuUsage(), stalls };
     const file = `${process.env.SKEIN_PROBE}.${process.pid}`;

@@ -2,6 +2,7 @@
  * Skein's own figures. Every throughput round checks that each task has one outcome with the right result. All
  * submits and outcomes are fsynced: SQLite, WAL, synchronous=FULL.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { look, startBenchCluster } from "./cluster.ts";
 import { noopRate } from "./noop-rate.ts";
 import { percentile } from "./statistics.ts";
@@ -59,6 +60,8 @@ export interface Queued {
   readonly coldStartMs: number;
 }
 
+const restMs = 11_000;
+
 /**
  * Queues many tasks. Measures the memory overhead, the stalls during submits, snapshots and trims, and the
  * time of a cold start.
@@ -72,6 +75,7 @@ export async function queued(tasks: number): Promise<Queued> {
       yield i;
     }
   }
+  await sleep(restMs);
   const before = await look(cluster);
   let submitMs: number;
   {
@@ -84,6 +88,8 @@ export async function queued(tasks: number): Promise<Queued> {
     // Two snapshots, then the journal is trimmed up to the older one.
     while ((await skein.client.status()).journal.trimmed === 0) await skein.submit(noop, 0);
   }
+  // A third snapshot may be under way, and the master collects its garbage only once it is idle.
+  await sleep(restMs);
   const after = await look(cluster);
   const beyond = after.rss - before.rss - payload;
   await cluster.killMaster();
