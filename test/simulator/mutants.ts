@@ -163,8 +163,8 @@ export const mutants: readonly Mutant[] = [
   ),
   one(
     "a worker takes an attempt that it knows",
-    "src/worker/agent/jobs.ts",
-    "    if (tasks.has(task)) return false;\n",
+    "src/worker/agent/known-attempts.ts",
+    "    if ((word.bits & bitOf(task)) !== 0) return false;\n",
     "",
     7,
   ),

@@ -242,7 +242,8 @@ describe("order and amounts", () => {
       world.turn();
     }
     expect(slot?.queue.length).toBeGreaterThan(100);
-    expect(slot?.queue.length).toBeLessThanOrEqual(512);
+    // That is 10 ms of work, at 5 µs for a run and 4 µs for the slot.
+    expect(slot?.queue.length).toBeLessThanOrEqual(1_111);
   });
 
   test("what waits behind a run that turns out long starts elsewhere", () => {

@@ -175,12 +175,11 @@ export class WorkerAttempts {
 
   /** Forgets the attempts and stored results of reports up to `n`, which the leader has recorded. */
   recorded(n: number): void {
-    const touched = new Set<JobNumber>();
-    const hashes = this.#o.reports.recorded(n, (job, attempt, task) => {
-      this.#jobs.known(job).delete(attempt, task);
-      touched.add(job);
+    const hashes = this.#o.reports.recorded(n, ({ job, tasks, attempts }) => {
+      const known = this.#jobs.known(job);
+      for (let i = 0; i < tasks.length; i++) known.delete(attempts[i] ?? 0, tasks[i] ?? 0);
+      this.#jobs.settle(job);
     });
-    for (const job of touched) this.#jobs.settle(job);
     this.#o.results.forget(hashes);
     this.#o.outbox.flush();
   }

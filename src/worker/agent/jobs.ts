@@ -9,41 +9,17 @@
 // Memory use is therefore bounded by the attempts that the leader has sent but not recorded.
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { needList, type NeedList } from "./amounts.ts";
+import { KnownAttempts } from "./known-attempts.ts";
 
 /** How many idle descriptors to keep. A leader describes a job once per session, then sends its number. */
 const idleJobsMax = 20_000;
+const evictedAtOnce = 256;
 const profilesMax = 4_096;
 
-/** The known attempts of one job. */
-class KnownAttempts {
-  readonly #byAttempt = new Map<number, Set<number>>();
-  #count = 0;
-
-  /** Returns false if the attempt was already known. */
-  add(attempt: number, task: number): boolean {
-    let tasks = this.#byAttempt.get(attempt);
-    if (!tasks) this.#byAttempt.set(attempt, (tasks = new Set()));
-    if (tasks.has(task)) return false;
-    tasks.add(task);
-    this.#count++;
-    return true;
-  }
-
-  delete(attempt: number, task: number): void {
-    const tasks = this.#byAttempt.get(attempt);
-    if (!tasks?.delete(task)) return;
-    this.#count--;
-    if (tasks.size === 0) this.#byAttempt.delete(attempt);
-  }
-
-  get count(): number {
-    return this.#count;
-  }
-}
+type Derived = Pick<WorkerJob, "needs" | "slotKey" | "profile">;
 
 export class WorkerJob {
   readonly number: JobNumber;
@@ -55,10 +31,10 @@ export class WorkerJob {
   /** Attempts that wait in the agent's queue. */
   queued = 0;
 
-  constructor(descriptor: JobDescriptor, slotKey: string, profile: Profile) {
+  constructor(descriptor: JobDescriptor, { needs, slotKey, profile }: Derived) {
     this.number = descriptor.number;
     this.descriptor = descriptor;
-    this.needs = needList(descriptor.needs.amounts);
+    this.needs = needs;
     this.slotKey = slotKey;
     this.profile = profile;
   }
@@ -71,6 +47,7 @@ export class Jobs {
   /** Described jobs without a known attempt, the longest idle first. */
   readonly #idle = new Set<JobNumber>();
   readonly #profiles = new Map<string, Profile>();
+  #last: WorkerJob | undefined;
 
   get(number: JobNumber): WorkerJob | undefined {
     return this.#jobs.get(number);
@@ -83,9 +60,11 @@ export class Jobs {
       described.descriptor = descriptor;
       return;
     }
-    const slotKey = slotKeyOf(descriptor);
-    const profile = this.#profile(`${slotKey} ${descriptor.task}`);
-    this.#jobs.set(number, new WorkerJob(descriptor, slotKey, profile));
+    // Small jobs usually come in series of one kind, and share what was derived for the first.
+    const last = this.#last;
+    const like = last && runsAlike(last.descriptor, descriptor) ? last : this.#derive(descriptor);
+    this.#last = new WorkerJob(descriptor, like);
+    this.#jobs.set(number, this.#last);
     this.settle(number);
   }
 
@@ -96,7 +75,7 @@ export class Jobs {
     return known;
   }
 
-  /** Marks a job without known attempts as idle, and evicts the oldest idle job above the limit. */
+  /** Marks a job without known attempts as idle, and evicts the oldest idle jobs above the limit. */
   settle(number: JobNumber): void {
     const known = this.#known.get(number);
     if (known && known.count > 0) {
@@ -107,10 +86,11 @@ export class Jobs {
     if (!this.#jobs.has(number)) return;
     this.#idle.add(number);
     if (this.#idle.size <= idleJobsMax) return;
+    // Evict many at once, because a new iterator has to skip all entries that were deleted before.
     for (const oldest of this.#idle) {
       this.#idle.delete(oldest);
       this.#jobs.delete(oldest);
-      break;
+      if (this.#idle.size <= idleJobsMax - evictedAtOnce) break;
     }
   }
 
@@ -131,6 +111,12 @@ export class Jobs {
     return bundles;
   }
 
+  #derive(descriptor: JobDescriptor): Derived {
+    const slotKey = slotKeyOf(descriptor);
+    const profile = this.#profile(`${slotKey} ${descriptor.task}`);
+    return { needs: needList(descriptor.needs.amounts), slotKey, profile };
+  }
+
   /** Jobs of the same bundle and task share measurements, so a new job starts at the right depth. */
   #profile(key: string): Profile {
     const measured = this.#profiles.get(key);
@@ -147,6 +133,14 @@ export class Jobs {
   }
 }
 
+/** Whether two jobs run the same function with the same amounts. */
+function runsAlike(a: JobDescriptor, b: JobDescriptor): boolean {
+  if (a.code.kind !== "function" || b.code.kind !== "function") return false;
+  if (a.code.bundle !== b.code.bundle || a.task !== b.task) return false;
+  const isSame = (name: string) => a.needs.amounts[name] === b.needs.amounts[name];
+  return Object.keys(a.needs.amounts).every(isSame) && Object.keys(b.needs.amounts).every(isSame);
+}
+
 /** The key includes the amounts, because a slot's process limits are fixed when it starts. */
 function slotKeyOf({ id, code, needs }: JobDescriptor): string {
   const amounts = Object.entries(needs.amounts).toSorted(([a], [b]) => (a < b ? -1 : 1));
@@ -158,8 +152,8 @@ function slotKeyOf({ id, code, needs }: JobDescriptor): string {
 const busyMicros = 10_000;
 /** The slot's own cost per attempt, for parsing the input and writing the outcome. */
 const overheadMicros = 4;
-/** One block in progress and one queued. */
-const depthMax = 2 * limits.blockTasksMax;
+/** Bounds the cost of taking attempts back from a slot. */
+const depthMax = 2_048;
 
 /**
  * Decides how many attempts a slot gets at once: about 10 ms of work, by measured run time.

@@ -29,8 +29,8 @@ const spoolAfterMs = 1_000;
 /** A report that is not recorded. */
 export type Unrecorded = Pick<Kept, "report" | "hashes" | "inherited" | "endsAt">;
 
-/** Called for each recorded attempt, which the worker may now forget. */
-export type Forget = (job: JobNumber, attempt: number, task: number) => void;
+/** Called with recorded attempts, which the worker may now forget. */
+export type Forget = (ends: BlockEnds) => void;
 
 interface Kept {
   readonly report: WorkerReport;
@@ -172,9 +172,7 @@ export class Reports {
       this.#bytes -= kept.bytes;
       this.#recordedBytes = kept.endsAt;
       hashes.push(...kept.hashes);
-      for (const { job, tasks, attempts } of kept.ends) {
-        for (let i = 0; i < tasks.length; i++) forget(job, attempts[i] ?? 0, tasks[i] ?? 0);
-      }
+      for (const ends of kept.ends) forget(ends);
     }
     if (count === 0) return hashes;
     this.#kept = this.#kept.slice(count);
@@ -264,7 +262,7 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
     const full = i - from >= limits.blockTasksMax || bytes + size > blockBytesMax;
     if (i > from && (full || i === items.length)) {
       const part = items.slice(from, i);
-      const payloads = part.flatMap((item) => item.payloads ?? []);
+      const payloads = part.filter((item) => item.payloads).flatMap((item) => item.payloads ?? []);
       yield {
         block: { job, bytes: encodeOutcomes(part), ...(payloads.length > 0 && { payloads }) },
         ends: {

@@ -30,7 +30,8 @@ const decoder = new Decoder({
 });
 
 export function encodeFrame(frame: Frame<WorkerMessage>): Uint8Array {
-  return encoder.encode(frame);
+  // The copy comes from Node's pool if it is small, which saves an allocation outside the heap.
+  return Buffer.from(encoder.encodeSharedRef(frame));
 }
 
 export function decodeFrame(bytes: Uint8Array): Frame<MasterMessage> {
@@ -96,10 +97,10 @@ const recordOf =
   (value) =>
     isFields(value) && Object.values(value).every((item) => check(item));
 
-const fields =
-  (checks: Readonly<Record<string, Check>>): Check =>
-  (value) =>
-    isFields(value) && Object.entries(checks).every(([name, check]) => check(value[name]));
+function fields(checks: Readonly<Record<string, Check>>): Check {
+  const all = Object.entries(checks).map(([name, check]) => ({ name, check }));
+  return (value) => isFields(value) && all.every(({ name, check }) => check(value[name]));
+}
 
 /** A field that older masters do not send. */
 const maybe =

@@ -29,6 +29,8 @@ export class Seen {
   }
 
   #reach(index: number): void {
-    if (this.position && index > this.position.index) this.position = { ...this.position, index };
+    if (!this.position || index <= this.position.index) return;
+    const { term, incarnation } = this.position;
+    this.position = { term, incarnation, index };
   }
 }

@@ -146,7 +146,6 @@ export class MasterConnection {
     if (this.#ended || this.#outbox.length === 0) return;
     const messages = this.#outbox;
     this.#outbox = [];
-    this.#tcp?.cork();
     let from = 0;
     let bytes = 0;
     for (let i = 0; i < messages.length; i++) {
@@ -160,8 +159,6 @@ export class MasterConnection {
       bytes += size;
     }
     this.#write(from === 0 ? messages : messages.slice(from));
-    const tcp = this.#tcp;
-    if (tcp) process.nextTick(() => tcp.uncork());
   }
 
   #write(messages: readonly WorkerMessage[]): void {

@@ -1,4 +1,4 @@
-// Sends the messages of a slot's main thread. Rows are batched for up to 256 rows or 2 ms. Any other message
+// Sends the messages of a slot's main thread. Rows are batched for up to 1,024 rows or 2 ms. Any other message
 // flushes the rows and is sent immediately. Writes are synchronous while the pipe has room, so they work even
 // while a task blocks the thread.
 
@@ -7,7 +7,7 @@ import { encodeSlotFrame } from "../shared/frames.ts";
 import type { RowBuffer } from "../shared/rows.ts";
 import type { FromSlot } from "../shared/wire.ts";
 
-const rowsMax = 256;
+const rowsMax = 1_024;
 const rowsMs = 2;
 
 export class SlotOutbox {

@@ -5,6 +5,8 @@
 // - The loop yields at least every 5 ms unless user code blocks it, so drops and cancels are seen between
 //   short tasks.
 
+// The global `performance` is a getter, which would be called for every attempt.
+import { performance } from "node:perf_hooks";
 import { endReasons } from "../../../protocol/model.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";

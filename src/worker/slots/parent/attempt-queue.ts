@@ -9,8 +9,10 @@ import type { SlotGive } from "../shared/wire.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;
-const windowMax = 1_024;
+const windowMax = 2_048;
 const frameBytesMax = 256 * 1_024;
+/** Up to this size, a loop copies an input faster than the native calls do. */
+const shortInputBytes = 64;
 
 /** The worker's reason for ending an attempt. It overrides the outcome that the process reports. */
 export interface Verdict {
@@ -185,9 +187,7 @@ export class AttemptQueue {
     const inputs = new Uint8Array(bytes);
     let offset = 0;
     for (const given of taken) {
-      inputs.set(given.input, offset);
-      // A newline in JSON is only whitespace, but here it would end the input.
-      if (given.input.includes(10)) blankLineEnds(inputs.subarray(offset));
+      copyLine(given.input, inputs, offset);
       offset += given.input.length;
       inputs[offset++] = 10;
       const seq = this.#base + this.#sent.length;
@@ -226,6 +226,15 @@ function matches(given: SlotAttempt, task: number, attempt: number): boolean {
   return given.task === task && given.attempt === attempt;
 }
 
-function blankLineEnds(bytes: Uint8Array): void {
-  for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at)) bytes[at] = 32;
+/** Copies an input and blanks its newlines. In JSON they are whitespace, but here they would end the input. */
+function copyLine(input: Uint8Array, into: Uint8Array, offset: number): void {
+  if (input.length <= shortInputBytes) {
+    for (let i = 0; i < input.length; i++)
+      into[offset + i] = input[i] === 10 ? 32 : (input[i] ?? 0);
+    return;
+  }
+  into.set(input, offset);
+  // A Buffer searches many times faster than a Uint8Array.
+  const bytes = Buffer.from(input.buffer, input.byteOffset, input.length);
+  for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at + 1)) into[offset + at] = 32;
 }

@@ -145,8 +145,16 @@ export class ProcessSlot implements Slot {
     const { id, task, labels, finalErrors, traceparent } = this.#job;
     const worker = this.#support.workerId;
     const trace = traceparent === undefined ? {} : { traceparent };
-    const job = { job: id, name: task, code, labels, finalErrors, worker, ...trace };
-    this.#child.send({ kind: "job", ...job });
+    this.#child.send({
+      kind: "job",
+      job: id,
+      name: task,
+      code,
+      labels,
+      finalErrors,
+      worker,
+      ...trace,
+    });
   }
 
   // ── 2. send attempts ───────────────────────────────────────────────────────────────────

@@ -13,8 +13,8 @@ const frameBytesMax = 1_024 * 1_024 * 1_024;
 
 export function encodeSlotFrame(messages: readonly unknown[]): Uint8Array {
   const body = encoder.encodeSharedRef(messages);
-  const frame = new Uint8Array(4 + body.length);
-  new DataView(frame.buffer).setUint32(0, body.length);
+  const frame = Buffer.allocUnsafe(4 + body.length);
+  frame.writeUInt32BE(body.length);
   frame.set(body, 4);
   if (body.length > encoderBytesMax) encoder = new Encoder();
   return frame;

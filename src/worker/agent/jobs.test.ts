@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { jobOf } from "./agent.fixture.ts";
+import { Jobs } from "./jobs.ts";
+
+const amounts = { cpu: 1_000, memory: 5_000 };
+const same = jobOf(2, amounts);
+
+test.each<[string, JobDescriptor, { slots: boolean; runTimes: boolean }]>([
+  ["nothing", same, { slots: true, runTimes: true }],
+  ["its task", { ...same, task: "other" }, { slots: true, runTimes: false }],
+  [
+    "its bundle",
+    { ...same, code: { kind: "function", bundle: "9".repeat(64) } },
+    { slots: false, runTimes: false },
+  ],
+  ["one amount less", jobOf(2, { cpu: 1_000 }), { slots: false, runTimes: false }],
+  ["one amount more", jobOf(2, { ...amounts, gpu: 1_000 }), { slots: false, runTimes: false }],
+])("a job that differs from the last one by %s shares only what fits", (_what, next, shared) => {
+  const jobs = new Jobs();
+  jobs.describe({ ...same, number: 1 });
+  jobs.describe(next);
+  const [a, b] = [jobs.get(1), jobs.get(2)];
+  expect({ slots: a?.slotKey === b?.slotKey, runTimes: a?.profile === b?.profile }).toEqual(shared);
+  expect(b?.needs).toEqual(Object.entries(next.needs.amounts));
+});
+
+test("the oldest idle jobs are forgotten, but not a job with attempts", () => {
+  const jobs = new Jobs();
+  jobs.known(1).add(1, 0);
+  for (let number = 1; number <= 20_002; number++) jobs.describe(jobOf(number));
+  expect([1, 2, 1_000].map((number) => jobs.get(number)?.number)).toEqual([1, undefined, 1_000]);
+});
