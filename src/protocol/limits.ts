@@ -30,6 +30,10 @@ export const limits = {
   sliceTasksMax: 10_000,
   /** Attempts sent ahead, per slot. */
   aheadPerSlotMax: 1_024,
+  /** A worker with few slots may still be sent this many attempts ahead, to keep it busy during commits. */
+  aheadPerWorker: 8_192,
+  /** Inputs sent ahead, per worker. They wait in the leader's socket and in the worker's memory. */
+  aheadBytesMax: 16 * mib,
   /** Measured run time that may be sent ahead, per slot. */
   aheadMs: 100,
   /** Jobs per class that placement checks individually because their tasks avoid certain workers. */

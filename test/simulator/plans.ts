@@ -48,10 +48,12 @@ export function drawPlan(random: Random, knobs: Knobs, jobs: readonly string[]):
   };
   const count = random.chance(0.05) ? 0 : random.between(1, knobs.tasksMax);
   const failing = kind === "retry" || kind === "stop" ? 0.3 : 0.05;
+  // In some jobs, the short tasks are so tiny that they are placed in bulk.
+  const shortMs = count % 4 === 0 ? 0.04 : 5;
   let n = 0;
   const draw = (): SimInput => ({
     n: n++,
-    run: drawRun(random, knobs),
+    run: drawRun(random, knobs, shortMs),
     ...(random.chance(failing) ? { fail: random.between(1, 5), final: random.chance(0.2) } : {}),
     ...(poisoned && n === 1 ? { kill: true } : {}),
   });
@@ -62,8 +64,8 @@ export function drawPlan(random: Random, knobs: Knobs, jobs: readonly string[]):
   return { spec, parts, open, diesAfter };
 }
 
-function drawRun(random: Random, knobs: Knobs): number {
-  if (knobs.shortTasks && random.chance(0.8)) return random.float() * 5;
+function drawRun(random: Random, knobs: Knobs, shortMs: number): number {
+  if (knobs.shortTasks && random.chance(0.8)) return random.float() * shortMs;
   if (knobs.profile !== "quiet" && random.chance(0.06)) return random.between(12_000, 60_000);
   return random.chance(0.7) ? random.between(20, 1_500) : random.between(1_500, 12_000);
 }

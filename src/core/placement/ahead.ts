@@ -5,21 +5,55 @@ import { limits } from "../../protocol/limits.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
+import { partOf } from "../tasks.ts";
 import { isEligible, queueRoom } from "./filters.ts";
 
 /** Only this many stuck classes are checked before sending ahead, to keep turns short. */
 export const stuckClassesMax = 8;
 
 /**
- * The number of attempts to send ahead per slot: at most 100 ms of measured run time, and under 1,024. It
- * never exceeds the number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency
- * key or a group.
+ * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
+ * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key or a group.
  */
 export function aheadDepth(job: Job): number {
   if (job.runCount === 0 || job.spec.concurrency !== null || job.spec.group !== null) return 0;
-  const averageMicros = Math.max(1, Math.floor(job.runMicros / job.runCount));
-  const byTime = Math.floor((limits.aheadMs * 1000) / averageMicros);
-  return Math.min(byTime, limits.aheadPerSlotMax - 1, job.runCount);
+  const byTime = Math.floor((limits.aheadMs * 1000) / averageMicros(job));
+  return Math.min(byTime, limits.aheadPerWorker, job.runCount);
+}
+
+export function averageMicros(job: Job): number {
+  return Math.max(1, Math.floor(job.runMicros / Math.max(1, job.runCount)));
+}
+
+/** A message to a worker costs the leader about this much. */
+const messageMicros = 50;
+/** The run time per slot that makes an order worth its messages. */
+const orderMicros = 4_000;
+
+/** Whether the job's tasks are measured to take less time than a message. Spreading them thinly is a loss. */
+export function isTiny(job: Job): boolean {
+  return job.runCount > 0 && averageMicros(job) < messageMicros;
+}
+
+/** The number of tiny tasks per slot that go along with an order for a free worker. */
+export function orderDepth(job: Job): number {
+  return Math.min(aheadDepth(job), Math.floor(orderMicros / averageMicros(job)));
+}
+
+/** The number of parts from which the size of a job's next inputs is estimated. */
+const partsSampled = 4;
+
+/**
+ * How many of the job's inputs, from `task` on, fit into `aheadBytesMax`. Sizes are rounded up to a power of
+ * two, so that similar jobs share a heap of workers.
+ */
+export function inputsAheadMax(job: Job, task: number): number {
+  let inputBytes = 64;
+  for (let i = 0, part = partOf(job, task); part && i < partsSampled; i++) {
+    while (inputBytes * part.count < (part.bytes?.length ?? 0)) inputBytes *= 2;
+    part = partOf(job, part.first + part.count);
+  }
+  return Math.floor(limits.aheadBytesMax / inputBytes);
 }
 
 /**

@@ -4,9 +4,11 @@
 // workers that suit a set of needs are found once, kept in heaps, and removed when they fill up. No step has
 // to scan all workers again. Cost is counted in "looks", where one look is one check of one worker.
 
+import { limits } from "../../protocol/limits.ts";
 import { fitCount, slotCount } from "../accounting.ts";
+import { attemptOf } from "../columns.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { aheadDepth, givesWay } from "./ahead.ts";
+import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";
 import { Heap } from "./heap.ts";
 
@@ -31,8 +33,8 @@ interface Shape {
   readonly keptFree: readonly Worker[];
   /** The unreserved workers that have room now. */
   readonly free: Heap<Seat>;
-  /** The unreserved workers, in one heap per send-ahead depth. */
-  readonly ahead: Map<number, Heap<Seat>>;
+  /** The unreserved workers, in one heap per send-ahead window. */
+  readonly ahead: Map<string, Heap<Seat>>;
   /** No worker is left to reserve. */
   allKept: boolean;
 }
@@ -81,12 +83,31 @@ export function chooseWorker(
   const shape = shapeOf(room, job, own);
   const avoided = avoidedFor(room, shape, job, own, task);
   const free = fits ? chooseFree(room, shape, job, own, avoided) : undefined;
+  if (free && depth > 0 && goesInBulk(room.state, job, task)) {
+    const slots = fitCount(free, job.amounts, 1_000_000);
+    const more = Math.min(
+      slots * orderDepth(job),
+      limits.aheadPerWorker,
+      inputsAheadMax(job, task),
+    );
+    return { worker: free, count: slots + more, ahead: true };
+  }
   if (free) {
     const share = Math.ceil(own.ready / shape.suitable.length);
     const count = fitCount(free, job.amounts, Math.max(1, share));
     return { worker: free, count, ahead: false };
   }
-  return depth === 0 ? undefined : chooseAhead(room, shape, job, own, depth, stuck);
+  if (depth === 0) return undefined;
+  const window = { perSlot: depth, perWorker: inputsAheadMax(job, task) };
+  return chooseAhead(room, shape, job, own, window, stuck);
+}
+
+/**
+ * Whether a free worker gets tasks ahead although others are free too. That is not done while another class
+ * waits, or for a task that has come back, because it may be longer than was measured.
+ */
+function goesInBulk(state: State, job: Job, task: number): boolean {
+  return isTiny(job) && state.classes.size === 1 && attemptOf(job.tasks, task) === 0;
 }
 
 function mayFit(room: Room, job: Job): boolean {
@@ -241,29 +262,36 @@ function emptiness(job: Job, worker: Worker): number {
 
 // ── ahead of time ────────────────────────────────────────────────────────────────────────
 
+/** How many of a job's attempts may wait on a worker. */
+interface AheadWindow {
+  readonly perSlot: number;
+  readonly perWorker: number;
+}
+
 /** The worker with the most room for attempts sent ahead. Used only for tasks measured to be short. */
 function chooseAhead(
   room: Room,
   shape: Shape,
   job: Job,
   own: TaskClass,
-  depth: number,
+  window: AheadWindow,
   stuck: readonly TaskClass[],
 ): Choice | undefined {
-  let seats = shape.ahead.get(depth);
+  const key = `${window.perSlot} ${window.perWorker}`;
+  let seats = shape.ahead.get(key);
   if (!seats) {
     room.looks -= shape.suitable.length;
     const others = shape.suitable.filter(({ number }) => !room.state.reserved.has(number));
     const all = others.map((worker) => ({
       worker,
       bonus: 0,
-      score: roomAhead(worker, job, depth),
+      score: roomAhead(worker, job, window),
     }));
     seats = new Heap(all, isBetter);
-    shape.ahead.set(depth, seats);
+    shape.ahead.set(key, seats);
   }
   const scoreOf = ({ worker }: Seat): number => {
-    const count = roomAhead(worker, job, depth);
+    const count = roomAhead(worker, job, window);
     if (count === 0) return 0;
     room.looks -= stuck.length > 0 ? 8 : 0;
     return givesWay(room.state, job, worker, stuck) ? 0 : count;
@@ -278,9 +306,11 @@ function chooseAhead(
 }
 
 /** How many more attempts may be sent ahead to the worker. */
-function roomAhead(worker: Worker, job: Job, depth: number): number {
+function roomAhead(worker: Worker, job: Job, { perSlot, perWorker }: AheadWindow): number {
   if (hasRoom(worker, job)) return 0;
-  const allowed = slotCount(worker, job.amounts, 1_000_000) * depth;
+  const slots = slotCount(worker, job.amounts, 1_000_000);
+  const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
+  const allowed = Math.min(slots * perSlot, perWorker, countMax);
   // Refill only when half is gone, which makes a few large orders instead of many small ones.
   if (worker.aheadCount * 2 > allowed || worker.ahead.length > 64) return 0;
   return allowed - worker.aheadCount;

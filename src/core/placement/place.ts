@@ -8,6 +8,7 @@
 //
 // When nothing is free, short tasks are sent ahead to workers that will be free soon, unless another class is
 // waiting for the same slot. They are recalled if they block more urgent work or another worker is idle.
+// Tasks that take less time than a message are sent ahead even while other workers are free.
 
 import { limits } from "../../protocol/limits.ts";
 import { reserve } from "../classes.ts";
@@ -24,16 +25,14 @@ import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./c
 import type { Room } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
-import { recallsFor, type Recall, type Spared } from "./recall.ts";
+import { recallsFor, type Recalled, type Spared } from "./recall.ts";
 
 export interface PlaceOptions extends Spared {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
   readonly tasksMax: number;
 }
 
-export interface Placed {
-  /** Recalls that should be sent. */
-  readonly recalls: readonly Recall[];
+export interface Placed extends Recalled {
   /** Another turn should follow soon, because this one spent its budget or changed reservations. */
   readonly more: boolean;
 }
@@ -51,7 +50,7 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
   const { state } = turn;
   const stuck: TaskClass[] = [];
   if (state.classes.size === 0 || options.tasksMax === 0) {
-    return { recalls: recallsFor(state, stuck, options), more: false };
+    return { more: false, ...recallsFor(turn, stuck, options) };
   }
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
@@ -60,7 +59,7 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
   const reservationsChanged =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
-  return { recalls: recallsFor(state, stuck, options), more: budgetSpent || reservationsChanged };
+  return { more: budgetSpent || reservationsChanged, ...recallsFor(turn, stuck, options) };
 }
 
 /** Returns true if the budget ran out. Classes that found no room are added to `stuck`. */

@@ -2,10 +2,14 @@
 // that wait while another worker is idle (W8). A recall is only a request. An entry is written when the
 // worker gives the attempts back.
 
+import { limits } from "../../protocol/limits.ts";
+import { taskState } from "../../protocol/model.ts";
 import { fitCount } from "../accounting.ts";
+import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { isRecalled } from "./ahead.ts";
+import type { Turn } from "../turn.ts";
+import { averageMicros, isRecalled, isTiny } from "./ahead.ts";
 import { isEligible } from "./filters.ts";
 import { makeClass } from "../classes.ts";
 
@@ -23,20 +27,53 @@ export interface Spared {
   readonly resting: ReadonlySet<number>;
 }
 
+export interface Recalled {
+  /** Recalls that should be sent. */
+  readonly recalls: readonly Recall[];
+  /** The cluster time at which a turn must look for recalls again, or Infinity. */
+  readonly lookAt: number;
+}
+
+/** A recall takes two commits and records every attempt, so a shorter backlog is done sooner where it is. */
+const backlogMicrosMin = 20_000;
+
 /** `stuck` are classes with ready tasks that found no room. */
 export function recallsFor(
-  state: State,
+  { state, time }: Turn,
   stuck: readonly TaskClass[],
   { recalling, resting }: Spared,
-): Recall[] {
+): Recalled {
   const busy = [...state.workers.values()].filter(
     (worker) => worker.aheadCount > 0 && worker.state === "active" && !recalling.has(worker.number),
   );
-  if (busy.length === 0) return [];
+  if (busy.length === 0) return { recalls: [], lookAt: Infinity };
   const recalls: Recall[] = [];
   makeWay(state, stuck, busy, recalls);
-  balance(state, busy, resting, recalls);
-  return recalls;
+  const due: Worker[] = [];
+  let lookAt = Infinity;
+  for (const worker of busy) {
+    const until = keepsUntil(state, worker);
+    if (until <= time) due.push(worker);
+    else lookAt = Math.min(lookAt, until);
+  }
+  balance(state, due, resting, recalls);
+  return { recalls, lookAt };
+}
+
+/**
+ * The time until which a worker keeps its backlog although others are idle, or 0. A short backlog of tiny
+ * tasks is kept for `aheadMs` after its assignment. If it is still there then, a task has turned out long.
+ */
+function keepsUntil(state: State, worker: Worker): number {
+  const range = worker.ranges.at(-1);
+  const job = range && state.jobs.get(range.job);
+  if (!range || !job || !isTiny(job)) return 0;
+  const slots = worker.active.get(job.number) ?? 0;
+  if (worker.aheadCount * averageMicros(job) > slots * backlogMicrosMin) return 0;
+  const last = range.first + range.count - 1;
+  const isThere =
+    stateOf(job.tasks, last) === taskState.assigned && workerOf(job.tasks, last) === worker.number;
+  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + limits.aheadMs : 0;
 }
 
 /** Recalls attempts that are in the way of higher-priority tasks in the same queue. */

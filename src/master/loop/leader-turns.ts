@@ -145,6 +145,7 @@ export class LeaderTurns {
     const taken = this.#inbox.take();
     const answers: Settle[] = [];
     let recalls: readonly Recall[] = [];
+    let lookAt = Infinity;
     let more = false;
     let at: Waiting | undefined;
     try {
@@ -160,7 +161,7 @@ export class LeaderTurns {
       const tasksMax = this.#lapsed() ? 0 : this.#inbox.share(this.#ports.dispatchMax());
       const [recalling, resting] = [this.#ports.recalling(), this.#ports.resting()];
       const placed = place(turn, { tasksMax, recalling, resting });
-      recalls = placed.recalls;
+      ({ recalls, lookAt } = placed);
       more ||= placed.more;
       const due = this.#headIsAhead || this.#renewsIn() <= 0;
       if (turn.entries.length === 0 && due) emit(turn, { kind: "renewed", v: 1 });
@@ -172,7 +173,7 @@ export class LeaderTurns {
     else this.#nothingToAppend(answers, recalls);
     if (more || this.#inbox.length > 0) this.#timer.soon();
     else {
-      const timerIn = nextTimerAt(this.#state.timers) - this.#replica.time();
+      const timerIn = Math.min(nextTimerAt(this.#state.timers), lookAt) - this.#replica.time();
       this.#timer.sleep(Math.min(timerIn, this.#renewsIn()));
     }
   }
