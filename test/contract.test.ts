@@ -42,8 +42,8 @@ describe("CLI and SDK", () => {
 });
 
 /**
- * Files that may use network modules: the transports, the laptop cluster (for its child's pipes), and the
- * doctor (to probe ports).
+ * Files that may use network modules: the transports, the laptop cluster (for its child's pipes), the
+ * doctor (to probe ports), the parser of addresses, and the tunnel (which carries a browser's bytes to the leader).
  */
 const talkers = new Set([
   "client/transport.ts",
@@ -52,4 +52,7 @@ const talkers = new Set([
   "sdk/laptop.ts",
   "cli/connection/http-transport.ts",
   "cli/doctor/machine.ts",
+  "sdk/address.ts",
+  "cli/tunnel/leader-watch.ts",
+  "cli/tunnel/tunnel.ts",
 ]);
