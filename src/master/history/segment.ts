@@ -118,12 +118,27 @@ export async function sealedFromName(dir: string, name: string): Promise<Segment
 /** Compresses a plain segment, and deletes it once the sealed copy is durable. */
 export async function seal(dir: string, plain: Segment): Promise<Segment> {
   const { first, last, wallMin, wallMax } = plain;
-  const packed = await zip(await readPlain(plain), { level: 1, chunkSize });
   const name = `${padded(first)}-${padded(last)}-${wallMin}-${wallMax}.gz`;
   const file = join(dir, name);
-  await writeWhole(file, packed);
+  await writeWhole(file, zipInSlices(plain));
+  const { size } = await stat(file);
   await rm(plain.file, { force: true });
-  return { ...plain, file, sealed: true, bytes: packed.length };
+  return { ...plain, file, sealed: true, bytes: size };
+}
+
+/**
+ * Yields one gzip member for each slice, which gunzip reads as a single file. Buffers for a whole segment would
+ * live long enough to stay until a full garbage collection.
+ */
+async function* zipInSlices({ file, bytes }: Segment): AsyncIterable<Uint8Array> {
+  await using handle = await open(file, "r");
+  const slice = Buffer.allocUnsafeSlow(chunkSize);
+  for (let at = 0; at < bytes;) {
+    const { bytesRead } = await handle.read(slice, 0, Math.min(chunkSize, bytes - at), at);
+    if (bytesRead === 0) return;
+    yield await zip(slice.subarray(0, bytesRead), { level: 1, chunkSize });
+    at += bytesRead;
+  }
 }
 
 /** Throws StoreTrouble if the segment is damaged. File system errors, including ENOENT, pass through. */
