@@ -63,7 +63,7 @@ export function decodeBatch(given: Uint8Array, index?: number): StoredBatch {
 /** Decodes bytes that another thread of ours has already checked and hashed. */
 export function decodeChecked(bytes: Uint8Array, hash: string): StoredBatch {
   const entries = bytes.subarray(fixedBytes + (bytes[88] ?? 0));
-  return { ...decodeHeader(bytes), bytes: entries, encoded: bytes, hash };
+  return Object.assign(decodeHeader(bytes), { bytes: entries, encoded: bytes, hash });
 }
 
 /** Decodes only the header of an encoded batch, without any checks. */
@@ -81,8 +81,17 @@ export function decodeHeader(given: Uint8Array): BatchHeader {
   };
 }
 
+/** Random bytes for the next ids. Asking for 4 KiB costs hardly more than asking for 16 bytes. */
+let idPool = Buffer.alloc(0);
+let idPoolLeft = 0;
+
 export function newBatchId(): string {
-  return randomBytes(16).toString("hex");
+  if (idPoolLeft === 0) {
+    idPool = randomBytes(4_096);
+    idPoolLeft = idPool.length;
+  }
+  idPoolLeft -= 16;
+  return idPool.toString("hex", idPoolLeft, idPoolLeft + 16);
 }
 
 const idAlphabet = "0123456789abcdefghjkmnpqrstvwxyz";

@@ -95,11 +95,11 @@ export class SqliteJournal implements Journal {
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
     checkExpected(expected, batch);
-    const { bytes, hash, journalId } = batch;
+    const { bytes, journalId } = batch;
     if (journalId !== this.journalId) throw foreignJournal(this.journalId, journalId);
     if (bytes.length > batchBytesMax) return tooLarge(bytes.length);
     try {
-      const result = await this.#threads.call("append", ownMemory(bytes), hash);
+      const result = await this.#threads.append(batch);
       if (result.kind === "appended") this.#appended(batch);
       return result;
     } catch (error) {
@@ -186,11 +186,6 @@ export class SqliteJournal implements Journal {
       }),
     );
   }
-}
-
-/** Posting a view copies its whole underlying buffer, so a partial view is copied out first. */
-function ownMemory(bytes: Uint8Array): Uint8Array {
-  return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
 
 function tooLarge(size: number): AppendResult {

@@ -40,6 +40,8 @@ export interface CopiedLog {
 export interface JournalCalls {
   open(ask: OpenAsk): Opened;
   append(bytes: Uint8Array, hash: string): AppendResult;
+  /** Appends the batches that are posted to this mailbox, until it is closed (mailbox.ts). */
+  serveMailbox(memory: SharedArrayBuffer): AppendResult;
   head(): Head;
   trim(below: number): Promise<void>;
   trimmed(): number;
@@ -58,6 +60,10 @@ export type JournalFailure =
   | { readonly kind: "halt"; readonly halt: HaltKind; readonly text: string }
   | { readonly kind: "unavailable"; readonly text: string }
   | { readonly kind: "error"; readonly cause: Error };
+
+export function unanswered(method: string, limitMs: number): EngineUnavailable {
+  return new EngineUnavailable(`the journal did not answer "${method}" within ${limitMs} ms`);
+}
 
 export function encodeJournalError(error: Error): JournalFailure {
   if (error instanceof JournalHalt) return { kind: "halt", halt: error.kind, text: error.message };

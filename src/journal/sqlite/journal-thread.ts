@@ -6,9 +6,10 @@
 import { serveCalls } from "../../lib/thread-calls.ts";
 import { decodeHeader } from "../batch.ts";
 import { JournalHalt } from "../halt.ts";
-import { readBytesDefault } from "../journal.ts";
+import { readBytesDefault, type AppendResult } from "../journal.ts";
 import { closeJournalDatabase, openJournalDatabase, type JournalDatabase } from "./connection.ts";
 import { haltOf } from "./errors.ts";
+import { Mailbox } from "./mailbox.ts";
 import { SqliteStore } from "./store.ts";
 import {
   encodeJournalError,
@@ -33,7 +34,8 @@ const handlers: JournalCalls = {
     const { journalId, pageBytes, settings } = connection;
     return { journalId, pageBytes, settings };
   },
-  append: (bytes, hash) => opened().append({ ...decodeHeader(bytes), bytes, hash }),
+  append,
+  serveMailbox: (memory) => new Mailbox(memory).serve(append),
   head: () => opened().head(),
   trimmed: () => opened().trimmed(),
   read: (index) => opened().read(index),
@@ -61,6 +63,11 @@ const handlers: JournalCalls = {
 };
 
 serveCalls<JournalCalls, JournalFailure>(handlers, { encodeError, transfer: largeBuffers });
+
+function append(bytes: Uint8Array, hash: string): AppendResult {
+  const { journalId, index, term, batchId, previousHash } = decodeHeader(bytes);
+  return opened().append({ bytes, journalId, index, term, batchId, previousHash, hash });
+}
 
 function encodeError(error: unknown): JournalFailure {
   const found = haltOf(error, connection?.path);

@@ -15,9 +15,10 @@ import { programOf } from "../../lib/proc.ts";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../lib/thread-calls.ts";
 import { startThread } from "../../lib/thread.ts";
 import { JournalHalt } from "../halt.ts";
-import type { EngineWarning } from "../journal.ts";
+import type { AppendResult, EncodedBatch, EngineWarning } from "../journal.ts";
 import {
   decodeJournalError,
+  unanswered,
   type JournalCalls,
   type JournalFailure,
   type OpenAsk,
@@ -25,14 +26,13 @@ import {
 } from "./calls.ts";
 import { filesAt, othersAt, removeReplacements, type JournalFiles } from "./files.ts";
 import { EngineUnavailable } from "../unavailable.ts";
+import { Writer } from "./writer.ts";
 
 /** How long most calls may take. */
 const callMs = 60_000;
 /** Effectively no limit, for trimming, verifying or copying a large journal. */
 const longMs = 2 ** 31 - 1;
 const limitsMs: Partial<Record<Method, number>> = {
-  // A slower append returns `unknown`, and the caller then reads the index (J3).
-  append: 10_000,
   trim: longMs,
   verify: longMs,
   save: longMs,
@@ -43,11 +43,11 @@ const againMs = 200;
 /** How long the warning about deleted files remains after the recovery. */
 const toldMs = 600_000;
 
-type Method = keyof JournalCalls;
+type Method = Exclude<keyof JournalCalls, "append" | "serveMailbox">;
 type Thread = ThreadCaller<JournalCalls, JournalFailure>;
 
 interface Threads {
-  readonly writer: Thread;
+  readonly writer: Writer;
   readonly reader: Thread;
   readonly opened: Opened;
   readonly files: JournalFiles;
@@ -82,20 +82,31 @@ export class SqliteThreads {
     return this.#threads.opened;
   }
 
+  async append(batch: EncodedBatch): Promise<AppendResult> {
+    this.#enter();
+    try {
+      const result = await this.#threads.writer.append(batch);
+      this.#appendedAt = this.#clock.now();
+      // While the WAL is deleted, an append is only durable after a checkpoint.
+      if (this.#deleted && this.#deleted.backAt === undefined) await this.#send("copyLog");
+      return result;
+    } catch (error) {
+      this.#stopIfFatal(error);
+      throw error;
+    } finally {
+      this.#leave();
+    }
+  }
+
   async call<K extends Method>(
     method: K,
     ...args: ArgsOf<JournalCalls[K]>
   ): Promise<ResultOf<JournalCalls[K]>> {
-    const trouble = this.#stopped ?? this.#away;
-    if (trouble) throw trouble;
-    this.#underWay++;
+    this.#enter();
     try {
-      const answer = await this.#send(method, ...args);
-      if (method === "append") await this.#appended();
-      return answer;
+      return await this.#send(method, ...args);
     } finally {
-      this.#underWay--;
-      if (this.#underWay === 0) this.#onIdle();
+      this.#leave();
     }
   }
 
@@ -143,16 +154,24 @@ export class SqliteThreads {
       const thread = writerMethods.has(method) ? writer : reader;
       return await thread.callWithin(limitsMs[method] ?? callMs, method, ...args);
     } catch (error) {
-      const fatal = error instanceof JournalHalt && stopping.has(error.kind);
-      if (fatal) this.#stopped ??= error;
+      this.#stopIfFatal(error);
       throw error;
     }
   }
 
-  /** While the WAL is deleted, an append is only durable after a checkpoint. */
-  async #appended(): Promise<void> {
-    this.#appendedAt = this.#clock.now();
-    if (this.#deleted && this.#deleted.backAt === undefined) await this.#send("copyLog");
+  #enter(): void {
+    const trouble = this.#stopped ?? this.#away;
+    if (trouble) throw trouble;
+    this.#underWay++;
+  }
+
+  #leave(): void {
+    this.#underWay--;
+    if (this.#underWay === 0) this.#onIdle();
+  }
+
+  #stopIfFatal(error: unknown): void {
+    if (error instanceof JournalHalt && stopping.has(error.kind)) this.#stopped ??= error;
   }
 
   /** Reopens the connections. If that is not possible yet, the next `look` retries. */
@@ -222,11 +241,11 @@ function stillDeleted(what: string, path: string): EngineWarning {
   };
 }
 
-const writerMethods: ReadonlySet<Method> = new Set<Method>(["append", "head", "trim", "startOver"]);
+const writerMethods: ReadonlySet<Method> = new Set<Method>(["head", "trim", "startOver"]);
 const stopping: ReadonlySet<string> = new Set(["fsync_failed", "engine_failed"]);
 
 async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
-  const writer = startJournalThread("journal", clock);
+  const writer = new Writer(startJournalThread("journal", clock), clock);
   const reader = startJournalThread("journal-reads", clock);
   try {
     const opened = await writer.callWithin(callMs, "open", ask);
@@ -244,8 +263,7 @@ function startJournalThread(name: string, clock: Clock): Thread {
   return new ThreadCaller(thread, {
     clock,
     decodeError: decodeJournalError,
-    timeoutError: (method, limitMs) =>
-      new EngineUnavailable(`the journal did not answer "${method}" within ${limitMs} ms`),
+    timeoutError: unanswered,
     onDeath: (cause) =>
       new JournalHalt("engine_failed", {
         what: "the thread of the SQLite journal is gone",

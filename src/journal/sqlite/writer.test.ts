@@ -1,0 +1,72 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DatabaseSync } from "@photostructure/sqlite";
+import { expect, onTestFinished, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { fill, nextBatch } from "../batches.fixture.ts";
+import { headOf } from "../chain.ts";
+import { openSqliteJournal } from "../sqlite.ts";
+import { mailboxBytesMax } from "./mailbox.ts";
+import { calmAppends } from "./writer.ts";
+
+/** The next small append goes through the mailbox, because no commit is slow by a clock that stands still. */
+async function calmJournal() {
+  const folder = mkdtempSync(join(tmpdir(), "skein-writer-"));
+  const path = join(folder, "journal.db");
+  const testing = { synchronous: "OFF" } as const;
+  const journal = await openSqliteJournal({ path, clock: new HandClock(), testing });
+  onTestFinished(async () => {
+    await journal[Symbol.asyncDispose]();
+    rmSync(folder, { recursive: true });
+  });
+  const { head } = await fill(journal, { count: calmAppends });
+  return { journal, head, path };
+}
+
+test("small and large batches and other calls keep their order", async () => {
+  const { journal, head: first } = await calmJournal();
+  const fitting = mailboxBytesMax - nextBatch(journal, first, 0).bytes.length;
+  let head = first;
+  for (let i = 1; i <= 500; i++) {
+    const batch = nextBatch(journal, head, i % 29 === 0 ? fitting + 1 : fitting - (i % 3) * 900);
+    const before = i % 11 === 0 ? journal.head() : Promise.resolve(head);
+    const result = journal.append(head.index, batch);
+    const after = i % 13 === 0 ? journal.head() : Promise.resolve(headOf(batch));
+    const all = await Promise.all([before, result, after]);
+    expect(all).toEqual([head, { kind: "appended" }, headOf(batch)]);
+    head = headOf(batch);
+  }
+  await journal.verify();
+});
+
+test("the second batch for an index meets a conflict, and appends go on", async () => {
+  const { journal, head } = await calmJournal();
+  const both = [1, 2].map(() => journal.append(head.index, nextBatch(journal, head)));
+  expect(await Promise.all(both)).toEqual([{ kind: "appended" }, { kind: "conflict" }]);
+  expect((await fill(journal, { count: 20 })).head.index).toBe(head.index + 21);
+});
+
+test("the main thread does not wait for the lock of another connection (J8)", async () => {
+  const { journal, head, path } = await calmJournal();
+  const holder = new DatabaseSync(path);
+  holder.exec("BEGIN IMMEDIATE");
+  const result = journal.append(head.index, nextBatch(journal, head));
+  holder.close();
+  expect(await result).toEqual({ kind: "appended" });
+});
+
+test("a caller that only appends does not stop the event loop", async () => {
+  const { journal, head: first } = await calmJournal();
+  let head = first;
+  for (let round = 0; round < 10; round++) {
+    let hasTurned = false;
+    setImmediate(() => (hasTurned = true));
+    for (let i = 0; i < 50; i++) {
+      const batch = nextBatch(journal, head);
+      await journal.append(head.index, batch);
+      head = headOf(batch);
+    }
+    expect(hasTurned).toBe(true);
+  }
+});
