@@ -44,7 +44,8 @@ export interface JobJson extends JobRecord {
 }
 
 export function encodeJob(job: Job): string {
-  return JSON.stringify({ ...jobRecord(job), spec: job.spec } satisfies JobJson);
+  // Spreading the record would take longer than building it.
+  return JSON.stringify(Object.assign(jobRecord(job), { spec: job.spec }) satisfies JobJson);
 }
 
 export function decodeJob(json: string): JobJson {

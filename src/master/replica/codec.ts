@@ -1,14 +1,17 @@
 // Encodes a batch's entries as one MessagePack array. Opaque values (inputs, outcome blocks) are single byte
 // strings, so the overhead hardly depends on the number of tasks.
 
-import { decode, encode } from "@msgpack/msgpack";
+import { decode, Encoder } from "@msgpack/msgpack";
 import type { Entry } from "../../core/entry.ts";
 
 /** The version of this encoding, in every batch's header. */
 export const entriesFormat = 1;
 
+const encoder = new Encoder();
+
+/** The result is only valid until the next call. `encodeBatch` copies it. */
 export function encodeEntries(entries: readonly Entry[]): Uint8Array {
-  return encode(entries);
+  return encoder.encodeSharedRef(entries);
 }
 
 /** Byte fields in the result are views of `bytes`. Throws on an unknown format. */

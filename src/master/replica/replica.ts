@@ -126,8 +126,17 @@ export class Replica {
   encode(at: BatchPosition, entries: readonly Entry[], batchId: string): EncodedBatch {
     const { index, term, time, wall } = at;
     const { journalId } = this.#state;
-    const header = { journalId, index, term, batchId, previousHash: this.#hash, time, wall };
-    return encodeBatch({ ...header, format: entriesFormat, bytes: encodeEntries(entries) });
+    return encodeBatch({
+      journalId,
+      index,
+      term,
+      batchId,
+      previousHash: this.#hash,
+      time,
+      wall,
+      format: entriesFormat,
+      bytes: encodeEntries(entries),
+    });
   }
 
   /** Encodes this master's `elected` for the next term, as the next batch. */

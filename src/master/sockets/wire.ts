@@ -1,7 +1,7 @@
 // Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
 // messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
 
-import { decode, encode } from "@msgpack/msgpack";
+import { decode, Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -12,11 +12,16 @@ export interface WireOptions<Sent, Received> {
   readonly check: (messages: readonly unknown[]) => readonly Received[];
   /** Estimates a message's size in bytes. Only large messages need a good estimate. */
   readonly weight?: (message: Sent) => number;
+  /** Whether a message may wait a moment to share a frame with the next one. The order is kept. */
+  readonly mayWait?: (message: Sent) => boolean;
 }
 
 /** With more than this unsent, the other side is not reading and is disconnected. */
 const unsentBytesMax = 64 * 1024 * 1024;
 const weightDefault = 256;
+/** The longest that a message waits for company. A frame of its own costs a write and wakes the other side. */
+const waitMsMax = 2;
+const encoder = new Encoder();
 
 export class Wire<Sent, Received> {
   readonly remote: string;
@@ -27,6 +32,7 @@ export class Wire<Sent, Received> {
   #pings = 0;
   #queue: Sent[] = [];
   #flushing = false;
+  #waitTimer: NodeJS.Timeout | undefined;
   closing = false;
 
   constructor(socket: WebSocket, options: WireOptions<Sent, Received>) {
@@ -40,14 +46,21 @@ export class Wire<Sent, Received> {
     if (messages.length === 0 && this.#queue.length === 0) return this.#write([]);
     for (const message of messages) this.#queue.push(message);
     if (this.#flushing) return;
+    const { mayWait } = this.#options;
+    if (mayWait && messages.every(mayWait)) {
+      if (this.#queue.length > messages.length) return;
+      this.#waitTimer ??= setTimeout(() => this.flush(), waitMsMax).unref();
+      this.#waitTimer.refresh();
+      return;
+    }
     this.#flushing = true;
-    process.nextTick(() => this.#flush());
+    process.nextTick(() => this.flush());
   }
 
   close(reason: string): void {
     if (this.closing) return;
     this.closing = true;
-    this.#flush();
+    this.flush();
     // A close frame holds 123 bytes.
     this.#socket.close(1000, reason.replace(/[^\x20-\x7e]/g, "?").slice(0, 120));
     // A peer that does not answer the close is cut.
@@ -87,10 +100,11 @@ export class Wire<Sent, Received> {
     return this.#options.check(frame[2]);
   }
 
-  /** Messages go in frames well below the limit; one message is at most about 1 MiB. */
-  #flush(): void {
+  /** Writes the queued messages now, in frames well below the limit; one message is at most about 1 MiB. */
+  flush(): void {
     this.#flushing = false;
     const queue = this.#queue;
+    if (queue.length === 0) return;
     this.#queue = [];
     let from = 0;
     let bytes = 0;
@@ -111,7 +125,8 @@ export class Wire<Sent, Received> {
       return;
     }
     this.#sent++;
-    this.#socket.send(encode([this.#sent, this.#received, messages]));
+    // The socket may keep the bytes, so it gets a copy.
+    this.#socket.send(Buffer.from(encoder.encodeSharedRef([this.#sent, this.#received, messages])));
   }
 }
 

@@ -16,6 +16,8 @@ import type { MasterIdentity } from "../replica/replica.ts";
 export interface WorkerConnection {
   readonly remote: string;
   send(messages: readonly MasterMessage[]): void;
+  /** Writes what was sent at once, instead of after the rest of this turn. */
+  flush?(): void;
   close(reason: string): void;
   /** Asks the process at the other end for an answer. A connection that cannot ask is judged by its last frame. */
   ping?(withinMs: number, done: (answered: boolean) => void): void;

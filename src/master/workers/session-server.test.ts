@@ -11,6 +11,7 @@ import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { sessionPath } from "../../protocol/routes.ts";
 import { ownBearer, setBearer } from "../access/bearer.ts";
+import type { WorkerConnection } from "./session-ports.ts";
 import { serveSessions } from "./session-server.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { serveUpgrades } from "../sockets/upgrades.ts";
@@ -24,6 +25,7 @@ let server: ReturnType<typeof createServer>;
 let stop: () => void;
 let worker: WebSocket;
 let sent: number;
+let connection: WorkerConnection;
 
 beforeEach(async () => {
   received.length = told.length = securing.length = sent = 0;
@@ -31,7 +33,7 @@ beforeEach(async () => {
   server = createServer();
   // These tests do not cover how sessions handle a message.
   const sessions = {
-    opened() {},
+    opened: (opened: WorkerConnection) => (connection = opened),
     heard() {},
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
@@ -77,6 +79,21 @@ test("a report that only a newer master takes is refused in words, and none behi
   expect(received).toMatchObject([{ kind: "report", n: 1 }]);
   const message = "This master cannot accept the worker's message: unknown end reason 60.";
   expect(told).toEqual([{ kind: "refuse", code: "protocol_version", message }]);
+});
+
+test("`recorded` shares the frame of the next message, and goes alone if none follows", async () => {
+  const recorded = (n: number): MasterMessage => ({ kind: "recorded", term: 1, n, index: n });
+  const recall: MasterMessage = { kind: "recall", term: 1, job: 1, count: 1 };
+  connection.send([recorded(1)]);
+  await new Promise((resolve) => process.nextTick(resolve));
+  connection.send([recall]);
+  const frames: unknown[] = [];
+  worker.on("message", (data: Buffer) => frames.push((decode(data) as unknown[])[2]));
+  await expect.poll(() => frames).toContainEqual([recorded(1), recall]);
+  for (const n of [2, 3]) {
+    connection.send([recorded(n)]);
+    await expect.poll(() => frames).toContainEqual([recorded(n)]);
+  }
 });
 
 test("what is malformed is refused as such", async () => {

@@ -49,6 +49,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     remote: remoteOf(request),
     check: (raw) => messages.check(raw),
     weight,
+    mayWait: ({ kind }) => kind === "recorded",
   });
   const { nearest } = options;
   const connection = nearest && !("encrypted" in request.socket) ? local(wire, nearest) : wire;
@@ -96,6 +97,7 @@ function local(wire: WorkerConnection, nearest: (address: string) => string): Wo
   return {
     remote: wire.remote,
     send: (messages) => wire.send(messages.map(translate)),
+    flush: () => wire.flush?.(),
     close: (reason) => wire.close(reason),
   };
 }

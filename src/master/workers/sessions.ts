@@ -189,7 +189,10 @@ export class WorkerSessions {
       }
     }
     this.#hints.follow(effects);
+    const ordered = [...starts.keys()];
     this.#flush(state, starts);
+    // The workers begin while this master feeds the archive and the history.
+    for (const { connection } of ordered) connection.flush?.();
     for (const recall of recalls) {
       const { worker, job, count } = recall;
       if (!this.sendTo(worker, { kind: "recall", term: this.#term, job, count })) continue;
