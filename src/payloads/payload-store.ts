@@ -77,6 +77,7 @@ export async function openPayloadStore(options: PayloadStoreOptions): Promise<Pa
 }
 
 const sliceBytes = 256 * 1024;
+const chunksMax = 256;
 
 class DiskStore implements PayloadStore {
   readonly #places: Places;
@@ -321,6 +322,9 @@ class Draft {
   readonly path: string;
   readonly #handle: FileHandle;
   readonly #hasher = createHash("sha256");
+  readonly #chunks: Uint8Array[] = [];
+  #chunkBytes = 0;
+  #writing: Promise<void> | undefined;
   #closed = false;
 
   constructor(path: string, handle: FileHandle) {
@@ -330,9 +334,22 @@ class Draft {
 
   async write(chunk: Uint8Array): Promise<void> {
     this.#hasher.update(chunk);
-    await this.#handle.appendFile(chunk).catch((cause: unknown) => {
+    this.#chunks.push(chunk);
+    this.#chunkBytes += chunk.length;
+    // TLS delivers 16 KiB at a time. A write for each would spend most of its time waking threads.
+    if (this.#chunkBytes >= sliceBytes || this.#chunks.length >= chunksMax) await this.#flush();
+  }
+
+  /** Waits for the previous write and starts the next, so that receiving and writing overlap. */
+  async #flush(): Promise<void> {
+    const bytes = Buffer.concat(this.#chunks.splice(0));
+    this.#chunkBytes = 0;
+    await this.#writing;
+    this.#writing = this.#handle.appendFile(bytes).catch((cause: unknown) => {
       throw diskError(cause, "A payload cannot be stored");
     });
+    // The next flush or `finish` throws the error.
+    this.#writing.catch(() => {});
   }
 
   digest(): string {
@@ -341,6 +358,8 @@ class Draft {
 
   async finish(): Promise<void> {
     try {
+      await this.#flush();
+      await this.#writing;
       await this.#handle.sync();
       this.#closed = true;
       await this.#handle.close();
