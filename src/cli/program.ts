@@ -181,7 +181,8 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
       return exitCodes.ok;
     }
     await program.parseAsync(argv, { from: "user" }).catch((error: unknown) => {
-      throw error instanceof CommanderError ? fromCommander(error, calledOf(program, argv)) : error;
+      if (!(error instanceof CommanderError)) throw error;
+      throw brokenToken(error, argv) ?? fromCommander(error, calledOf(program, argv));
     });
     // A failed write to a file is reported on the next turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
@@ -319,6 +320,16 @@ const suggestions: Readonly<Record<string, string>> = {
 
 const invalid =
   /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;
+
+/** The rest of a token that was split before a dash looks like an option, and must not be quoted. */
+function brokenToken({ code }: CommanderError, argv: readonly string[]): Error | undefined {
+  const isShort = argv.some((word) => /^skn_[\w-]{0,42}$/.test(word));
+  if (code !== "commander.unknownOption" || !isShort) return undefined;
+  return usageError(
+    "The token was not copied correctly: it is too short.",
+    "Paste it as one word.",
+  );
+}
 
 /** Converts a Commander error into a clean exit (for --help) or a usage error with a hint. */
 function fromCommander({ code, message }: CommanderError, called: string): Error {

@@ -118,3 +118,9 @@ test("a joined file may have a byte order mark and CRLF, and a damaged one is na
   await desk.says(`${await film.invite("ana")} --as film`, 0);
   await desk.says("job list", 0);
 });
+
+test("a token that was split before a dash is not quoted as an unknown option", async () => {
+  const { stderr } = await new Desk().skein("join 127.0.0.1:1 skn_first -secondHalf");
+  expect(stderr).toContain("not copied correctly");
+  expect(stderr).not.toContain("secondHalf");
+});
