@@ -27,6 +27,9 @@ async function bundle(name, command) {
     format: "cjs",
     // ES modules are always strict.
     banner: { js: '"use strict";' },
+    // Less text is parsed faster. Names are kept for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
     external: ["esbuild"],
     plugins: [onlyCommand(command), originalUrls()],
     logOverride: { "empty-import-meta": "error" },
