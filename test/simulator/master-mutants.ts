@@ -14,7 +14,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/replica/replica.ts",
     "return leader?.id === id && leader.incarnation === incarnation;",
     "return leader?.id === id && incarnation !== undefined;",
-    4,
+    5,
   ),
   one(
     "a master halts because nobody proves that its earlier life has ended",

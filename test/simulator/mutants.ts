@@ -145,7 +145,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/placement/filters.ts",
     "Math.max(0, use.limit - use.active)",
     "use.limit",
-    26,
+    27,
   ),
   one(
     "a job starts although the one it waits for failed",
