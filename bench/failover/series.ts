@@ -1,4 +1,5 @@
 /** Runs all rounds on one engine and turns them into rows. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { audit, type Audit } from "./audit.ts";
 import { row, type Row } from "./figures.ts";
 import type { Load } from "./load.ts";
@@ -37,6 +38,8 @@ export const afterKill = {
   gap: "leader killed: slowest submit",
 } as const;
 const slowMax = 10;
+/** A new cluster first starts its slots, and works off the submits that piled up meanwhile. */
+const warmupMs = 5_000;
 
 export async function runSeries(
   engine: Engine,
@@ -47,6 +50,7 @@ export async function runSeries(
   const excused = new Set<string>();
   const againMs: number[] = [];
   try {
+    await sleep(warmupMs);
     const kills = await repeat(counts.kills, () => killLeader(world), log);
     const stops = await repeat(counts.stops, () => stopLeader(world), log);
     const handOvers = await repeat(counts.handOvers, () => handOver(world), log);
