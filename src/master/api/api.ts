@@ -183,7 +183,10 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
       return createHttpServer(listener);
     },
     genReqId: newId,
-    // The routes' own schemas validate queries and bodies.
+    // The routes' own schemas validate queries and bodies. Fastify's compilers would only slow the start.
+    schemaController: {
+      compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler },
+    },
     routerOptions: { maxParamLength: 256 },
     frameworkErrors: (error, _request, reply) => {
       sendProblem(reply, new SkeinError("bad_request", error.message.slice(0, 300)));
@@ -197,4 +200,8 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     return sendProblem(reply, new SkeinError("not_found", message, { hint }));
   });
   return app;
+}
+
+function noCompiler(): never {
+  throw new TypeError("a route must not pass a schema to Fastify");
 }
