@@ -1,6 +1,7 @@
 // Asks V8 to collect garbage when the load has dropped. V8 itself collects when a program allocates, so an
 // idle master would keep the columns and inputs of its last job for minutes.
 
+import { performance } from "node:perf_hooks";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
 
