@@ -6,9 +6,10 @@
 // - The archive keeps writing to its deleted file, so a clean shutdown saves it again.
 
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { takeFileLock, type FileLock } from "../../lib/files/file-lock.ts";
+import { renameDurably } from "../../lib/files/whole-file.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import type { Log } from "../../lib/log.ts";
 import { makePlaces } from "../../payloads/payload-files.ts";
@@ -77,7 +78,7 @@ export class OwnFolder {
     const draft = join(dir, "archive.db.saved");
     await rm(draft, { force: true });
     await archive.copyTo?.(draft);
-    await rename(draft, join(dir, "archive.db"));
+    await renameDurably(draft, join(dir, "archive.db"));
   }
 
   /** Must be called before the archive is closed. */
