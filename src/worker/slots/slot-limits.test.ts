@@ -221,6 +221,19 @@ describe("output", () => {
     expect(await trial.output(0)).toBe("last words\n");
   });
 
+  test("an outcome does not overtake its output when the next task blocks the slot", async () => {
+    await using trial = new Trial({
+      module: `const text = Buffer.alloc(400_000, "x");
+        export const t = task("t", (prints) => {
+          if (prints) process.stdout.write(text);
+          else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+        });`,
+    });
+    const inputs = Array.from({ length: 20 }, (_, task) => task % 2 === 0);
+    const sizes = (await trial.run(...inputs)).map(({ logBytes }) => logBytes);
+    expect(sizes).toEqual(inputs.map((prints) => (prints ? 400_000 : 0)));
+  });
+
   test("a log is cut at its limit, and says so", async () => {
     await using trial = new Trial({
       module: `export const t = task("t", () => {

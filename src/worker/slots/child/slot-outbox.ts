@@ -14,6 +14,7 @@ export class SlotOutbox {
   readonly #socket: Socket;
   readonly #rows: RowBuffer;
   #firstAt = 0;
+  #hasPrinted = false;
 
   constructor(socket: Socket, rows: RowBuffer) {
     this.#socket = socket;
@@ -25,7 +26,23 @@ export class SlotOutbox {
     if (!rows.fits(value.length)) this.flush();
     if (rows.count === 0) this.#firstAt = now;
     rows.add(seq, code, micros, value);
-    if (rows.count >= rowsMax || now - this.#firstAt >= rowsMs) this.flush();
+    // The watchdog has a pipe of its own, on which the row would overtake output that still waits here.
+    if (rows.count >= rowsMax || now - this.#firstAt >= rowsMs || this.holdsOutput) this.flush();
+    else rows.share();
+  }
+
+  /** Whether printed output is waiting for room in the pipe. */
+  get holdsOutput(): boolean {
+    return (this.#hasPrinted &&= this.backlog > 0);
+  }
+
+  /** Calls `go` when everything that was sent so far is in the pipe. */
+  onceWritten(go: () => void): void {
+    this.#socket.write(encodeSlotFrame([]), () => {
+      // Output that was printed meanwhile must not hold up the caller again, or it might wait forever.
+      this.#hasPrinted = false;
+      go();
+    });
   }
 
   get waiting(): boolean {
@@ -37,6 +54,7 @@ export class SlotOutbox {
   }
 
   send(message: FromSlot): void {
+    this.#hasPrinted ||= message.kind === "log";
     const messages = [message];
     if (this.#rows.count > 0) messages.unshift({ kind: "rows", bytes: this.#rows.take() });
     this.#write(messages);

@@ -216,6 +216,12 @@ export class Runner {
       if (this.#closed) break;
       const attempt = this.#queue[this.#head];
       if (!attempt) break;
+      if (this.outbox.holdsOutput) {
+        // The next task may block this thread or crash it, while the last outcome waits behind that output.
+        Atomics.store(this.#cells, cell.seq, 0);
+        this.#runSoon((go) => this.outbox.onceWritten(go));
+        break;
+      }
       if (this.#now >= this.#turnEndsAt) {
         this.#runSoon();
         break;
@@ -261,10 +267,10 @@ export class Runner {
     }
   }
 
-  #runSoon(): void {
+  #runSoon(schedule: (go: () => void) => unknown = setImmediate): void {
     if (this.#runScheduled) return;
     this.#runScheduled = true;
-    setImmediate(() => {
+    schedule(() => {
       this.#runScheduled = false;
       this.#turn();
     });

@@ -81,6 +81,10 @@ export class RowBuffer {
     view.setUint32(offset + 13, length, true);
     this.#length = start + length;
     this.count++;
+  }
+
+  /** Lets the watchdog thread send the rows that were added so far. */
+  share(): void {
     Atomics.store(this.cells, cell.pending, this.#length);
   }
 
