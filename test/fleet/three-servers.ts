@@ -107,6 +107,10 @@ export class ThreeServers {
         (status) => status?.masters.standingBy.length === 2 && status.workers.active >= workers,
       ),
     );
+    // `skein up` restarts what dies, which would hide a crash. Node ends its report of one with its version.
+    for (const [{ name }, { stderr }] of this.running) {
+      if (/Node\.js v\d/.test(stderr)) throw new Error(`a process crashed on ${name}:\n${stderr}`);
+    }
   }
 
   /** Pastes a master's invitation, or goes on with `["join"]`, and waits until the master stands by. */

@@ -61,7 +61,10 @@ export class EtcdConnection {
     const checked = { ...tls, rejectUnauthorized: true };
     this.#session = connect(endpoint, { ...checked, settings, maxSessionMemory });
     this.closed = new Promise((resolve) => this.#session.once("close", () => resolve()));
-    this.#session.on("connect", () => this.#session.setLocalWindowSize(windowBytes));
+    this.#session.on("connect", () => {
+      // A socket goes on connecting after its session was destroyed, and succeeds when a cut heals.
+      if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
+    });
     this.#session.on("error", (error) => this.destroy(error));
     this.#session.on("goaway", () => this.#over(new Error("the member is closing connections")));
     this.#session.on("close", () => this.#over(new Error("the connection was closed")));
