@@ -30,6 +30,16 @@ export interface WorkerOptions {
   readonly by?: string;
   /** The host of the worker's exit port. The default is loopback, and masters probe no other. */
   readonly listenHost?: string;
+  /** The name by which masters tell machines apart. The default is the system's. */
+  readonly hostname?: string | undefined;
+  /** The port on which the worker serves blobs. */
+  readonly port?: number | undefined;
+  /** The host, or host:port, that others dial. The default is the address that masters see. */
+  readonly advertise?: string | undefined;
+  /** The limit for blobs on disk. With 0, the worker stores its large results with the leader. */
+  readonly dataBytesMax?: number | undefined;
+  /** The limit for transfers of blobs, in each direction. */
+  readonly dataBytesPerSecond?: number | undefined;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number;
   /** Runs every slot in bubblewrap. */

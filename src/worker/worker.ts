@@ -353,7 +353,7 @@ function infoOf(options: WorkerOptions, incarnation: string, address: string): W
     incarnation,
     version: options.version,
     protocol: protocolVersion,
-    hostname: hostname(),
+    hostname: options.hostname ?? hostname(),
     pid: process.pid,
     node: process.version,
     platform: `${process.platform}-${process.arch}`,

@@ -37,6 +37,10 @@ export interface ProcessClusterOptions {
   readonly advertise?: (master: MasterProcess) => string;
   /** Called right after each master or worker is spawned. */
   readonly spawned?: (name: string, child: ChildProcess) => void;
+  /** Gives each worker its own host name and data directory, so that blobs travel by HTTP, not by links. */
+  readonly machines?: boolean;
+  /** Added to the arguments of every worker. */
+  readonly workerArgs?: readonly string[];
   /** The number of CPUs that each worker offers. The default is 1. */
   readonly cpus?: number;
   /** How long the clients from `connect` retry a call. The default is the SDK's. */
@@ -200,11 +204,21 @@ export class ProcessCluster implements AsyncDisposable {
 
   startWorker(id: string, more: readonly string[] = []): ChildProcess {
     const masters = this.urls.flatMap((url) => ["--master", url]);
-    const args = ["worker", "--data", this.dir, ...masters, "--id", id];
-    const child = this.spawn([...args, "--cpus", String(this.#options.cpus ?? 1), ...more]);
+    const args = ["worker", "--data", this.#dataDirOf(id), ...masters, "--id", id];
+    const { cpus = 1, workerArgs = [] } = this.#options;
+    const child = this.spawn([...args, "--cpus", String(cpus), ...workerArgs, ...more]);
     this.#workers.set(id, child);
     this.#options.spawned?.(id, child);
     return child;
+  }
+
+  /** The folder that only this worker writes to. */
+  workerDir(id: string): string {
+    return join(this.#dataDirOf(id), "workers", id);
+  }
+
+  #dataDirOf(worker: string): string {
+    return this.#options.machines ? join(this.dir, "machines", worker) : this.dir;
   }
 
   worker(id: string): ChildProcess {
@@ -242,6 +256,7 @@ export class ProcessCluster implements AsyncDisposable {
       env: {
         ...process.env,
         ...this.#options.env?.(this.dir),
+        ...(this.#options.machines && args[0] === "worker" && { SKEIN_HOSTNAME: name }),
         // Slots inherit it, so that processesIn() finds them.
         TEST_CLUSTER: this.dir,
         SKEIN_TOKEN: existsSync(join(this.dir, "token")) ? this.token : "",

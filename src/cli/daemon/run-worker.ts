@@ -88,7 +88,8 @@ export async function runWorker(
   const workersDir = join(root, "workers");
   const dialer =
     cluster.dialer ?? new Dialer(parseToken(token) ?? { certificateFile: join(root, "tls.pem") });
-  const common = { masters, token, dialer, version, pool: options.pool, log };
+  const hostname = cli.io.env["SKEIN_HOSTNAME"] || undefined;
+  const common = { masters, token, dialer, version, hostname, pool: options.pool, log };
   const start = (other: string, dataDir: string) =>
     startWorker({ id: other, dataDir, labels: {}, ...common });
   await deliverLeftBehind({
