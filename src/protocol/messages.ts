@@ -5,11 +5,14 @@
 // last frame that the sender received (W4), and `messages` are applied in order. Columns and values are
 // embedded as blocks of bytes. A ping is a frame without messages.
 
+import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Timeouts, WorkerInfo } from "./model.ts";
 
-export const protocolVersion = 1;
+export const protocolVersion = 2;
 export const protocolVersionMin = 1;
+/** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
+export const clientProtocol = 1;
 
 export type Frame<Message> = readonly [n: number, ack: number, messages: readonly Message[]];
 
@@ -55,6 +58,8 @@ export interface WorkerRegister {
   readonly leaving?: Pick<WorkerLeaving, "deadlineMs">;
   /** The current value of the field in `hello`. */
   readonly position?: JournalPosition | null;
+  /** Absent if the worker keeps no blobs. */
+  readonly data?: DataOffer;
 }
 
 /** Reports finished attempts. `n` counts from 1 per incarnation and stays the same when a report is resent. */
@@ -144,7 +149,8 @@ export type WorkerMessage =
   | WorkerProgress
   | LogChunk
   | WorkerLeaving
-  | WorkerGoodbye;
+  | WorkerGoodbye
+  | BlobNews;
 
 // ── master to worker ─────────────────────────────────────────────────────────────────────
 
@@ -158,6 +164,12 @@ export interface MasterWelcome {
   readonly masters: readonly string[];
   readonly suspectAfterMs: number;
   readonly lostAfterMs: number;
+  /** The key with which this worker checks grants. Older masters omit it, and the next two fields. */
+  readonly key?: string;
+  /** The master's wall clock, in which grants end. */
+  readonly wall?: number;
+  /** Whether this master listens for other machines. */
+  readonly listens?: boolean;
 }
 
 /** The new list of masters. The worker keeps a session with each. Unlisted masters may still respond. */
@@ -182,6 +194,8 @@ export interface MasterVerdict {
   readonly recorded: number;
   /** The batch as of which the verdict holds. Older masters omit it. */
   readonly position?: JournalPosition;
+  /** The worker keeps blobs. Otherwise it stores large results with the leader. */
+  readonly data?: boolean;
 }
 
 /** The facts that a worker needs about a job. Every start message for the job includes them. */
@@ -289,10 +303,11 @@ export type MasterMessage =
   | MasterDrain
   | LogRequest
   | LogStop
-  | MasterRefuse;
+  | MasterRefuse
+  | BlobOrder;
 
 /** The messages that only the leader of the worker's current term may send. */
 export type LeaderOrder = Exclude<
   MasterMessage,
-  { kind: "lead" | "welcome" | "masters" | "refuse" | "logRequest" | "logStop" }
+  { kind: "lead" | "welcome" | "masters" | "refuse" | "logRequest" | "logStop" } | BlobOrder
 >;

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { version as ownVersion } from "../../lib/version.ts";
-import { protocolVersion } from "../../protocol/messages.ts";
+import { clientProtocol } from "../../protocol/messages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -17,7 +17,7 @@ export function defineVersion(version: Command, cli: Cli): void {
 }
 
 export async function showVersion(cli: Cli, options: ClusterOptions): Promise<void> {
-  const client = { version: ownVersion, protocol: protocolVersion, node: process.version };
+  const client = { version: ownVersion, protocol: clientProtocol, node: process.version };
   const asked = await askServer(cli, options);
   if ("why" in asked) {
     if (options.json) return cli.json({ client, server: null, why: asked.why });

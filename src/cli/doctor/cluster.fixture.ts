@@ -2,7 +2,7 @@
 
 import type { MasterView, OverviewView, StatusView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
-import { protocolVersion } from "../../protocol/messages.ts";
+import { clientProtocol } from "../../protocol/messages.ts";
 import type { FakeRoutes } from "../fakes.fixture.ts";
 import { counts, fakeWorker, noon, page } from "../fakes.fixture.ts";
 
@@ -69,7 +69,7 @@ export function fakeStatus(more: Partial<StatusView> = {}): StatusView {
 /** The routes of a fake cluster. `url` doubles as its worker's address. */
 export function wellRoutes(url: () => string, more: FakeRoutes = {}): FakeRoutes {
   return {
-    "GET /v1/version": () => ({ version, protocol: protocolVersion, node: "v20.20.2" }),
+    "GET /v1/version": () => ({ version, protocol: clientProtocol, node: "v20.20.2" }),
     "GET /v1/status": () => fakeStatus(),
     "GET /v1/overview": () => fakeOverview(),
     "GET /v1/workers": () => page([fakeWorker({ version, address: new URL(url()).host })]),

@@ -6,7 +6,7 @@ import { journalFile } from "../../lib/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { protocolVersion } from "../../protocol/messages.ts";
+import { clientProtocol } from "../../protocol/messages.ts";
 import { joinedFiles } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { findCluster, type Cluster, type ClusterOptions } from "../connection/connection.ts";
@@ -223,7 +223,7 @@ function checkSeen(
   refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
   { backup }: DoctorOptions,
 ): Finding[] {
-  const own = { version, protocol: protocolVersion };
+  const own = { version, protocol: clientProtocol };
   return [
     cluster.checkLeader(status),
     cluster.checkStandbys(view),

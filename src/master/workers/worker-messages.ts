@@ -30,6 +30,7 @@ import {
   wrong,
 } from "../sockets/message-fields.ts";
 import { incarnationPattern, shown, type Fields } from "../sockets/message-fields.ts";
+import { checkBlobNews, checkOffer } from "./blob-checks.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -66,6 +67,13 @@ export class WorkerMessages {
         return checkWhole(message, "deadlineMs");
       case "goodbye":
         return checkText(message, "reason", Infinity);
+      case "have":
+      case "made":
+      case "release":
+      case "seek":
+      case "spare":
+      case "stock":
+        return checkBlobNews(message["kind"], message);
       default: {
         const what = `a message of unknown kind: ${shown(message["kind"])}`;
         throw new MessageError(what, "protocol_version");
@@ -96,7 +104,8 @@ export class WorkerMessages {
     checkRanges(list(message, "held"), "held");
     checkRanges(list(message, "started"), "started");
     for (const report of list(message, "reports")) checkReport(asFields(report, "reports"));
-    const { leaving } = message;
+    const { leaving, data } = message;
+    if (data !== undefined) checkOffer(asFields(data, "data"));
     if (leaving !== undefined) checkWhole(asFields(leaving, "leaving"), "deadlineMs");
     checkPosition(message);
   }

@@ -162,6 +162,11 @@ export class Agent {
       case "refuse":
       case "logRequest":
       case "logStop":
+      case "fetch":
+      case "secured":
+      case "free":
+      case "dataOn":
+      case "relieved":
         return;
       default:
         message satisfies never;

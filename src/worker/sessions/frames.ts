@@ -4,6 +4,7 @@
 // known kind closes the connection.
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
+import { isHashBlock } from "../../protocol/data/hash-block.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
@@ -65,6 +66,13 @@ export function messageBytes(message: WorkerMessage): number {
       return 512 + message.started.length * 48 + message.tasks.length * 128;
     case "logChunk":
       return message.bytes.length + 256;
+    case "have":
+      return 256 + message.hashes.length + message.gone.length + message.sizes.length * 9;
+    case "release":
+    case "spare":
+      return 256 + message.hashes.length;
+    case "stock":
+      return 256 + message.fetching.length * 1_024;
     default:
       return 1_024;
   }
@@ -118,10 +126,10 @@ const startRange = fields({ ...rangeChecks, fence: isCount, inputs: isBytes }) a
   value: unknown,
 ) => value is StartRange;
 
-// A bundle's hash becomes a path, and so does a job's id.
-const bundle: Check = (value) => typeof value === "string" && hashPattern.test(value);
+// A hash becomes a path, and so does a job's id.
+const hash: Check = (value) => typeof value === "string" && hashPattern.test(value);
 const jobId: Check = (value) => typeof value === "string" && jobIdPattern.test(value);
-const functionCode = fields({ kind: (value) => value === "function", bundle });
+const functionCode = fields({ kind: (value) => value === "function", bundle: hash });
 const commandCode = fields({
   kind: (value) => value === "command",
   argv: (value) => listOf(isString)(value) && Array.isArray(value) && value.length > 0,
@@ -142,6 +150,15 @@ const descriptor = fields({
   finalErrors: listOf(isString),
 }) as (value: unknown) => value is JobDescriptor;
 
+const peer = fields({
+  id: isString,
+  address: isString,
+  pin: maybe(isString),
+  grant: isString,
+  master: maybe(isBoolean),
+  partial: maybe(isBoolean),
+});
+
 const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
   welcome: fields({
     protocol: isCount,
@@ -151,6 +168,9 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
     masters: listOf(isString),
     suspectAfterMs: isCount,
     lostAfterMs: isCount,
+    key: maybe(isString),
+    wall: maybe(isCount),
+    listens: maybe(isBoolean),
   }),
   masters: fields({ masters: listOf(isString) }),
   lead: fields({ term: isCount }),
@@ -159,6 +179,7 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
     kill: listOf(range),
     recorded: isCount,
     position: maybe(position),
+    data: maybe(isBoolean),
   }),
   start: fields({ term: isCount, jobs: listOf(descriptor), ranges: listOf(startRange) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
@@ -176,6 +197,17 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
   }),
   logStop: fields({ request: isCount }),
   refuse: fields({ code: isString, message: isString }),
+  fetch: fields({
+    term: isCount,
+    hash,
+    size: isCount,
+    peers: listOf(peer),
+    copy: maybe(isBoolean),
+  }),
+  secured: fields({ term: isCount, hashes: isHashBlock }),
+  free: fields({ term: isCount, n: isCount, hashes: isHashBlock }),
+  dataOn: fields({ term: isCount }),
+  relieved: fields({ term: isCount }),
 };
 
 function isMessage(value: unknown): value is MasterMessage {

@@ -3,7 +3,7 @@
 import { lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import { protocolVersion } from "../../../protocol/messages.ts";
+import { clientProtocol } from "../../../protocol/messages.ts";
 import type { TaskCounts } from "../../../protocol/model.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
@@ -16,7 +16,7 @@ import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
 
 export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
-  return { version: master.version, protocol: protocolVersion, node: process.version };
+  return { version: master.version, protocol: clientProtocol, node: process.version };
 }
 
 export async function handleStatus({ master }: ApiContext): Promise<StatusView> {
