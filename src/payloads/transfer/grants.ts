@@ -1,0 +1,47 @@
+// Grants: what a master gives to whoever may connect to a worker's port.
+//
+// A grant is signed with the key of one worker process, so that worker checks it without asking a master, and
+// a stolen worker cannot make a grant for another one.
+
+import { createHmac, timingSafeEqual } from "node:crypto";
+
+export interface Grant {
+  /** The id of the worker or master that shows the grant. */
+  readonly to: string;
+  /** `data` reads blobs, and `store` uploads them. Neither includes the other. */
+  readonly what: "data" | "store";
+  /** In the leader's time. Without it, the grant ends with the worker's process. */
+  readonly until?: number;
+}
+
+/** Returns the key of one worker process, in hex. Every master computes the same one. */
+export function workerKey(clusterToken: string, id: string, incarnation: string | number): string {
+  const subject = `skein worker key\n${JSON.stringify([id, String(incarnation)])}`;
+  return createHmac("sha256", clusterToken).update(subject).digest("hex");
+}
+
+/** Returns text that fits in a header. `key` belongs to the worker that will be dialed. */
+export function makeGrant(key: string, { to, what, until }: Grant): string {
+  const end = until === undefined ? "" : Math.ceil(until);
+  const claim = `${what}.${end}.${Buffer.from(to).toString("base64url")}`;
+  return `${claim}.${signatureOf(key, claim)}`;
+}
+
+const grantPattern = /^((data|store)\.(\d{0,16})\.([\w-]{0,1024}))\.([\w-]{43})$/;
+
+/** Returns undefined unless the text was signed with `key` and is still valid at the leader's time `now`. */
+export function checkGrant(key: string, text: string, now: number): Grant | undefined {
+  const [, claim, what, end, to = "", signature = ""] = grantPattern.exec(text) ?? [];
+  if (claim === undefined || key === "") return undefined;
+  const isSigned = timingSafeEqual(Buffer.from(signature), Buffer.from(signatureOf(key, claim)));
+  if (!isSigned || (end !== "" && Number(end) < now)) return undefined;
+  return {
+    to: Buffer.from(to, "base64url").toString(),
+    what: what === "store" ? "store" : "data",
+    ...(end !== "" && { until: Number(end) }),
+  };
+}
+
+function signatureOf(key: string, claim: string): string {
+  return createHmac("sha256", key).update(`skein grant\n${claim}`).digest("base64url");
+}
