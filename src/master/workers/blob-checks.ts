@@ -26,8 +26,10 @@ export function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
     case "seek":
       checkHash(message);
       return checkFlag(message, "slice");
-    case "release":
     case "spare":
+      if (message["bytes"] !== undefined) checkWhole(message, "bytes");
+      return void countHashes(message, "hashes");
+    case "release":
       return void countHashes(message, "hashes");
     case "stock":
       return checkStock(message);

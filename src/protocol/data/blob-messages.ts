@@ -88,6 +88,8 @@ export interface WorkerSpare {
   readonly kind: "spare";
   readonly term: number;
   readonly hashes: Uint8Array;
+  /** The leader takes the hashes in order, and stops when it has freed this many bytes. */
+  readonly bytes?: number;
 }
 
 /** A hint that is sent at most once a second, when it has changed. */

@@ -4,8 +4,7 @@ export const hashBytes = 32;
 /** The most hashes in one block, so that no message stops the leader's loop for long. */
 export const blockHashesMax = 1_000;
 
-const digits = new TextEncoder().encode("0123456789abcdef");
-const decoder = new TextDecoder();
+const digits = "0123456789abcdef";
 
 export function packHashes(hashes: readonly string[]): Uint8Array {
   const block = new Uint8Array(hashes.length * hashBytes);
@@ -23,14 +22,14 @@ const valueOf = (digit: number): number => (digit & 15) + 9 * (digit >> 6);
 /** Each hash is decoded by itself. A slice of one long text would keep all of that text in memory. */
 export function unpackHashes(block: Uint8Array): string[] {
   const hashes: string[] = [];
-  const text = new Uint8Array(2 * hashBytes);
+  const text = Array.from({ length: 2 * hashBytes }, () => 0);
   for (let at = 0; at < block.length; at += hashBytes) {
     for (let i = 0; i < hashBytes; i++) {
       const byte = block[at + i] ?? 0;
-      text[2 * i] = digits[byte >> 4] ?? 0;
-      text[2 * i + 1] = digits[byte & 15] ?? 0;
+      text[2 * i] = digits.charCodeAt(byte >> 4);
+      text[2 * i + 1] = digits.charCodeAt(byte & 15);
     }
-    hashes.push(decoder.decode(text));
+    hashes.push(String.fromCharCode(...text));
   }
   return hashes;
 }
