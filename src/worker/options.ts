@@ -28,8 +28,8 @@ export interface WorkerOptions {
   readonly pool?: string;
   readonly namespace?: string;
   readonly by?: string;
-  /** The host of the worker's exit port. The default is loopback, and masters probe no other. */
-  readonly listenHost?: string;
+  /** The address on which the worker serves other machines. The default is all addresses. */
+  readonly listenHost?: string | undefined;
   /** The name by which masters tell machines apart. The default is the system's. */
   readonly hostname?: string | undefined;
   /** The port on which the worker serves blobs. */

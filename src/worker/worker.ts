@@ -67,7 +67,7 @@ async function beginLife(options: WorkerOptions): Promise<Life> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
-    const exitPort = await openExitPort(options.listenHost ?? "127.0.0.1");
+    const exitPort = await openExitPort("127.0.0.1");
     opened.push(exitPort);
     const file = spoolFile(options);
     const found = await loadSpool(file, options.log);

@@ -47,7 +47,7 @@ export function defineMaster(master: Command, cli: Cli): void {
   described(master, "Run a master, which keeps the cluster's state and serves the API.", [
     "skein master",
     "skein master --data /var/lib/skein --log-format json",
-    "skein master --id m2 --port 7421        a second one on this machine",
+    "skein master --id m2 --port 7422        a second one on this machine",
     "skein master --listen                   other machines can join",
     "skein master list",
     "skein master step-down --wait",

@@ -22,11 +22,12 @@ import {
   type ListenFlags,
 } from "../daemon/listen-flags.ts";
 import { described, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
+import { dataOptions, dataWords, type DataFlags } from "../daemon/data-flags.ts";
 import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandbox-flag.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags {
+interface UpOptions extends ListenFlags, SandboxFlags, DataFlags {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -70,13 +71,20 @@ export function defineUp(up: Command, cli: Cli): void {
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
-  showOptions(ownedOption(levelOption(sandboxOptions(listenOptions(up)), "warn"))).action(
-    (options: UpOptions) => runUp(options, cli),
+  dataOptions(sandboxOptions(listenOptions(up)));
+  showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
+    runUp(options, cli),
   );
 }
 
 export function runUp(options: UpOptions, cli: Cli): Promise<void> {
   return new Up(cli, options).run();
+}
+
+function wordsForWorkers(options: UpOptions): string[] {
+  // A cluster that is confined to one network must not serve its data on the others.
+  const listen = typeof options.listen === "string" ? ["--listen", options.listen] : [];
+  return [...sandboxWords(options), ...dataWords(options), ...listen];
 }
 
 class Up {
@@ -102,7 +110,7 @@ class Up {
       dataDir: this.#dataDir,
       port: options.port,
       joinedId,
-      workerWords: [...(options.workerWords ?? []), ...sandboxWords(options)],
+      workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
       listening: options,
       masters: options.masters,
       workers,
@@ -154,7 +162,7 @@ class Up {
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {})}`);
       this.#watch(service, [
         "Its tasks start elsewhere. Start it again:",
-        [`skein worker --data ${this.#dataDir} --id ${id}`, ...sandboxWords(this.#options)].join(
+        [`skein worker --data ${this.#dataDir} --id ${id}`, ...wordsForWorkers(this.#options)].join(
           " ",
         ),
       ]);

@@ -49,11 +49,11 @@ export function defineWorker(worker: Command, cli: Cli): void {
     "skein worker drain w4 --wait",
   ]);
   workerOptions(
-    jsonOption(worker, "when ready, print one line of JSON").option(
-      "--master <url>",
-      "address of a master; may be repeated (SKEIN_URL)",
-      collected,
-    ),
+    jsonOption(worker, "when ready, print one line of JSON")
+      .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
+      .option("--port <port>", "port that serves data (default: 7421)", wholeNumber(0, 65_535))
+      .option("--listen <address>", "serve other machines on this address only")
+      .option("--advertise <address>", "address that others connect to, as behind NAT"),
   );
   showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
     const url = options.master?.join(",") ?? options.url;

@@ -15,13 +15,14 @@ import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
+import { dataLimitsOf, dataOptions, type DataFlags } from "./data-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 /** How long running tasks may take to finish after a stop signal. */
 const drainMs = 10_000;
 
-export interface WorkerFlags extends LogFlags, SandboxFlags {
+export interface WorkerFlags extends LogFlags, SandboxFlags, DataFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
   readonly id?: string;
@@ -30,6 +31,9 @@ export interface WorkerFlags extends LogFlags, SandboxFlags {
   readonly label?: Readonly<Record<string, string>>;
   readonly amount?: Readonly<Record<string, string>>;
   readonly pool: string;
+  readonly port?: number | undefined;
+  readonly listen?: string | true | undefined;
+  readonly advertise?: string | undefined;
   readonly passEnv?: readonly string[];
   readonly exitWithStdin?: boolean;
 }
@@ -45,11 +49,11 @@ export interface WorkerCluster {
   readonly onMasters?: (masters: readonly string[]) => void;
 }
 
-/** Adds the options of `WorkerFlags`, except --data and --json. */
+/** Adds the options of `WorkerFlags`, except --data, --json and those of the port. */
 export function workerOptions(command: Command): Command {
   return ownedOption(
     logOptions(
-      sandboxOptions(command)
+      dataOptions(sandboxOptions(command))
         .option("--id <name>", "worker id (default: the host name)")
         .option("--cpus <n>", "CPUs to offer (default: all)")
         .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
@@ -106,6 +110,10 @@ export async function runWorker(
     amounts: amountsOf(options),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
+    port: options.port,
+    listenHost: options.listen === true ? undefined : options.listen,
+    advertise: options.advertise,
+    ...dataLimitsOf(options),
     onConnected: connect,
     onMasters,
     ...common,
@@ -132,6 +140,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const { checkOffer } = await import("../../worker/options.ts");
   const { id = idOfHost(), pool, label: labels = {} } = options;
   const sandbox = sandboxOf(options, cli.io.env);
+  dataLimitsOf(options);
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox });
 }
 

@@ -38,15 +38,17 @@ const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key"] as
 export function masterOptions(join: Command): Command {
   return listenOptions(
     join
-      .optionsGroup("Options for a master:")
+      .optionsGroup("Options for a master (--port and --advertise also for a worker):")
       .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
-      .option("--port <port>", "port to listen on (default: 7420)", wholeNumber(0, 65_535)),
+      .option("--port <port>", "port (default: 7420; a worker: 7421)", wholeNumber(0, 65_535)),
   );
 }
 
 /** A worker would otherwise ignore these options without a word. */
 export function refuseMasterOptions(command: Command): void {
-  const given = masterFlags.find((name) => command.getOptionValue(name) !== undefined);
+  const given = masterFlags
+    .filter((name) => name !== "port" && name !== "advertise")
+    .find((name) => command.getOptionValue(name) !== undefined);
   if (given === undefined) return;
   throw usageError(
     `--${given} is for masters, and this machine has joined as a worker.`,
