@@ -1,0 +1,152 @@
+// Packs a folder as a tar archive. Equal folders give equal bytes, so a folder is stored only once.
+//
+// An archive has names, contents, executable bits, and links that stay inside the folder, such as those in
+// node_modules/.bin. Small files are read synchronously, which is several times as fast as the thread pool.
+
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  read,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  realpathSync,
+  type Stats,
+} from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { promisify } from "node:util";
+import {
+  blockBytes,
+  encodeHeader,
+  entryType,
+  paddingOf,
+  quoted,
+  staysInside,
+  TarError,
+} from "./format.ts";
+
+export interface PackOptions {
+  /** Leaves out an entry and everything below it. The path is relative to the folder. */
+  readonly skip?: ((path: string) => boolean) | undefined;
+}
+
+const chunkBytes = 256 * 1_024;
+const readAsync = promisify(read);
+
+/** Yields the archive in chunks that are not reused. @throws TarError if an entry cannot be packed. */
+export async function* packFolder(
+  folder: string,
+  { skip }: PackOptions = {},
+): AsyncGenerator<Uint8Array> {
+  let pieces: Uint8Array[] = [];
+  let length = 0;
+  for await (const piece of entriesOf(folder, skip)) {
+    pieces.push(piece);
+    length += piece.length;
+    if (length < chunkBytes) continue;
+    yield pieces.length === 1 ? piece : Buffer.concat(pieces);
+    pieces = [];
+    length = 0;
+    await nextTurn();
+  }
+  yield Buffer.concat([...pieces, Buffer.alloc(2 * blockBytes)]);
+}
+
+async function* entriesOf(folder: string, skip: PackOptions["skip"]): AsyncGenerator<Uint8Array> {
+  const root = realpathSync.native(folder);
+  const stack = childrenOf(root, "");
+  for (let path = stack.pop(); path !== undefined; path = stack.pop()) {
+    if (skip?.(path)) continue;
+    const shown = quoted(join(folder, path));
+    const bare = { path, size: 0, executable: true, target: "" };
+    try {
+      const found = lstatSync(join(root, path));
+      if (found.isFile()) yield* fileEntry(root, path, shown);
+      else if (found.isDirectory()) {
+        yield encodeHeader({ ...bare, type: entryType.folder, path: `${path}/` });
+        for (const child of childrenOf(root, path)) stack.push(child);
+      } else if (found.isSymbolicLink()) {
+        yield encodeHeader({ ...bare, type: entryType.link, target: targetOf(root, path, shown) });
+      } else if (!found.isSocket()) {
+        // A socket has no contents, and its server makes it anew. So it is left out, as tar does.
+        throw new TarError(`${shown} is a pipe or a device.`, "Move it out of the folder.");
+      }
+    } catch (error) {
+      throw error instanceof TarError ? error : unreadable(shown, error as NodeJS.ErrnoException);
+    }
+  }
+}
+
+/** The first name comes last, because the caller takes names from the end. */
+function childrenOf(root: string, path: string): string[] {
+  const names = readdirSync(join(root, path)).sort().reverse();
+  return path === "" ? names : names.map((name) => `${path}/${name}`);
+}
+
+async function* fileEntry(root: string, path: string, shown: string): AsyncGenerator<Uint8Array> {
+  // The file may just have been replaced by a link or a pipe.
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const fd = openSync(join(root, path), flags);
+  try {
+    const before = fstatSync(fd);
+    const { size, mode } = before;
+    const executable = (mode & 0o100) !== 0;
+    yield encodeHeader({ type: entryType.file, path, size, executable, target: "" });
+    for (let at = 0; at < size; ) {
+      const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, size - at));
+      const count =
+        size <= chunkBytes
+          ? readSync(fd, chunk, 0, chunk.length, at)
+          : (await readAsync(fd, chunk, 0, chunk.length, at)).bytesRead;
+      if (count === 0) throw changed(shown);
+      at += count;
+      yield chunk.subarray(0, count);
+    }
+    if (!isSame(before, fstatSync(fd))) throw changed(shown);
+    yield Buffer.alloc(paddingOf(size));
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function isSame(before: Stats, after: Stats): boolean {
+  return after.isFile() && after.size === before.size && after.mtimeMs === before.mtimeMs;
+}
+
+/** A link that reaches the inside by an absolute path or a detour is rewritten, so that it works anywhere. */
+function targetOf(root: string, path: string, shown: string): string {
+  const link = join(root, path);
+  const target = readlinkSync(link);
+  if (staysInside(path, target)) return target;
+  try {
+    const direct = relative(dirname(link), realpathSync.native(link)) || ".";
+    if (staysInside(path, direct)) return direct;
+  } catch {
+    // The link leads nowhere, and is refused below.
+  }
+  throw new TarError(
+    `${shown} is a link to ${quoted(target)}, which is outside the folder.`,
+    "Remove the link, or send a copy of the folder that has files instead of links (cp -RL).",
+  );
+}
+
+function changed(shown: string): TarError {
+  return new TarError(
+    `${shown} changed while it was read.`,
+    "Try again when nothing writes to the folder.",
+  );
+}
+
+function unreadable(shown: string, { code, message }: NodeJS.ErrnoException): TarError {
+  if (code !== "ENOENT") {
+    const why = message.split(",", 1)[0] ?? "";
+    return new TarError(`${shown} cannot be read (${why}).`, "Make it readable, or move it away.");
+  }
+  // Node replaces the bytes that it cannot decode, and then finds no file of that name.
+  if (!shown.includes("\ufffd")) return changed(shown);
+  return new TarError(`The name of ${shown} is not valid UTF-8.`, "Rename it.");
+}

@@ -1,0 +1,139 @@
+// Unpacks a tar archive below one folder. The archive is not trusted.
+//
+// - Nothing is overwritten, and every folder on an entry's path was made here. So no write passes a link,
+//   even on a file system that takes two spellings for one name.
+// - A symbolic link must stay inside the folder. Hard links and devices are refused.
+
+import { close, open, writeFile } from "node:fs";
+import { mkdir, symlink } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { entryType, partsOf, quoted, staysInside, type TarEntry, TarError } from "./format.ts";
+import { repackHint, TarReader } from "./reader.ts";
+
+export interface UnpackOptions {
+  /** Creates the files without permission to write. */
+  readonly readOnly?: boolean;
+}
+
+/** The longest name that common file systems take. */
+const nameBytesMax = 255;
+/** Small files are written several at a time, because most of their cost is waiting for the thread pool. */
+const smallBytesMax = 256 * 1_024;
+const writesMax = 32;
+
+// Plain descriptors cost much less per file than the handles of node:fs/promises.
+const openFile = promisify(open);
+const closeFile = promisify(close);
+const write = promisify(writeFile);
+
+/**
+ * Creates `folder` if needed, and reads `chunks` to their end. After a failure, the caller removes the folder.
+ * @throws TarError if the archive is broken or unsafe.
+ */
+export async function unpackFolder(
+  chunks: AsyncIterable<Uint8Array>,
+  folder: string,
+  { readOnly = false }: UnpackOptions = {},
+): Promise<void> {
+  await mkdir(folder, { recursive: true });
+  const reader = new TarReader(chunks);
+  const tree = new TreeWriter(folder, readOnly ? 0o555 : 0o755);
+  try {
+    for (let entry = await reader.next(); entry; entry = await reader.next()) {
+      await tree.add(checked(entry), reader).catch(explain(entry));
+    }
+    await tree.flush();
+  } finally {
+    await tree.settled();
+    await reader.close();
+  }
+}
+
+/** Returns the entry with its path in normal form. */
+function checked(entry: TarEntry): TarEntry {
+  const { type, path, target } = entry;
+  const parts = partsOf(path);
+  if (path.startsWith("/") || parts.includes("..")) throw refusal(entry, "is outside the folder");
+  if (`${path}${target}`.includes("\0") || (parts.length === 0 && type !== entryType.folder)) {
+    throw refusal(entry, "has no valid name");
+  }
+  if (parts.some((part) => Buffer.byteLength(part) > nameBytesMax)) {
+    throw refusal(entry, `has a name of more than ${nameBytesMax} bytes`);
+  }
+  if (type === entryType.link && !staysInside(path, target)) {
+    throw refusal(entry, `is a link to ${quoted(target)}, which may be outside the folder`);
+  }
+  if (type === entryType.hardLink) throw refusal(entry, "is a hard link");
+  if (type !== entryType.file && type !== entryType.folder && type !== entryType.link) {
+    throw refusal(entry, "is not a file, a folder or a link");
+  }
+  return { ...entry, path: parts.join("/") || "." };
+}
+
+class TreeWriter {
+  readonly #root: string;
+  readonly #mode: number;
+  readonly #folders = new Set(["."]);
+  #writes: Promise<void>[] = [];
+
+  constructor(root: string, mode: number) {
+    this.#root = root;
+    this.#mode = mode;
+  }
+
+  async add(entry: TarEntry, reader: TarReader): Promise<void> {
+    if (entry.type === entryType.folder) return this.#makeFolder(entry.path);
+    await this.#makeFolder(dirname(entry.path));
+    const path = join(this.#root, entry.path);
+    if (entry.type === entryType.link) return symlink(entry.target, path);
+    const mode = this.#mode & (entry.executable ? 0o777 : 0o666);
+    if (entry.size > smallBytesMax) return writeLarge(path, mode, reader.body());
+    const bytes = await reader.wholeBody();
+    const writing = write(path, bytes, { flag: "wx", mode }).catch(explain(entry));
+    // `flush` reports the failure.
+    writing.catch(() => {});
+    if (this.#writes.push(writing) >= writesMax) await this.flush();
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all(this.#writes);
+    this.#writes = [];
+  }
+
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#writes);
+  }
+
+  async #makeFolder(path: string): Promise<void> {
+    if (this.#folders.has(path)) return;
+    let above = ".";
+    for (const part of path.split("/")) {
+      above = join(above, part);
+      if (!this.#folders.has(above)) await mkdir(join(this.#root, above));
+      this.#folders.add(above);
+    }
+  }
+}
+
+async function writeLarge(path: string, mode: number, body: AsyncIterable<Buffer>): Promise<void> {
+  const fd = await openFile(path, "wx", mode);
+  try {
+    for await (const chunk of body) await write(fd, chunk);
+  } finally {
+    await closeFile(fd);
+  }
+}
+
+/** Other errors, such as a full disk, are not the archive's fault and pass unchanged. */
+function explain(entry: TarEntry): (error: NodeJS.ErrnoException) => never {
+  return (error) => {
+    if (error.code === "EEXIST") throw refusal(entry, "collides with another entry");
+    if (error.code === "ENAMETOOLONG") throw refusal(entry, "has too long a path");
+    throw error;
+  };
+}
+
+function refusal({ path }: TarEntry, why: string): TarError {
+  return new TarError(`The archive's entry ${quoted(path)} ${why}.`, repackHint);
+}
