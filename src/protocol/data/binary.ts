@@ -1,0 +1,46 @@
+// Converts typed arrays to and from base64. It uses Node's Buffer, which is many times as fast as `atob`.
+// A browser may load this module, but it reads values only as plain JSON, which leaves base64 as it is.
+
+import { BadValue } from "./values.ts";
+
+interface NodeBuffer extends Uint8Array {
+  toString(encoding?: "base64"): string;
+  write(text: string, encoding: "base64"): number;
+}
+
+declare const Buffer: {
+  from(buffer: ArrayBufferLike, offset?: number, length?: number): NodeBuffer;
+  isBuffer(value: unknown): boolean;
+};
+
+type View = (new (buffer: ArrayBuffer) => unknown) & { readonly BYTES_PER_ELEMENT?: number };
+
+export function isBuffer(value: unknown): boolean {
+  return Buffer.isBuffer(value);
+}
+
+export function toBase64(value: ArrayBuffer | ArrayBufferView): string {
+  const bytes = ArrayBuffer.isView(value)
+    ? Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+    : Buffer.from(value);
+  return bytes.toString("base64");
+}
+
+/** `type` is one of `binaryTypes`. The result owns its memory, so it is aligned and can be transferred. */
+export function fromBase64(type: string, text: string): unknown {
+  const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
+  const buffer = new ArrayBuffer(Math.floor(((text.length - padding) * 3) / 4));
+  const bytes = Buffer.from(buffer);
+  // Node skips characters that are not base64, and then writes too few bytes.
+  if (bytes.write(text, "base64") !== bytes.length || (text.length - padding) % 4 === 1) {
+    throw new BadValue(`the bytes of the ${type} are not valid base64`);
+  }
+  if (type === "Buffer") return bytes;
+  if (type === "ArrayBuffer") return buffer;
+  // The other binary types are global classes with this constructor.
+  const view = Reflect.get(globalThis, type) as View | undefined;
+  if (!view) throw new BadValue(`this version of Node has no ${type}. Update Node`);
+  const width = view.BYTES_PER_ELEMENT ?? 1;
+  if (bytes.length % width === 0) return new view(buffer);
+  throw new BadValue(`the ${type} has ${bytes.length} bytes, which is not a multiple of ${width}`);
+}

@@ -1,0 +1,143 @@
+// Reads JSON with tags (values.ts): as real values for programs and tasks, or as plain JSON for commands and
+// the CLI. Text without tags costs one search more than JSON.parse.
+
+import { fromBase64 } from "./binary.ts";
+import { BadValue, binaryTypes, fileOf, isFileName, mayHaveTags, stepTo } from "./values.ts";
+import type { FileRef } from "./values.ts";
+
+/** Returns what stands for a file in a value. */
+export type MakeFile = (file: FileRef) => unknown;
+
+type Fields = Record<string, unknown>;
+
+interface Reading {
+  readonly makeFile: MakeFile;
+  readonly isPlain: boolean;
+}
+
+/** Parses JSON text and restores its tags. @throws SyntaxError, or BadValue with the place */
+export function decodeValue(json: string, makeFile: MakeFile): unknown {
+  const parsed: unknown = JSON.parse(json);
+  return mayHaveTags(json) ? decodeParsed(parsed, makeFile) : parsed;
+}
+
+/** Like `decodeValue`, for JSON that is parsed already. It changes `parsed`. */
+export function decodeParsed(parsed: unknown, makeFile: MakeFile): unknown {
+  return read(parsed, { makeFile, isPlain: false });
+}
+
+/**
+ * Turns JSON text with tags into JSON text without them. A Map or a Set becomes an array. A bigint, NaN and
+ * bytes become text. A file becomes its fields, unless `makeFile` says otherwise. Text without tags, and text
+ * that is not JSON, is returned as it is.
+ *
+ * @throws BadValue if `makeFile` is given and the name of a file would leave its folder
+ */
+export function toPlain(json: string, makeFile?: MakeFile): string {
+  if (!mayHaveTags(json)) return json;
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(json);
+  } catch {
+    // Masters do not parse inputs, and a command gets such a line unchanged.
+    return json;
+  }
+  return JSON.stringify(plainParsed(parsed, makeFile));
+}
+
+/** Like `toPlain`, from parsed JSON to parsed JSON. It changes `parsed`. */
+export function plainParsed(parsed: unknown, makeFile: MakeFile = asFields): unknown {
+  return read(parsed, { makeFile, isPlain: true });
+}
+
+const asFields: MakeFile = (file) => file;
+
+function read(value: unknown, reading: Reading): unknown {
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) readPart(value, i, reading);
+  } else if (isFields(value)) {
+    const keys = Object.keys(value);
+    const restored = keys[0] === "$skein" ? readTag(value, keys.length, reading) : noTag;
+    if (restored !== noTag) return restored;
+    for (const key of keys) readPart(value, key, reading);
+  }
+  return value;
+}
+
+function readPart<Key extends string | number>(
+  holder: Record<Key, unknown>,
+  key: Key,
+  reading: Reading,
+): void {
+  const part = holder[key];
+  if (typeof part !== "object") return;
+  try {
+    // JSON.parse makes even "__proto__" an own field, so this never sets a prototype.
+    holder[key] = read(part, reading);
+  } catch (error) {
+    throw error instanceof BadValue ? error.under(stepTo(key)) : error;
+  }
+}
+
+const noTag = Symbol("no tag");
+
+function readTag(tag: Fields, keys: number, reading: Reading): unknown {
+  const { $skein: type, of } = tag;
+  if (type === "File") return readFile(tag, reading);
+  if (keys !== 2 || typeof type !== "string") return noTag;
+  if (typeof of === "string") return readText(type, of, reading);
+  if (Array.isArray(of)) return readList(type, of, reading);
+  if (type !== "Error" || !isFields(of)) return noTag;
+  const fields = read(of, reading);
+  return reading.isPlain || !isFields(fields) ? fields : toError(fields);
+}
+
+function readFile(tag: Fields, { makeFile }: Reading): unknown {
+  const file = fileOf(tag);
+  if (!file) return noTag;
+  if (makeFile === asFields || isFileName(file.name)) return makeFile(file);
+  const name = JSON.stringify(file.name.slice(0, 200));
+  throw new BadValue(`${name} cannot be the name of a file. Use a relative path without ".."`);
+}
+
+function readText(type: string, text: string, { isPlain }: Reading): unknown {
+  if (binaryTypes.has(type)) return isPlain ? text : fromBase64(type, text);
+  if (type === "BigInt" && /^-?\d+$/.test(text)) return isPlain ? text : BigInt(text);
+  if (type === "Number" && /^(?:NaN|-?Infinity)$/.test(text)) return isPlain ? text : Number(text);
+  return noTag;
+}
+
+function readList(type: string, items: unknown[], reading: Reading): unknown {
+  if (type === "Set") {
+    read(items, reading);
+    return reading.isPlain ? items : new Set(items);
+  }
+  if (!items.every(isPair)) return noTag;
+  const isObject = type === "Object" && items.every(([key]) => typeof key === "string");
+  if (!isObject && type !== "Map") return noTag;
+  read(items, reading);
+  if (isObject) return Object.fromEntries(items);
+  return reading.isPlain ? items : new Map(items);
+}
+
+function isPair(item: unknown): item is [unknown, unknown] {
+  return Array.isArray(item) && item.length === 2;
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null;
+}
+
+const errorClasses = [TypeError, RangeError, SyntaxError, ReferenceError, EvalError, URIError];
+const hiddenFields = new Set(["name", "message", "stack", "cause"]);
+
+function toError(fields: Fields): Error {
+  const error = new (errorClasses.find(({ name }) => name === fields.name) ?? Error)();
+  // This stack would show the decoder instead of the place of the error.
+  delete error.stack;
+  for (const [key, value] of Object.entries(fields)) {
+    const enumerable = !hiddenFields.has(key);
+    Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
+  }
+  return error;
+}

@@ -1,0 +1,206 @@
+// Writes a value as JSON with tags (values.ts), and refuses a value that JSON would silently lose.
+//
+// Most values need no tags. A quick walk finds that out, and JSON.stringify does the rest. A replacer would
+// make every value several times slower, and JSON.stringify would search base64 for characters to escape.
+
+import { isBuffer, toBase64 } from "./binary.ts";
+import { BadValue, binaryTypes, fileMark, fileTag, referenceMark, stepTo } from "./values.ts";
+import type { FileRef } from "./values.ts";
+
+export interface EncodeOptions {
+  /** Called for each place that holds a file. */
+  readonly onFile?: (file: FileRef) => void;
+  /** Returns the number of a reference to a job's output. Without it, references are refused. */
+  readonly onReference?: (job: string, task: number | undefined) => number;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** The quick walk gives up at this depth, because it does not detect cycles. */
+const depthMax = 32;
+
+/** @throws BadValue with the place, or V8's RangeError if the text is too long for a string */
+export function encodeValue(value: unknown, options?: EncodeOptions): string {
+  // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
+  if (Number.isFinite(value)) return String(value);
+  const json = isPlain(value) ? stringify(value) : new Writer(options).special(value, "");
+  if (json !== undefined) return json;
+  const isCode = typeof value === "function" || typeof value === "symbol";
+  throw new BadValue(isCode ? `it is a ${typeof value}` : "it is undefined");
+}
+
+/** TypeScript's declaration omits that undefined, functions and symbols yield undefined. */
+const stringify: (value: unknown) => string | undefined = JSON.stringify;
+
+/** Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. */
+export function isPlain(value: unknown, depth = 0): boolean {
+  if (typeof value === "object") return value === null || isPlainInside(value, depth + 1);
+  return typeof value === "number" ? Number.isFinite(value) : typeof value !== "bigint";
+}
+
+function isPlainInside(value: object, depth: number): boolean {
+  if (depth > depthMax) return false;
+  if (hasToJson(value)) return value.constructor === Date;
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depth)) return false;
+    return true;
+  }
+  if (value.constructor !== Object && !isRecord(value)) return false;
+  let isEmpty = true;
+  for (const key in value) {
+    if (key === "$skein" || !isPlain((value as Fields)[key], depth)) return false;
+    isEmpty = false;
+  }
+  return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
+}
+
+function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
+  return typeof (value as Fields | null | undefined)?.toJSON === "function";
+}
+
+/** Whether an object of a class is written as its fields. */
+function isRecord(value: object): boolean {
+  if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+/** A stream of Node has public fields, but they are not its data. */
+function isNodeStream(value: object): boolean {
+  return "_readableState" in value || "_writableState" in value;
+}
+
+class Writer {
+  readonly #options: EncodeOptions;
+  /** The objects that contain the current one. */
+  readonly #outer = new Set<object>();
+
+  constructor(options: EncodeOptions = {}) {
+    this.#options = options;
+  }
+
+  /** Writes a value that is not plain. Returns undefined for what JSON leaves out. */
+  special(given: unknown, key: string | number): string | undefined {
+    const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
+    const value = converts ? given.toJSON(String(key)) : given;
+    if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
+    if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
+    if (typeof value !== "object" || value === null) return stringify(value);
+    if (this.#outer.has(value)) throw new BadValue("it contains itself. Remove the circular link");
+    this.#outer.add(value);
+    const json = Array.isArray(value) ? this.#list(value) : this.#object(value);
+    this.#outer.delete(value);
+    return json;
+  }
+
+  #part(value: unknown, key: string | number, step = stepTo): string | undefined {
+    try {
+      return isPlain(value) ? stringify(value) : this.special(value, key);
+    } catch (error) {
+      throw placed(error, step(key));
+    }
+  }
+
+  #object(value: object): string | undefined {
+    // The marks and the names of the built-in types stand for the casts below.
+    if (fileMark in value) return this.#file(value as unknown as FileRef);
+    if (referenceMark in value) return this.#reference(value as unknown as { job: string });
+    // Unlike instanceof, this name is also right for an object of another realm (node:vm).
+    const type = isBuffer(value) ? "Buffer" : Object.prototype.toString.call(value).slice(8, -1);
+    if (binaryTypes.has(type)) return tag(type, `"${toBase64(value as ArrayBuffer)}"`);
+    if (type === "Map") return tag(type, this.#pairs(value as Map<unknown, unknown>));
+    if (type === "Set") return tag(type, this.#list([...(value as Set<unknown>)]));
+    if (type === "Error" || value instanceof Error) {
+      return tag("Error", this.#fields(errorFields(value as Error)));
+    }
+    if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
+    const loss = lossOf(value, type);
+    if (loss !== undefined) throw new BadValue(loss);
+    return this.#fields(value as Fields);
+  }
+
+  #file(file: FileRef): string {
+    const { hash, size, encoding, name } = file;
+    this.#options.onFile?.({ hash, size, encoding, name });
+    return JSON.stringify(fileTag(file));
+  }
+
+  #reference({ job, task }: { job: string; task?: number }): string {
+    const { onReference } = this.#options;
+    if (onReference) return `{"$skein":${onReference(job, task)}}`;
+    throw new BadValue("it refers to a job's output, which only an input can. Await the result");
+  }
+
+  #list(items: readonly unknown[]): string {
+    let json = "";
+    for (let i = 0; i < items.length; i++) {
+      json += `${i > 0 ? "," : ""}${this.#part(items[i], i) ?? "null"}`;
+    }
+    return `[${json}]`;
+  }
+
+  #pairs(map: ReadonlyMap<unknown, unknown>): string {
+    const pairs = [...map];
+    if (isPlain(pairs)) return JSON.stringify(pairs);
+    const written = pairs.map(([key, value], i) => {
+      const name = this.#part(key, i, () => `.keys()[${i}]`) ?? "null";
+      return `[${name},${this.#part(value, i, () => `.get(${name})`) ?? "null"}]`;
+    });
+    return `[${written.join(",")}]`;
+  }
+
+  #fields(fields: Fields): string {
+    const escapes = Object.hasOwn(fields, "$skein");
+    let json = "";
+    for (const key of Object.keys(fields)) {
+      const part = this.#part(fields[key], key);
+      if (part === undefined) continue;
+      if (json !== "") json += ",";
+      json += escapes ? `[${JSON.stringify(key)},${part}]` : `${JSON.stringify(key)}:${part}`;
+    }
+    return escapes ? tag("Object", `[${json}]`) : `{${json}}`;
+  }
+}
+
+const boxedTypes = new Set(["Number", "String", "Boolean", "BigInt"]);
+
+function isMarked(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return fileMark in value || referenceMark in value;
+}
+
+function tag(type: string, json: string): string {
+  return `{"$skein":"${type}","of":${json}}`;
+}
+
+/** Adds a step to the place of an error. A getter or a `toJSON` may have thrown it. */
+function placed(error: unknown, step: string): unknown {
+  if (error instanceof BadValue) return error.under(step);
+  if (!(error instanceof Error) || error.message === "Invalid string length") return error;
+  return new BadValue(error.message, { cause: error }).under(step);
+}
+
+/** An error keeps the fields that JSON gives it, such as `code`, and gets those that JSON omits. */
+function errorFields(error: Error & { readonly errors?: unknown }): Fields {
+  const { name, message, stack, cause, errors } = error;
+  return Object.assign({ name, message, stack, cause, errors }, error);
+}
+
+/** Says why an object cannot be written as its fields, and what to do. */
+function lossOf(value: object, type: string): string | undefined {
+  if (type === "Promise") return "it is a Promise. Await it";
+  if (type === "RegExp") return "it is a RegExp. Send its source and flags";
+  if (type === "Blob" || type === "File") return `it is a ${type}. Store it with put()`;
+  if (isNodeStream(value) || type === "ReadableStream")
+    return "it is a stream. Store it with put()";
+  if (Object.keys(value).length > 0 || !hasMembers(value)) return undefined;
+  if ("next" in value) return "it is an iterator. Collect its items in an array";
+  const name = type === "Object" ? value.constructor?.name || type : type;
+  return `it is an object of the class ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
+}
+
+/** Without methods and getters, an object that has no fields is really empty. */
+function hasMembers(value: object): boolean {
+  const above = Reflect.getPrototypeOf(value);
+  if (above === null || Reflect.getPrototypeOf(above) === null) return false;
+  return Reflect.ownKeys(above).some((key) => key !== "constructor") || hasMembers(above);
+}

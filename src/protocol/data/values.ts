@@ -1,0 +1,87 @@
+// The format of inputs and results. A value is JSON, and a type that JSON lacks is a tag: an object whose
+// first key is `$skein`.
+//
+//     {"$skein":"Map","of":[[key,value]]}    {"$skein":"Set","of":[item]}
+//     {"$skein":"BigInt","of":"12"}          {"$skein":"Number","of":"NaN"}
+//     {"$skein":"Float32Array","of":"…"}     base64, little-endian; the same for the other `binaryTypes`
+//     {"$skein":"Error","of":{"name":"…","message":"…","stack":"…"}}
+//     {"$skein":"File","hash":"…","size":1,"encoding":"bytes","name":"a.bam"}
+//     {"$skein":"Object","of":[[key,value]]} an object that has a key `$skein` itself
+//     {"$skein":0}                           the output of another job, in a reference line only
+//
+// Tags stand where their values stand, so a result can be inserted into an input without parsing it (K2).
+// An "Object" lists pairs, so that the encoder never writes a user's key `$skein` as a key. Code that finds
+// files and references therefore needs no context, and neither do workers that know no tags.
+//
+// An object that is not exactly a tag is ordinary data, because older programs do not escape their keys.
+
+import { hashPattern, type PayloadHash } from "../ids.ts";
+
+/** The fields of a File tag. A folder has the encoding "tar". */
+export interface FileRef {
+  readonly hash: PayloadHash;
+  readonly size: number;
+  readonly encoding: "json" | "bytes" | "tar";
+  readonly name: string;
+}
+
+/** Marks a `StoredFile`. Each bundle has its own copy of the class. */
+export const fileMark: unique symbol = Symbol.for("skein.file");
+/** Marks a reference to the output of a job, which has the fields of an `OutputRef`. */
+export const referenceMark: unique symbol = Symbol.for("skein.reference");
+
+export const binaryTypes: ReadonlySet<string> = new Set([
+  ...["ArrayBuffer", "Buffer", "DataView", "Uint8ClampedArray", "BigInt64Array", "BigUint64Array"],
+  ...[8, 16, 32].flatMap((bits) => [`Int${bits}Array`, `Uint${bits}Array`]),
+  ...[16, 32, 64].map((bits) => `Float${bits}Array`),
+]);
+
+/** A value that cannot be written or read. The message names the place: "at .page: it is a Promise". */
+export class BadValue extends Error {
+  override readonly name = "BadValue";
+  readonly #why: string;
+  #place = "";
+
+  constructor(why: string, options?: ErrorOptions) {
+    super(why, options);
+    this.#why = why;
+  }
+
+  /** Adds the step that leads to the value. Callers add theirs while the stack unwinds. */
+  under(step: string): this {
+    this.#place = step + this.#place;
+    if (this.#place.length > 200) this.#place = `${this.#place.slice(0, 200)}…`;
+    this.message = `at ${this.#place}: ${this.#why}`;
+    return this;
+  }
+}
+
+/** The step to a field or an element, as a program writes it. */
+export function stepTo(key: string | number): string {
+  const isWord = typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key);
+  return isWord ? `.${key}` : `[${JSON.stringify(key)}]`;
+}
+
+/** Whether JSON text may contain tags. A search that begins with a rare character is the fastest. */
+export function mayHaveTags(json: string): boolean {
+  return json.length > 10 && json.includes('$skein"');
+}
+
+export function fileTag({ hash, size, encoding, name }: FileRef) {
+  return { $skein: "File", hash, size, encoding, name } as const;
+}
+
+/** Reads a File tag, which may omit `encoding` and `name`. It does not check the name. */
+export function fileOf(tag: Readonly<Record<string, unknown>>): FileRef | undefined {
+  const { $skein, hash, size, encoding = "bytes", name = hash, ...others } = tag;
+  if ($skein !== "File" || Object.keys(others).length > 0) return undefined;
+  if (typeof hash !== "string" || !hashPattern.test(hash)) return undefined;
+  if (typeof size !== "number" || !Number.isSafeInteger(size) || size < 0) return undefined;
+  if (encoding !== "bytes" && encoding !== "tar" && encoding !== "json") return undefined;
+  return typeof name === "string" ? { hash, size, encoding, name } : undefined;
+}
+
+/** Whether a name stays below the folder to which a program appends it. */
+export function isFileName(name: string): boolean {
+  return name !== "" && !name.includes("\0") && !/^\/|(?:^|\/)\.\.(?:\/|$)/.test(name);
+}
