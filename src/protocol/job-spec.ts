@@ -1,6 +1,7 @@
 // The schemas that validate a submitted job and fill in its defaults.
 
 import { z } from "zod";
+import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
 
@@ -21,6 +22,15 @@ const needsSchema = z.strictObject({
   preferred: labels.default({}),
 });
 
+const commandFileSchema = z.strictObject({
+  hash,
+  size: z.int().min(0),
+  encoding: z.enum(["json", "bytes", "tar"]).default("bytes"),
+  name: z.string().max(512).refine(isFileName, 'a relative path without ".."'),
+  executable: z.boolean().optional(),
+  shared: z.boolean().optional(),
+});
+
 const codeSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("function"), bundle: hash }),
   z.strictObject({
@@ -33,6 +43,10 @@ const codeSchema = z.discriminatedUnion("kind", [
     pieces: z
       .array(z.strictObject({ hash, size: z.int().min(1).max(limits.payloadBytesMax) }))
       .max(limits.stdinPiecesMax)
+      .optional(),
+    files: z
+      .array(commandFileSchema)
+      .max(limits.commandFilesMax, `at most ${limits.commandFilesMax} files; send a folder instead`)
       .optional(),
   }),
 ]);

@@ -18,6 +18,8 @@ export const limits = {
   stdinPieceBytes: 16 * mib,
   /** 2 GiB in total. */
   stdinPiecesMax: 128,
+  /** The files and folders of `--in`. The job's settings list them. */
+  commandFilesMax: 256,
   /** A bundle of user code. */
   bundleBytesMax: 64 * mib,
   /** A worker removes a bundle that it has not used for this long. */

@@ -67,6 +67,19 @@ export interface CommandCode {
   readonly cwd?: string | undefined;
   /** Stored payloads that each attempt reads on stdin, in order. Overrides `stdin`. */
   readonly pieces?: readonly StdinPiece[] | undefined;
+  /** Stored files that each attempt finds in its working directory. Requires `filesLabel`. */
+  readonly files?: readonly CommandFile[] | undefined;
+}
+
+export interface CommandFile {
+  readonly hash: PayloadHash;
+  readonly size: number;
+  readonly encoding: "json" | "bytes" | "tar";
+  /** A relative path. A folder named "." becomes the working directory itself. */
+  readonly name: string;
+  readonly executable?: boolean | undefined;
+  /** The attempts on a worker share one read-only copy. Otherwise each gets its own, and may change it. */
+  readonly shared?: boolean | undefined;
 }
 
 export interface StdinPiece {
@@ -74,8 +87,14 @@ export interface StdinPiece {
   readonly size: number;
 }
 
-/** A hidden label that marks workers that support every field of CommandCode. */
+/** A hidden label that marks workers that support a command's `fill`, `cwd` and `pieces`. */
 export const commandsLabel = { name: "skein.commands", value: "2" } as const;
+/** A hidden label that marks workers that support a command's `files`. */
+export const filesLabel = { name: "skein.files", value: "1" } as const;
+
+export function isHiddenLabel(name: string): boolean {
+  return name === commandsLabel.name || name === filesLabel.name;
+}
 
 export type Code = FunctionCode | CommandCode;
 

@@ -3,7 +3,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
-import type { CommandResult, StdinPiece } from "../protocol/model.ts";
+import type { CommandResult, CommandFile, StdinPiece } from "../protocol/model.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { Duration, Size } from "./units.ts";
@@ -101,6 +101,7 @@ export interface Command {
   readonly fill?: "fields" | undefined;
   readonly cwd?: string | undefined;
   readonly pieces?: readonly StdinPiece[] | undefined;
+  readonly files?: readonly CommandFile[] | undefined;
 }
 
 /**

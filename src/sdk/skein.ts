@@ -240,12 +240,13 @@ async function codeOf(
   task: Task<never, unknown>,
 ): Promise<{ readonly code: JobSpecInput["code"]; readonly bundle: Payloads }> {
   if (task.command) {
-    const { argv, env, stdin, fill, cwd, pieces } = task.command;
+    const { argv, env, stdin, fill, cwd, pieces, files } = task.command;
     // Omit unused fields, which older masters would reject.
     const more = {
       ...(fill && { fill }),
       ...(cwd !== undefined && { cwd }),
       ...(pieces && { pieces: [...pieces] }),
+      ...(files && { files: [...files] }),
     };
     return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
   }

@@ -5,7 +5,7 @@ import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
-import { commandsLabel, type Amounts, type Labels } from "../protocol/model.ts";
+import { commandsLabel, filesLabel, type Amounts, type Labels } from "../protocol/model.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
 
@@ -89,7 +89,10 @@ export function checkOffer(offer: Offer): void {
 /** The user's labels, and those that the worker sets itself. */
 export function labelsOf({ labels, sandbox }: Offer): Labels {
   const boxed = sandbox && { [sandboxLabel.name]: sandboxLabel.value };
-  return { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
+  const all = { ...labels, ...boxed, [commandsLabel.name]: commandsLabel.value };
+  // A worker whose labels reach the limit must still be able to register.
+  if (Object.keys(all).length >= limits.labelsMax) return all;
+  return { ...all, [filesLabel.name]: filesLabel.value };
 }
 
 function checkName(what: string, name: string): void {

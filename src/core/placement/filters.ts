@@ -4,7 +4,7 @@
 import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
-import { commandsLabel } from "../../protocol/model.ts";
+import { isHiddenLabel } from "../../protocol/model.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -35,7 +35,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       for (const name of Object.keys(job.spec.needs.required)) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
-        if (name === commandsLabel.name) return "too old for what this command asks for";
+        if (isHiddenLabel(name)) return "too old for what this command asks for";
         const has = worker.info.labels[name];
         return `${has === undefined ? `no label ${name}` : `${name}=${has}`} (${name}=${wanted} needed)`;
       }

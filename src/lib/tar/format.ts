@@ -117,7 +117,7 @@ export function decodeHeader(block: Buffer): TarEntry | undefined {
 /** Returns what pax records say about the next entry, or undefined if they are not valid. */
 export function decodePax(body: Buffer): Partial<TarEntry> | undefined {
   const said: { path?: string; target?: string; size?: number } = {};
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const end = at + Number.parseInt(body.toString("latin1", at, at + 8), 10);
     if (!(end > at && end <= body.length)) return undefined;
     const [, key, value = ""] = /^\d+ ([^=]+)=(.*)\n$/s.exec(body.toString("utf8", at, end)) ?? [];

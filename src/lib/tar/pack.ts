@@ -96,7 +96,7 @@ async function* fileEntry(root: string, path: string, shown: string): AsyncGener
     const { size, mode } = before;
     const executable = (mode & 0o100) !== 0;
     yield encodeHeader({ type: entryType.file, path, size, executable, target: "" });
-    for (let at = 0; at < size; ) {
+    for (let at = 0; at < size;) {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, size - at));
       const count =
         size <= chunkBytes

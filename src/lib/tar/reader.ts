@@ -102,7 +102,8 @@ export class TarReader {
   }
 
   #broken(why: string): TarError {
-    const last = this.#lastPath === undefined ? "" : ` Its last entry is ${quoted(this.#lastPath)}.`;
+    const last =
+      this.#lastPath === undefined ? "" : ` Its last entry is ${quoted(this.#lastPath)}.`;
     return new TarError(`The archive is broken: ${why}.${last}`, repackHint);
   }
 }

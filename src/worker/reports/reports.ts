@@ -260,9 +260,10 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
   for (let i = 0; i <= items.length; i++) {
     const size = 24 + (items[i]?.value.length ?? 0);
     const full = i - from >= limits.blockTasksMax || bytes + size > blockBytesMax;
-    if (i > from && (full || i === items.length)) {
+    // A result with files has its own block, so that the leader can tell whose files are gone.
+    if (i > from && (full || items[i]?.payloads || items[from]?.payloads || i === items.length)) {
       const part = items.slice(from, i);
-      const payloads = part.filter((item) => item.payloads).flatMap((item) => item.payloads ?? []);
+      const payloads = part[0]?.payloads ?? [];
       yield {
         block: { job, bytes: encodeOutcomes(part), ...(payloads.length > 0 && { payloads }) },
         ends: {

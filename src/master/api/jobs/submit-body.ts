@@ -3,7 +3,13 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";
-import { commandsLabel, ownTokenName, type Code, type JobSpec } from "../../../protocol/model.ts";
+import {
+  commandsLabel,
+  filesLabel,
+  ownTokenName,
+  type Code,
+  type JobSpec,
+} from "../../../protocol/model.ts";
 import { parseJson, schemaError } from "../http/validation.ts";
 
 export interface SubmitHead {
@@ -32,7 +38,18 @@ const headCharsMax = 16 * 1024;
 const heads = new Map<string, SubmitHead>();
 
 export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): SubmitBody {
-  if (!isLines) return fromJson(bytes, by);
+  const body = isLines ? fromLines(bytes, by) : fromJson(bytes, by);
+  // The first part keeps a command's files from being freed, so there must be one.
+  if (body.head.open && body.lines.length === 0 && piecesOf(body.head.spec.code).length > 0) {
+    throw new SkeinError(
+      "invalid",
+      "An open job with files must be submitted with its first input.",
+    );
+  }
+  return body;
+}
+
+function fromLines(bytes: Uint8Array, by: string): SubmitBody {
   const end = bytes.indexOf(newline);
   const line = end < 0 ? bytes : bytes.subarray(0, end);
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
@@ -71,7 +88,13 @@ function parseHead(value: unknown, by: string): SubmitHead {
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
   const { spec, key, open } = parsed.data;
   const pieces = piecesOf(spec.code);
-  if (open && pieces.length > 0) {
+  const command = spec.code.kind === "command" ? spec.code : undefined;
+  if (command?.files?.length && command.cwd !== undefined) {
+    throw new SkeinError("invalid", "A command cannot have both files and a cwd.", {
+      hint: "Leave out the cwd. The files are in the folder in which the command starts.",
+    });
+  }
+  if (open && command?.pieces?.length) {
     throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
   const payloads = [...parsed.data.payloads, ...pieces];
@@ -83,17 +106,18 @@ function parseHead(value: unknown, by: string): SubmitHead {
   };
 }
 
-/** Returns the payloads that the job's commands read on stdin. They are kept as long as its inputs. */
+/** Returns the payloads that the job's commands read: stdin and files. They stay as long as its inputs. */
 export function piecesOf(code: Code): readonly string[] {
-  const pieces = code.kind === "command" ? (code.pieces ?? []) : [];
+  const pieces = code.kind === "command" ? [...(code.pieces ?? []), ...(code.files ?? [])] : [];
   return [...new Set(pieces.map(({ hash }) => hash))];
 }
 
-/** Requires a newer worker for `fill`, `cwd` and `pieces`. An older one would silently ignore them. */
+/** Requires a newer worker for a command's optional fields. An older one would silently ignore them. */
 function needsOf({ code, needs }: Pick<JobSpec, "code" | "needs">): JobSpec["needs"] {
-  const asksMore = code.kind === "command" && (code.fill ?? code.cwd ?? code.pieces) !== undefined;
-  if (!asksMore) return needs;
-  return { ...needs, required: { ...needs.required, [commandsLabel.name]: commandsLabel.value } };
+  if (code.kind !== "command") return needs;
+  if ((code.fill ?? code.cwd ?? code.pieces ?? code.files) === undefined) return needs;
+  const { name, value } = code.files ? filesLabel : commandsLabel;
+  return { ...needs, required: { ...needs.required, [name]: value } };
 }
 
 function remember(name: string, head: SubmitHead): SubmitHead {

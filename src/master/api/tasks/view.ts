@@ -4,7 +4,7 @@ import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
-import { commandsLabel, endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import { endReason, isHiddenLabel, taskState, taskStates } from "../../../protocol/model.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { TaskView } from "../../../protocol/views.ts";
@@ -94,5 +94,5 @@ function taskView(state: State, job: Job, task: number): TaskView {
 
 /** Returns the labels that users set, without the label that a worker adds itself. */
 export function ownLabels(labels: Labels): Labels {
-  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== commandsLabel.name));
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => !isHiddenLabel(name)));
 }
