@@ -182,7 +182,7 @@ function placed(error: unknown, step: string): unknown {
 /** An error keeps the fields that JSON gives it, such as `code`, and gets those that JSON omits. */
 function errorFields(error: Error & { readonly errors?: unknown }): Fields {
   const { name, message, stack, cause, errors } = error;
-  return Object.assign({ name, message, stack, cause, errors }, error);
+  return { name, message, stack, cause, errors, ...Object.fromEntries(Object.entries(error)) };
 }
 
 /** Says why an object cannot be written as its fields, and what to do. */
