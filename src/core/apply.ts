@@ -6,10 +6,12 @@ import { applyAsked } from "./commands/audit.ts";
 import { applyKeyed } from "./commands/cluster-key.ts";
 import { applyRetired } from "./commands/end-job.ts";
 import { applyWorkerForgotten } from "./commands/forget-worker.ts";
+import { applyResultsFreed } from "./commands/free-results.ts";
 import { applyKeysForgotten } from "./commands/keys.ts";
 import { applyLeading } from "./commands/lead.ts";
 import { applyWorkerLost } from "./commands/lose-worker.ts";
 import { applyMoved } from "./commands/move-journal.ts";
+import { applyNameSet } from "./commands/names.ts";
 import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
 import { applyQueueSet } from "./commands/queue.ts";
 import { applyWorkerRegistered } from "./commands/register.ts";
@@ -87,6 +89,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyAsked(entry, effects);
     case "moved":
       return applyMoved(state, entry, effects);
+    case "nameSet":
+      return applyNameSet(state, entry, effects);
+    case "resultsFreed":
+      return applyResultsFreed(state, entry, effects);
     case "renewed":
     case "digest":
       return;

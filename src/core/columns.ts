@@ -3,7 +3,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { allocate } from "./arrays.ts";
-import type { Columns, Job, Part, RunColumns } from "./state.ts";
+import type { Columns, Job, KeptValue, Part, RunColumns } from "./state.ts";
 
 /** Bytes per task, as counted against the memory limit of the state. */
 export const stateBytesPerTask = 1;
@@ -17,6 +17,16 @@ export const bytesPerInput = 400;
 /** The memory for each stored payload, and for each job (retired or not) that references it. */
 export const bytesPerPayload = 320;
 export const bytesPerUse = 80;
+/** The leader's memory for the places of a blob's copies. */
+export const bytesPerCopies = 64;
+export const bytesPerLack = 200;
+const bytesPerName = 400;
+
+/** A string may take two bytes for each character. */
+export function bytesOfName(kept: Pick<KeptValue, "name" | "value" | "payloads">): number {
+  const { name, value, payloads } = kept;
+  return bytesPerName + 2 * (name.length + value.length) + payloads.length * bytesPerUse;
+}
 
 export function bytesOfPart({ bytes, count }: Part): number {
   if (bytes === null) return bytesPerPart;

@@ -2,19 +2,20 @@
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
 import { byText } from "./classes.ts";
-import type { Job, State, Token, Worker } from "./state.ts";
+import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {
   readonly jobs: Map<number, readonly [a: number, b: number]>;
   readonly workers: Map<number, readonly [a: number, b: number]>;
   readonly tokens: Map<string, readonly [a: number, b: number]>;
+  readonly names: Map<string, readonly [a: number, b: number]>;
   a: number;
   b: number;
 }
 
 export function createDigestMemory(): DigestMemory {
-  return { jobs: new Map(), workers: new Map(), tokens: new Map(), a: 0, b: 0 };
+  return { jobs: new Map(), workers: new Map(), tokens: new Map(), names: new Map(), a: 0, b: 0 };
 }
 
 /** Creates a memory for a state that may have been digested before. Everything is rehashed once. */
@@ -28,6 +29,7 @@ export function touchAll(state: State): void {
   for (const number of state.jobs.keys()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
   for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
+  for (const name of state.names.keys()) state.touched.names.add(name);
 }
 
 /** Returns 16 hex digits. `memory` must be used with this state only. */
@@ -41,6 +43,11 @@ export function digest(state: State, memory: DigestMemory): string {
     const token = state.tokens.get(hash);
     replace(memory, memory.tokens, hash, token && hashOf(describeToken(token)));
   }
+  for (const name of state.touched.names) {
+    const kept = state.names.get(name);
+    replace(memory, memory.names, name, kept && hashOf(describeName(kept)));
+  }
+  state.touched.names.clear();
   state.touched.tokens.clear();
   state.touched.jobs.clear();
   state.touched.workers.clear();
@@ -118,6 +125,7 @@ function describeJob(job: Job): string {
     job.runMicros,
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
+    ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
   ]);
 }
 
@@ -142,6 +150,11 @@ function describeToken(token: Token): string {
   const { hash, name, role, untilWall, by, from, invitation, ended } = token;
   const terms = invitation && [invitation.uses, invitation.used, invitation.named];
   return JSON.stringify(["token", hash, name, role, untilWall, by, from, terms, ended?.wall]);
+}
+
+/** Values are copied verbatim and may add up to gigabytes, so only their lengths count. */
+function describeName({ name, by, value, payloads, keptWall, untilWall }: KeptValue): string {
+  return JSON.stringify(["name", name, by, value.length, payloads.length, keptWall, untilWall]);
 }
 
 function describeRest(state: State): string {
@@ -181,6 +194,7 @@ function describeRest(state: State): string {
     // Without these, the digest is the one that version 0.1.0 computes.
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
+    ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
   ]);
 }
 

@@ -71,6 +71,8 @@ export type Effect =
   | { readonly kind: "forgotten"; readonly jobs: readonly JobNumber[] }
   | { readonly kind: "recorded"; readonly worker: WorkerNumber; readonly n: number }
   | { readonly kind: "payloadsFreed"; readonly hashes: readonly string[] }
+  /** These blobs were unused or scratch before, so they may need more copies. */
+  | { readonly kind: "blobsUsed"; readonly hashes: readonly string[] }
   | { readonly kind: "trim"; readonly below: number }
   /** An event for the timeline. */
   | { readonly kind: "note"; readonly note: Note };

@@ -68,7 +68,8 @@ export interface DigestTaken {
 
 export interface JobCreated {
   readonly kind: "jobCreated";
-  readonly v: 1;
+  /** Version 2 has `spec.scratch`. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly id: string;
   readonly spec: JobSpec;
@@ -89,7 +90,7 @@ export type RequestKey =
 
 export interface PartAdded {
   readonly kind: "partAdded";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly part: number;
   readonly count: number;
@@ -98,6 +99,8 @@ export interface PartAdded {
   /** The CRC-32 of the bytes, used to recognize a repeated part. */
   readonly sum: number;
   readonly payloads: readonly PayloadHash[];
+  /** Version 2: those of the payloads that workers keep. */
+  readonly blobs?: readonly PayloadHash[];
 }
 export interface JobClosed {
   readonly kind: "jobClosed";
@@ -159,17 +162,19 @@ export interface Assigned {
 /** New, final task outcomes, encoded as in protocol/outcome-block.ts. */
 export interface Outcomes {
   readonly kind: "outcomes";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly block: Uint8Array;
   /** Stored payloads referenced inside the values, such as a command's outputs. */
   readonly payloads?: readonly PayloadHash[];
+  /** Version 2: those of the stored values and payloads that workers keep. */
+  readonly blobs?: readonly PayloadHash[];
 }
 /** An attempt failed, and the task will be retried. It is ready again at `until` (cluster time). */
 export interface AttemptFailed {
   readonly kind: "attemptFailed";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly job: JobNumber;
   readonly task: number;
   readonly attempt: number;
@@ -180,6 +185,8 @@ export interface AttemptFailed {
   readonly micros: number;
   readonly logBytes: number;
   readonly error: Uint8Array;
+  /** Version 2: the payload that the attempt lacked, or "" if the worker did not say which. */
+  readonly lacked?: PayloadHash;
 }
 /** Attempts that outlived their tasks are over, and their amounts are free. */
 export interface Released {
@@ -325,6 +332,32 @@ export interface Moved {
   readonly prefix: string;
 }
 
+// ── names and freed results (feature level 3) ────────────────────────────────────────────
+
+/** A value is kept under a name. A `value` of null removes the name. */
+export interface NameSet {
+  readonly kind: "nameSet";
+  readonly v: 1;
+  readonly name: string;
+  readonly namespace: string;
+  /** Empty if the name has expired. */
+  readonly by: string;
+  readonly value: string | null;
+  readonly payloads: readonly PayloadHash[];
+  readonly blobs: readonly PayloadHash[];
+  /** The wall-clock time at which it expires, or 0 for never. */
+  readonly untilWall: number;
+  readonly key: RequestKey | null;
+}
+/** These ended jobs no longer use their stored inputs and results. The archive keeps everything else. */
+export interface ResultsFreed {
+  readonly kind: "resultsFreed";
+  readonly v: 1;
+  readonly jobs: readonly (readonly [job: JobNumber, id: string])[];
+  readonly why: "asked" | "room";
+  readonly by: string;
+}
+
 // ── the rest ─────────────────────────────────────────────────────────────────────────────
 
 export interface QueueSet {
@@ -394,6 +427,8 @@ export type Entry =
   | Keyed
   | Asked
   | Moved
+  | NameSet
+  | ResultsFreed
   | QueueSet
   | KeysForgotten
   | PayloadsFreed
@@ -411,8 +446,8 @@ const versions: Readonly<Record<EntryKind, number>> = {
   masterLeft: 1,
   featureLevel: 1,
   digest: 1,
-  jobCreated: 1,
-  partAdded: 1,
+  jobCreated: 2,
+  partAdded: 2,
   jobClosed: 1,
   jobStopping: 1,
   swept: 1,
@@ -420,8 +455,8 @@ const versions: Readonly<Record<EntryKind, number>> = {
   retired: 1,
   forgotten: 1,
   assigned: 1,
-  outcomes: 1,
-  attemptFailed: 1,
+  outcomes: 2,
+  attemptFailed: 2,
   released: 1,
   unassigned: 1,
   reported: 1,
@@ -436,6 +471,8 @@ const versions: Readonly<Record<EntryKind, number>> = {
   keyed: 1,
   asked: 1,
   moved: 1,
+  nameSet: 1,
+  resultsFreed: 1,
   queueSet: 1,
   keysForgotten: 1,
   payloadsFreed: 1,

@@ -5,6 +5,8 @@ import { releaseBrake, type ReleaseBrakeRequest } from "./commands/brake.ts";
 import { audited, type Asker } from "./commands/audit.ts";
 import { setKey, type SetKeyRequest } from "./commands/cluster-key.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
+import { freeOldResults, freeResults } from "./commands/free-results.ts";
+import type { FreeOldResultsRequest, FreeResultsRequest } from "./commands/free-results.ts";
 import { forgetMaster, joinMaster, noteSnapshot, trim } from "./commands/lead.ts";
 import type {
   ForgetMasterRequest,
@@ -14,6 +16,7 @@ import type {
 } from "./commands/lead.ts";
 import { lose, type LoseWorkerRequest } from "./commands/lose-worker.ts";
 import { moveJournal, type MoveJournalRequest } from "./commands/move-journal.ts";
+import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./commands/names.ts";
 import { freePayloads, type FreePayloadsRequest } from "./commands/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./commands/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./commands/reconcile.ts";
@@ -27,6 +30,7 @@ import { checkToken } from "./commands/token-table.ts";
 import { endTokens, join, makeToken } from "./commands/tokens.ts";
 import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./commands/tokens.ts";
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
+import { noBlobs } from "./data/blob-facts.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
 import type { State } from "./state.ts";
@@ -50,6 +54,10 @@ type Command =
   | DrainRequest
   | ForgetWorkerRequest
   | FreePayloadsRequest
+  | KeepRequest
+  | RemoveNameRequest
+  | FreeResultsRequest
+  | FreeOldResultsRequest
   | SettleHeldRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -62,9 +70,15 @@ type Command =
   | MoveJournalRequest;
 
 /** Opens the next turn, with the leader's term and time. */
-export function openTurn(state: State, term: number, time: number, wall: number): Turn {
+export function openTurn(
+  state: State,
+  term: number,
+  time: number,
+  wall: number,
+  blobs = noBlobs,
+): Turn {
   const index = state.index + 1;
-  return { state, index, term, time, wall, entries: [], effects: [], swept: 0, fold: apply };
+  return { state, index, term, time, wall, blobs, entries: [], effects: [], swept: 0, fold: apply };
 }
 
 /** The answer type for each kind of request. */
@@ -83,6 +97,10 @@ export interface Answers {
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
+  readonly keep: Answer;
+  readonly removeName: Answer;
+  readonly freeResults: ReturnType<typeof freeResults>;
+  readonly freeOldResults: ReturnType<typeof freeOldResults>;
   readonly settleHeld: Answer;
   readonly joinMaster: Answer;
   readonly forgetMaster: Answer;
@@ -133,6 +151,14 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, forgetWorker);
     case "freePayloads":
       return freePayloads(turn, request);
+    case "keep":
+      return keep(turn, request);
+    case "removeName":
+      return removeName(turn, request);
+    case "freeResults":
+      return freeResults(turn, request);
+    case "freeOldResults":
+      return freeOldResults(turn, request);
     case "settleHeld":
       return settleHeld(turn, request);
     case "joinMaster":

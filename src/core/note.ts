@@ -33,6 +33,7 @@ export type Note =
       readonly before: QueueFacts | null;
       readonly after: QueueFacts;
     }
+  | DataNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }
   | (Pick<Asked, "by" | "what" | "on"> & { readonly about: "user.asked" })
@@ -44,6 +45,17 @@ export type Note =
   | { readonly about: "master.resigned"; readonly master: string; readonly to: string | null }
   | (Silence & { readonly about: "cluster.braked" })
   | { readonly about: "snapshot.taken"; readonly index: number };
+
+/** `by` is empty if nobody asked, and in a cluster that keeps no audit. */
+export type DataNote = { readonly by: string } & (
+  | {
+      readonly about: "data.named";
+      readonly name: string;
+      readonly what: "kept" | "replaced" | "removed" | "expired";
+      readonly untilWall: number;
+    }
+  | { readonly about: "data.freed"; readonly id: string; readonly why: "asked" | "room" }
+);
 
 /** The workers that the brake waits for. */
 export interface Silence {

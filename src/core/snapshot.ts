@@ -6,6 +6,7 @@ import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve } from "./classes.ts";
 import { noteRetirable } from "./commands/end-job.ts";
+import { armNames } from "./commands/names.ts";
 import { isAway } from "./commands/worker.ts";
 import { touchAll } from "./digest.ts";
 import { deriveTasksOn } from "./on-worker.ts";
@@ -13,8 +14,11 @@ import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
-/** Version 2 adds tokens, the pin and `moved`. A state without them is written as version 1 (L11). */
-const snapshotVersion = 2;
+/**
+ * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. A state is written
+ * in the lowest version that can hold it (L11).
+ */
+const snapshotVersion = 3;
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -30,6 +34,8 @@ export type Plain =
 export function encodeState(state: State): Plain {
   const {
     timers: _timers,
+    nameTimers: _nameTimers,
+    copiesWanted: _copiesWanted,
     unsettled: _unsettled,
     sweeping: _sweeping,
     retirable: _retirable,
@@ -42,6 +48,7 @@ export function encodeState(state: State): Plain {
     tokens,
     pin,
     moved,
+    names,
     ...rest
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
@@ -51,10 +58,12 @@ export function encodeState(state: State): Plain {
   });
   const queues = [...state.queues].map(([name, { held: _held, ...kept }]) => [name, kept]);
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
-  const fitsFirst = tokens.size === 0 && pin === null && moved === null;
+  const version = versionFor(state);
   return plain({
     ...rest,
-    ...(fitsFirst ? { version: 1 } : { version: snapshotVersion, tokens, pin, moved }),
+    version,
+    ...(version >= 2 && { tokens, pin, moved }),
+    ...(version >= 3 && { names }),
     jobs,
     jobNumbers: [],
     workers,
@@ -63,11 +72,18 @@ export function encodeState(state: State): Plain {
   });
 }
 
+function versionFor(state: State): number {
+  if (state.names.size > 0 || state.copiesWanted > 0) return 3;
+  for (const { data, spec } of state.jobs.values()) if (data !== null || spec.scratch) return 3;
+  return state.tokens.size === 0 && state.pin === null && state.moved === null ? 1 : 2;
+}
+
 function encodeJob(job: Job): unknown {
-  const { tasks, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
+  const { tasks, data, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
   const { count, run } = tasks;
   return {
     ...rest,
+    ...(data && { data }),
     tasks: {
       count,
       state: tasks.state.subarray(0, count),
@@ -110,7 +126,7 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (loose["version"] !== 1 && loose["version"] !== snapshotVersion) {
+  if (loose["version"] !== 1 && loose["version"] !== 2 && loose["version"] !== snapshotVersion) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
@@ -133,6 +149,8 @@ export function decodeState(data: Plain): State {
   }));
   fill(state.userKeys, loose["userKeys"]);
   fill(state.payloads, loose["payloads"]);
+  for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;
+  fill(state.names, loose["names"] ?? []);
   fill(state.kept, loose["kept"]);
   fill(state.workers, loose["workers"], decodeWorker);
   for (const number of loose["finished"] as number[]) state.finished.add(number);
@@ -160,6 +178,7 @@ export function decodeState(data: Plain): State {
   const away = [...state.workers.values()].filter(isAway);
   for (const { number } of away.toSorted((a, b) => a.lostTime - b.lostTime)) state.away.add(number);
   armTimers(state);
+  armNames(state);
   touchAll(state);
   return state;
 }
@@ -210,6 +229,7 @@ function decodeWorker(item: Loose): unknown {
 function decodeJob(item: Loose): Job {
   const tasks = item["tasks"] as Loose;
   const run = tasks["run"] as Record<string, Uint8Array> | null;
+  const data = item["data"] as Loose | undefined;
   const bytes = (name: string) => asBytes(run?.[name]);
   return {
     ...item,
@@ -219,6 +239,7 @@ function decodeJob(item: Loose): Job {
     otherA: 0,
     otherB: 0,
     payloads: new Map(pairs(item["payloads"])),
+    data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({
       ...part,

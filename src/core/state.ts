@@ -45,15 +45,21 @@ export interface State {
   readonly payloads: Map<PayloadHash, PayloadUse>;
   /** Retired jobs whose stored inputs and results the archive still references, in order of retirement. */
   readonly kept: Map<JobNumber, KeptPayloads>;
+  /** Kept values. Use `findName`, which leaves out those that have just expired. */
+  readonly names: Map<string, KeptValue>;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
   totals: Totals;
-  /** The estimated memory use of all jobs. */
+  /** The estimated memory use of all jobs, payloads, and names. */
   bytes: number;
 
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
+  /** Derived: when names expire, in wall-clock time. */
+  readonly nameTimers: Timers;
+  /** Derived: the sum of `copies` over all payloads. */
+  copiesWanted: number;
   /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
   readonly unsettled: Map<JobNumber, number>;
   /** Derived: jobs whose sweep is under way. */
@@ -70,7 +76,7 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
-  /** Derived: the jobs, workers and tokens that must be rehashed for the digest. */
+  /** Derived: the jobs, workers, tokens and names that must be rehashed for the digest. */
   readonly touched: Touched;
 }
 
@@ -149,6 +155,8 @@ export interface Job {
   readonly parts: Part[];
   /** Reference counts of the stored payloads that this job uses: its bundle, inputs, and results. */
   readonly payloads: Map<PayloadHash, number>;
+  /** Null unless the job reads or returns blobs. */
+  data: JobData | null;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -162,6 +170,23 @@ export interface Job {
   /** Derived: the incremental digest of parts, payloads, and dependents (see sums.ts). */
   otherA: number;
   otherB: number;
+}
+
+export interface JobData {
+  /** Some input lines name blobs. */
+  namesBlobs: boolean;
+  /** The blob that a task returned last, or "". Placement assumes that the other results are as large. */
+  lastBlob: PayloadHash;
+  /** Task → its latest attempt that lacked a payload. Almost always empty. */
+  readonly lacks: Map<number, Lack>;
+}
+
+export interface Lack {
+  readonly hash: PayloadHash;
+  readonly attempt: number;
+  readonly worker: WorkerNumber;
+  /** How many attempts have lacked this payload. */
+  readonly times: number;
 }
 
 export type Amount = readonly [name: string, thousandths: number];
@@ -325,9 +350,26 @@ export interface PayloadUse {
   freeSince: number;
   /** Bundles are small and needed for retries, so they are kept as long as the archive keeps jobs. */
   readonly bundle: boolean;
+  /** The copies that workers must keep of a blob: 1 for scratch data. Absent if the masters keep the payload. */
+  copies?: 1 | 2;
+}
+
+export interface KeptValue {
+  readonly name: string;
+  readonly namespace: string;
+  /** The owner, who kept the value. */
+  readonly by: string;
+  /** JSON, or a reference line for a stored value. */
+  readonly value: string;
+  readonly payloads: readonly PayloadHash[];
+  readonly keptWall: number;
+  /** 0 means that it stays until it is removed. */
+  readonly untilWall: number;
 }
 
 export interface KeptPayloads {
+  /** The job's id, if it read or returned blobs. */
+  readonly id?: string;
   readonly endedWall: number;
   readonly uses: readonly (readonly [hash: PayloadHash, uses: number])[];
 }
@@ -336,6 +378,7 @@ export interface Touched {
   readonly jobs: Set<JobNumber>;
   readonly workers: Set<WorkerNumber>;
   readonly tokens: Set<string>;
+  readonly names: Set<string>;
 }
 
 export function createState(journalId: string): State {
@@ -367,12 +410,15 @@ export function createState(journalId: string): State {
     userKeys: new Map(),
     payloads: new Map(),
     kept: new Map(),
+    names: new Map(),
     brakeUntil: 0,
     snapshotIndex: 0,
     trimIndex: 0,
     totals: { submitted: 0, attempts: 0, attemptsLost: 0, succeeded: 0, failed: 0, cancelled: 0 },
     bytes: 0,
     timers: createTimers(),
+    nameTimers: createTimers(),
+    copiesWanted: 0,
     unsettled: new Map(),
     sweeping: new Set(),
     retirable: new Set(),
@@ -381,6 +427,6 @@ export function createState(journalId: string): State {
     reserved: new Map(),
     passedOver: new Set(),
     away: new Set(),
-    touched: { jobs: new Set(), workers: new Set(), tokens: new Set() },
+    touched: { jobs: new Set(), workers: new Set(), tokens: new Set(), names: new Set() },
   };
 }

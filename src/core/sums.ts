@@ -2,7 +2,7 @@
 // computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
-import type { Job, Part } from "./state.ts";
+import type { Job, Lack, Part } from "./state.ts";
 
 type Sign = 1 | -1;
 
@@ -22,6 +22,10 @@ export function sumDependent(job: Job, dependent: number, sign: Sign): void {
   add(job, Math.imul(dependent, 0x1b56c4e9) ^ 0x5bd1e995, sign);
 }
 
+export function sumLack(job: Job, task: number, lack: Lack, sign: Sign): void {
+  sumPayload(job, `${task} ${lack.attempt} ${lack.worker} ${lack.hash}`, lack.times, sign);
+}
+
 /** Recomputes the sums from scratch. */
 export function sumAnew(job: Job): void {
   job.otherA = 0;
@@ -29,6 +33,7 @@ export function sumAnew(job: Job): void {
   for (const part of job.parts) sumPart(job, part, 1);
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
+  for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
 }
 
 function add(job: Job, mixed: number, sign: Sign): void {

@@ -1,12 +1,13 @@
-// Handles everything that is triggered by time: backoffs, delays, queue timeouts, and the expiry of keys and
-// payloads. It also advances work that is done in slices (K7). The leader calls `expire` once per turn. Each
-// step is bounded, and the remainder is left for the next turn.
+// Handles everything that is triggered by time: backoffs, delays, queue timeouts, and the expiry of keys,
+// names and payloads. It also advances work that is done in slices (K7). The leader calls `expire` once per
+// turn. Each step is bounded, and the remainder is left for the next turn.
 
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { settle, sweep, sweepSlice } from "./commands/stop.ts";
 import { forgetWorkers } from "./commands/forget-worker.ts";
 import { finishDrains } from "./commands/worker.ts";
+import { expireNames } from "./commands/names.ts";
 import { freePayloads } from "./commands/payloads.ts";
 import { stateOf } from "./columns.ts";
 import type { Job, Part } from "./state.ts";
@@ -34,6 +35,7 @@ export function expire(turn: Turn): boolean {
   settleSome(turn);
   finishDrains(turn);
   forgetWorkers(turn);
+  expireNames(turn);
   forgetSome(turn);
   retireSome(turn);
   const { timers, sweeping, unsettled } = turn.state;

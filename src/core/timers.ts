@@ -8,6 +8,7 @@ export type Timer =
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "key"; readonly key: string }
   | { readonly at: number; readonly kind: "keys"; readonly client: string }
+  | { readonly at: number; readonly kind: "name"; readonly name: string }
   | { readonly at: number; readonly kind: "payload"; readonly hash: string };
 
 /** The queue timeout for a range of tasks within one part. */

@@ -1,6 +1,7 @@
 // One turn of the leader. Requests are decided one at a time, and each entry is applied immediately, so every
 // request sees the results of those before it (L1). The entries of a turn become one batch.
 
+import type { BlobFacts } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
 import type { State } from "./state.ts";
@@ -12,6 +13,7 @@ export interface Turn {
   /** The cluster time and wall-clock time of this turn's batch. */
   readonly time: number;
   readonly wall: number;
+  readonly blobs: BlobFacts;
   readonly entries: Entry[];
   readonly effects: Effect[];
   /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */

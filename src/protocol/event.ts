@@ -22,6 +22,8 @@ const clusterEventKinds = [
   "token.made",
   "token.ended",
   "user.asked",
+  "data.named",
+  "data.freed",
 ] as const;
 
 export const eventKinds = [...jobEventKinds, ...clusterEventKinds] as const;
@@ -46,9 +48,10 @@ export function isEventKind(text: string): text is EventKind {
 }
 
 /** Each group is pruned by itself, so that a flood in one cannot push out another. Archives store the numbers. */
-export const eventGroups = { cluster: 0, jobs: 1, requests: 2 } as const;
+export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3 } as const;
 
 export function eventGroupOf(kind: EventKind): number {
-  if (kind === "user.asked") return eventGroups.requests;
+  if (kind === "data.named") return eventGroups.names;
+  if (kind === "user.asked" || kind === "data.freed") return eventGroups.requests;
   return jobEventKinds.some((each) => each === kind) ? eventGroups.jobs : eventGroups.cluster;
 }

@@ -21,6 +21,17 @@ export const hashPattern = /^[0-9a-f]{64}$/;
 /** Queues, task names, workers, labels: printable, no spaces, no slashes, at most 128. */
 export const namePattern = /^[A-Za-z0-9_][A-Za-z0-9_.:@#-]{0,127}$/;
 
+/** Says why a value cannot be kept under this name. Most names of files are allowed, with spaces and accents. */
+export function dataNameProblem(name: string): string | undefined {
+  if (name.length === 0 || name.length > 255) return "A name has 1 to 255 characters.";
+  if (/[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name))
+    return "A name cannot contain control characters.";
+  if (/[/\\]|^\.\.?$/.test(name)) return `The name "${name}" could be mistaken for a path.`;
+  if (jobPrefixPattern.test(name))
+    return `The name "${name}" could be the beginning of a job's id.`;
+  return undefined;
+}
+
 export function taskName(job: JobId, task: TaskNumber): string {
   return `${job}/${task}`;
 }

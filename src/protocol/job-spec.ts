@@ -89,6 +89,7 @@ export const jobSpecSchema = z.strictObject({
   namespace: name.default("default"),
   parent: z.string().nullable().default(null),
   group: name.nullable().default(null),
+  scratch: z.boolean().optional(),
 });
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;

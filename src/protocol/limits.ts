@@ -68,6 +68,17 @@ export const limits = {
   finishedMs: 24 * 3_600_000,
   /** A stored payload is freed after it has been unreferenced for this long. */
   payloadGraceMs: 600_000,
+  /** Names under which values are kept. */
+  namesMax: 100_000,
+  /** The results of an ended job stay at least this long, even if the workers' disks are full. */
+  resultsKeptMs: 24 * 3_600_000,
+  /** A task whose worker could not get its input waits this long. The wait doubles up to the maximum. */
+  noInputDelayMs: 10_000,
+  noInputDelayMaxMs: 60_000,
+  /** A task fails if no copy of its input has been reachable for this long. */
+  inputGoneMs: 600_000,
+  /** A task fails when this many of its results have named the same file that is not stored. */
+  resultLossesMax: 5,
   /** A task is poison once this many different workers have died while running it. */
   deathsMax: 3,
   /** How long a worker may be silent before it is suspect, and then lost. */

@@ -213,6 +213,8 @@ export interface JobDescriptor {
   readonly finalErrors: readonly string[];
   /** W3C trace context of the submit, if it had one. */
   readonly traceparent?: string;
+  /** One copy of each result is enough. */
+  readonly scratch?: boolean;
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */

@@ -125,6 +125,8 @@ export interface JobSpec {
   /** The W3C trace context of the submit. Absent if none was sent, and in older journals. */
   readonly traceparent?: string;
   readonly group: string | null;
+  /** If true, workers keep one copy of each large result instead of two. */
+  readonly scratch?: boolean | undefined;
 }
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
@@ -225,6 +227,7 @@ export const endReasons = {
   givenBack: end(65, "given_back", "failed", true, false, "its worker gave it back unstarted"),
   drained: end(66, "drained", "failed", true, false, "its worker was drained"),
   resultLost: end(67, "result_lost", "failed", true, false, "its stored result was lost"),
+  noInput: end(68, "no_input", "failed", true, false, "its worker could not get its input"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(
@@ -242,6 +245,8 @@ export interface TaskError {
   readonly stack?: string;
   /** Advice, if the error came with any. */
   readonly hint?: string;
+  /** With `no_input` and `payload_gone`: the payload that was missing. */
+  readonly hash?: PayloadHash;
   /** For commands. */
   readonly exitCode?: number;
   readonly signal?: string;

@@ -54,6 +54,8 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   keyed: true,
   asked: true,
   moved: true,
+  nameSet: true,
+  resultsFreed: true,
   queueSet: true,
   keysForgotten: true,
   payloadsFreed: true,

@@ -31,7 +31,9 @@ const reasonName = (code: number) => endReason(code & ~storedBit).name;
 // ── entries ──────────────────────────────────────────────────────────────────────────────
 
 export function showEntry(names: Names, entry: Entry, time: number): string {
-  return `${entry.kind} ${wordsOf(names, entry, time)}`.trimEnd();
+  const kind = entry.v === 1 ? entry.kind : `${entry.kind} v${entry.v}`;
+  const blobs = "blobs" in entry ? entry.blobs.map((hash) => hash.slice(0, 8)).join(" ") : "";
+  return `${kind} ${wordsOf(names, entry, time)}${blobs && `, blobs ${blobs}`}`.trimEnd();
 }
 
 function wordsOf(names: Names, entry: Entry, time: number): string {
@@ -59,9 +61,22 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "braked":
     case "reserved":
       return workerWords(names, entry, time);
+    case "nameSet":
+    case "resultsFreed":
+      return dataWords(names, entry);
     default:
       return otherWords(entry);
   }
+}
+
+type DataEntry = Extract<Entry, { kind: "nameSet" | "resultsFreed" }>;
+
+function dataWords(names: Names, entry: DataEntry): string {
+  if (entry.kind === "resultsFreed") {
+    return `${entry.jobs.map(([job]) => names.job(job)).join(" ")} (${entry.why})`;
+  }
+  if (entry.by === "") return `${entry.name} has expired`;
+  return `${entry.name} is ${entry.value ?? "removed"}, by ${entry.by}`;
 }
 
 type JobEntry = Extract<
@@ -186,7 +201,7 @@ function lossWords(names: Names, { worker, gone, reason, charged }: WorkerLost):
   return `${names.worker(worker)} is ${how}: ${reason}; charged: ${deaths || "nothing"}`;
 }
 
-type OtherEntry = Exclude<Entry, JobEntry | AttemptEntry | WorkerEntry>;
+type OtherEntry = Exclude<Entry, JobEntry | AttemptEntry | WorkerEntry | DataEntry>;
 
 function otherWords(entry: OtherEntry): string {
   switch (entry.kind) {

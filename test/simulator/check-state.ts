@@ -5,6 +5,9 @@ import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
 import {
   bytesOfPart,
   bytesPerJob,
+  bytesOfName,
+  bytesPerCopies,
+  bytesPerLack,
   bytesPerPayload,
   bytesPerUse,
   runBytesPerTask,
@@ -52,6 +55,7 @@ export function assertState(state: State): void {
   checkClasses(state, counted);
   checkKeys(state, counted);
   checkPayloads(state, counted);
+  checkData(state, counted);
   same(state.bytes, counted.bytes, "bytes");
   checkFinished(state);
   for (const job of state.jobs.values()) checkProgress(state, job);
@@ -308,6 +312,27 @@ function checkPayloads(state: State, counted: Counted): void {
     holds((known?.uses ?? 0) >= uses, `payload ${hash} is used ${uses} times, it says less`);
     same(known?.freeSince ?? 0, -1, `payload ${hash} freeSince`);
   }
+}
+
+/** Every use of a payload belongs to a job, a retired job, or a name. */
+function checkData(state: State, counted: Counted): void {
+  const uses = new Map(counted.payloads);
+  const add = (hash: string, count: number) => uses.set(hash, (uses.get(hash) ?? 0) + count);
+  for (const kept of state.kept.values()) for (const [hash, count] of kept.uses) add(hash, count);
+  for (const kept of state.names.values()) {
+    counted.bytes += bytesOfName(kept);
+    for (const hash of kept.payloads) add(hash, 1);
+  }
+  for (const hash of uses.keys()) holds(state.payloads.has(hash), `payload ${hash} is missing`);
+  let copies = 0;
+  for (const [hash, known] of state.payloads) {
+    same(known.uses, uses.get(hash) ?? 0, `payload ${hash} uses`);
+    copies += known.copies ?? 0;
+    if (known.copies !== undefined) counted.bytes += bytesPerCopies;
+  }
+  same(state.copiesWanted, copies, "copiesWanted");
+  for (const { data } of state.jobs.values())
+    counted.bytes += (data?.lacks.size ?? 0) * bytesPerLack;
 }
 
 function checkFinished(state: State): void {

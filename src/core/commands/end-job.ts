@@ -4,6 +4,7 @@ import { taskState } from "../../protocol/model.ts";
 import {
   bytesOfPart,
   bytesPerJob,
+  bytesPerLack,
   runBytesPerTask,
   stateBytesPerTask,
   unended,
@@ -90,6 +91,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.jobNumbers.delete(job.id);
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes -= bytesPerJob + job.tasks.count * perTask;
+  state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
   state.touched.jobs.add(job.number);
 }

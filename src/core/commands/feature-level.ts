@@ -9,8 +9,11 @@ import type { MasterRecord, State } from "../state.ts";
 /** The level that has tokens, the cluster's key, the audit, and moved journals. */
 export const fleetLevel = 2;
 
+/** The level that has blobs, scratch jobs, names, and freed results. */
+export const dataLevel = 3;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, fleetLevel] as const;
+export const featureLevels = [1, dataLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
@@ -29,13 +32,22 @@ export function levelRaise(
 
 /** Refuses what needs the fleet level until it is reached. `what` completes "which cannot read …". */
 export function checkFleetLevel(state: State, what: string): Refusal | undefined {
-  if (state.featureLevel >= fleetLevel) return undefined;
-  const old = [...state.masters.values()].filter(({ levels }) => levels[1] < fleetLevel);
+  return checkLevel(state, fleetLevel, what);
+}
+
+export function checkDataLevel(state: State, what: string): Refusal | undefined {
+  return checkLevel(state, dataLevel, what);
+}
+
+function checkLevel(state: State, level: number, what: string): Refusal | undefined {
+  if (state.featureLevel >= level) return undefined;
+  const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);
+  const versions = new Set(old.map(({ levels }) => (levels[1] < fleetLevel ? "0.1.0" : "0.2.0")));
   const ids = old.map(({ id }) => id).join(", ");
   const [who, them] =
     old.length > 1 ? [`Masters ${ids} run`, "them"] : [`Master ${ids} runs`, "it"];
   const minutes = limits.masterForgottenMs / 60_000;
-  return refuse("not_yet", `${who} 0.1.0, which cannot read ${what}.`, {
+  return refuse("not_yet", `${who} ${[...versions].join(" and ")}, which cannot read ${what}.`, {
     hint: `Upgrade ${them}. The leader stops waiting for a master that has been away for ${minutes} minutes.`,
   });
 }

@@ -1,7 +1,7 @@
 // Counts references to stored payloads. Only an entry frees a payload; no master does so on its own (A1).
 
 import { limits } from "../../protocol/limits.ts";
-import { bytesPerPayload, bytesPerUse } from "../columns.ts";
+import { bytesPerCopies, bytesPerPayload, bytesPerUse } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import type { Forgotten, PayloadsFreed } from "../entry.ts";
 import type { Answer } from "../refusal.ts";
@@ -16,22 +16,36 @@ export function useStored(state: State, job: Job, hash: string, bundle = false):
   if (before > 0) sumPayload(job, hash, before, -1);
   else state.bytes += bytesPerUse;
   sumPayload(job, hash, before + 1, 1);
+  usePayload(state, hash, bundle);
+}
+
+export function usePayload(state: State, hash: string, bundle = false): void {
   const use = state.payloads.get(hash);
   if (use) {
     use.uses++;
     use.freeSince = -1;
+    // The masters keep every bundle, even one whose bytes were first stored as a file.
+    if (bundle) unmarkBlob(state, use);
   } else {
     state.payloads.set(hash, { uses: 1, freeSince: -1, bundle });
     state.bytes += bytesPerPayload;
   }
 }
 
-function unuse(state: State, hash: string, uses: number): void {
+function unmarkBlob(state: State, use: PayloadUse | undefined): void {
+  if (use?.copies === undefined) return;
+  state.copiesWanted -= use.copies;
+  state.bytes -= bytesPerCopies;
+  delete use.copies;
+}
+
+/** Ends some uses of a payload. If they were its last, its grace period counts from `since`. */
+export function unuse(state: State, hash: string, uses: number, since = state.time): void {
   const use = state.payloads.get(hash);
   if (!use) return;
   use.uses -= uses;
   if (use.uses > 0) return;
-  use.freeSince = state.time;
+  use.freeSince = since;
   addTimer(state.timers, { at: freeAt(use), kind: "payload", hash });
 }
 
@@ -46,7 +60,8 @@ export function keepForArchive(state: State, job: Job): void {
     if (count > own) uses.push([hash, count - own]);
     else state.bytes -= bytesPerUse;
   }
-  if (uses.length > 0) state.kept.set(job.number, { endedWall: job.endedWall, uses });
+  if (uses.length === 0) return;
+  state.kept.set(job.number, { endedWall: job.endedWall, uses, ...(job.data && { id: job.id }) });
 }
 
 export function applyForgotten(state: State, entry: Forgotten, effects: Effect[]): void {
@@ -88,6 +103,7 @@ export function freeAt(use: PayloadUse): number {
 
 export function applyPayloadsFreed(state: State, entry: PayloadsFreed, effects: Effect[]): void {
   for (const hash of entry.hashes) {
+    unmarkBlob(state, state.payloads.get(hash));
     if (state.payloads.delete(hash)) state.bytes -= bytesPerPayload;
   }
   effects.push({ kind: "payloadsFreed", hashes: entry.hashes });

@@ -9,7 +9,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { loseWorker } from "./lose-worker.ts";
-import { reportBlock, type ReportedBlock } from "./report.ts";
+import { reportBlocks, type ReportedBlock } from "./report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
 
@@ -26,6 +26,8 @@ export interface RegisterRequest {
   readonly ends?: readonly ReportedBlock[];
   /** Stored payloads that `ends` references but the master does not have. */
   readonly gone?: readonly string[];
+  /** Those that workers keep. */
+  readonly blobs?: readonly string[] | undefined;
   /** Set if the worker is shutting down. It gets no work, not even in this turn. */
   readonly leaving?: { readonly deadlineMs: number };
 }
@@ -45,7 +47,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
       );
     }
     if (!isAway(known)) {
-      for (const block of request.ends ?? []) reportBlock(turn, known, block, request.gone ?? []);
+      reportBlocks(turn, known, request.ends ?? [], request);
       const how = { gone: false, silent: known.state === "suspect", started: request.started };
       loseWorker(turn, known, { reason: "it started anew", ...how });
     }

@@ -12,12 +12,15 @@ import {
   encodeOutcomes,
   outcomeItem,
   storedBit,
+  storedHashes,
   decodeStored,
 } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns, OutcomeItem } from "../../protocol/outcome-block.ts";
 import { endReason, endReasons, taskState, type EndReason } from "../../protocol/model.ts";
 import { unbook, unbookUnstarted } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
+import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
+import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
@@ -34,7 +37,9 @@ import {
   unassignRange,
 } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
+import { dataLevel } from "./feature-level.ts";
 import { useStored } from "./payloads.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 
@@ -45,7 +50,7 @@ export interface ReportedBlock {
   readonly payloads?: readonly string[] | undefined;
 }
 
-export interface ReportRequest {
+export interface ReportRequest extends NamesBlobs {
   readonly kind: "report";
   readonly worker: number;
   readonly incarnation: string;
@@ -57,7 +62,7 @@ export interface ReportRequest {
     readonly count: number;
     readonly attempt: number;
   }[];
-  /** Stored payloads that the blocks reference but the master does not have. Those results are lost. */
+  /** Stored payloads that the blocks reference but nobody has. Those results are lost. */
   readonly gone?: readonly string[];
 }
 
@@ -69,38 +74,48 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   if (request.n > worker.reports + 1) {
     return refuse("conflict", `Report ${request.n} came before report ${worker.reports + 1}.`);
   }
-  const { gone = [] } = request;
-  for (const block of request.blocks) reportBlock(turn, worker, block, gone);
+  reportBlocks(turn, worker, request.blocks, request);
   for (const range of request.returned) giveBack(turn, worker, range);
   emit(turn, { kind: "reported", v: 1, worker: worker.number, n: request.n });
   return { ok: true };
 }
 
-/** Processes each item of a block, which may have been left by an earlier incarnation of the worker. */
-export function reportBlock(
+const noHashes: ReadonlySet<string> = new Set();
+
+/** Processes each item of the blocks, which may have been left by an earlier incarnation of the worker. */
+export function reportBlocks(
+  turn: Turn,
+  worker: Worker,
+  blocks: readonly ReportedBlock[],
+  admitted: Pick<ReportRequest, "gone" | "blobs">,
+): void {
+  const gone = admitted.gone ? new Set(admitted.gone) : noHashes;
+  const blobs = admitted.blobs ? new Set(admitted.blobs) : noHashes;
+  for (const block of blocks) reportBlock(turn, worker, block, gone, blobs);
+}
+
+function reportBlock(
   turn: Turn,
   worker: Worker,
   { job: number, bytes, payloads = [] }: ReportedBlock,
-  gone: readonly string[],
+  gone: ReadonlySet<string>,
+  blobs: ReadonlySet<string>,
 ): void {
   const job = turn.state.jobs.get(number);
   if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
-  if (gone.length === 0 && isFreshAndFinal(job, worker, columns)) {
-    recordOutcomes(turn, worker, job, { bytes, columns, payloads });
+  if (gone.size === 0 && isFreshAndFinal(job, worker, columns)) {
+    recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs });
     return;
   }
+  const files = payloads.filter((hash) => gone.has(hash));
+  const missing = { all: gone, files, isAlone: columns.count === 1 };
   const items = Array.from({ length: columns.count }, (_, i) =>
-    withoutGone(outcomeItem(columns, i), gone),
+    checkData(turn, job, outcomeItem(columns, i), missing),
   );
-  judgeItems(turn, worker, job, { items, payloads });
-}
-
-/** A success whose stored value is missing does not count: the task runs again, uncharged. */
-function withoutGone(item: OutcomeItem, gone: readonly string[]): OutcomeItem {
-  if ((item.code & storedBit) === 0 || !gone.includes(decodeStored(item.value).hash)) return item;
-  return { ...item, code: endReasons.resultLost.code, value: new Uint8Array(0) };
+  const stored = payloads.filter((hash) => !gone.has(hash));
+  judgeItems(turn, worker, job, { items, payloads: stored, blobs });
 }
 
 /** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
@@ -119,16 +134,27 @@ interface Recorded {
   readonly bytes: Uint8Array;
   readonly columns: OutcomeColumns;
   readonly payloads: readonly string[];
+  readonly blobs: ReadonlySet<string>;
 }
 
 function recordOutcomes(
   turn: Turn,
   worker: Worker,
   job: Job,
-  { bytes: block, columns, payloads }: Recorded,
+  { bytes: block, columns, payloads, blobs: admitted }: Recorded,
 ): void {
   const named = payloads.length > 0 && { payloads };
-  emit(turn, { kind: "outcomes", v: 1, job: job.number, worker: worker.number, block, ...named });
+  const entry: Outcomes = {
+    kind: "outcomes",
+    v: 1,
+    job: job.number,
+    worker: worker.number,
+    block,
+    ...named,
+  };
+  const blobs =
+    admitted.size > 0 && blobsAmong(turn.state, [...storedHashes(block), ...payloads], admitted);
+  emit(turn, blobs && blobs.length > 0 ? { ...entry, v: 2, blobs } : entry);
   if (job.paired.size === 0) return;
   const tasks = [...columns.tasks.subarray(0, columns.count)].toSorted((a, b) => a - b);
   const first = tasks[0] ?? 0;
@@ -148,17 +174,18 @@ function recordOutcomes(
 const settledAtOnce = 1_024;
 
 interface Judged {
-  readonly items: readonly OutcomeItem[];
+  readonly items: readonly CheckedItem[];
   /** It is not known which item references which payload, so all are kept if any item is recorded. */
   readonly payloads: readonly string[];
+  readonly blobs: ReadonlySet<string>;
 }
 
-function judgeItems(turn: Turn, worker: Worker, job: Job, { items, payloads }: Judged): void {
+function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: Judged): void {
   const final: OutcomeItem[] = [];
   const taken = new Set<number>();
   const released: number[] = [];
   /** Further attempts of the same task, which are judged after the first one has been applied. */
-  const second: OutcomeItem[] = [];
+  const second: CheckedItem[] = [];
   let stop = false;
   for (const item of items) {
     if (item.task >= job.tasks.count) continue;
@@ -182,10 +209,10 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, payloads }: J
   }
   if (final.length > 0) {
     const block = encodeOutcomes(final);
-    recordOutcomes(turn, worker, job, { bytes: block, columns: decodeOutcomes(block), payloads });
+    recordOutcomes(turn, worker, job, { bytes: block, columns: decodeOutcomes(block), ...named });
   }
   if (stop) stopJob(turn, job.number, "stopped");
-  if (second.length > 0) judgeItems(turn, worker, job, { items: second, payloads });
+  if (second.length > 0) judgeItems(turn, worker, job, { items: second, ...named });
 }
 
 function judge(
@@ -213,9 +240,13 @@ function mayRetry(job: Job, task: number, reason: EndReason): boolean {
   return (job.tasks.run?.failures[task] ?? 0) + 1 < job.spec.retry.attempts;
 }
 
-function tryAgain(turn: Turn, worker: Worker, job: Job, item: OutcomeItem): void {
+function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void {
   const reason = endReason(item.code & ~storedBit);
   const failures = (job.tasks.run?.failures[item.task] ?? 0) + (reason.charged ? 1 : 0);
+  const delay = reason.charged
+    ? backoff(job, item.task, item.attempt, failures)
+    : delayAfter(job, item);
+  const { lacked } = item;
   emit(turn, {
     kind: "attemptFailed",
     v: 1,
@@ -225,10 +256,11 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: OutcomeItem): void
     worker: worker.number,
     reason: reason.code,
     charged: reason.charged,
-    until: reason.charged ? turn.time + backoff(job, item.task, item.attempt, failures) : turn.time,
+    until: turn.time + delay,
     micros: item.micros,
     logBytes: item.logBytes,
     error: item.value,
+    ...(lacked !== undefined && turn.state.featureLevel >= dataLevel && { v: 2, lacked }),
   });
 }
 
@@ -248,6 +280,10 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   const worker = state.workers.get(entry.worker);
   const columns = decodeOutcomes(entry.block);
+  if (entry.blobs) {
+    markBlobs(state, entry.blobs, job.spec.scratch ? "scratchResult" : "lasting", effects);
+    dataOf(state, job).lastBlob = entry.blobs.at(-1) ?? "";
+  }
   let over = 0;
   for (let i = 0; i < columns.count; i++) {
     const task = columns.tasks[i] ?? 0;
@@ -295,8 +331,15 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   if (entry.charged) chargeFailure(state, job, entry.task);
   unassign(state, job, entry.task, entry.until);
   unbook(state, worker, job, 1);
-  job.runMicros += entry.micros;
-  job.runCount++;
+  const { task, attempt, lacked: hash } = entry;
+  // An attempt that lacked data says nothing about how long the job's tasks run.
+  if (hash === undefined) {
+    job.runMicros += entry.micros;
+    job.runCount++;
+  } else {
+    const times = timesLacked(job, task, hash);
+    noteLack(state, job, task, { hash, attempt, worker: worker.number, times });
+  }
   touch(state, job, worker);
   effects.push({ ...entry, kind: "attempt", started });
 }

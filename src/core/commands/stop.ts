@@ -7,6 +7,7 @@ import { limits } from "../../protocol/limits.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { endReason, endReasons, taskState } from "../../protocol/model.ts";
 import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
+import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { JobStopping, Swept, Woken } from "../entry.ts";
 import { present } from "../invariants.ts";
@@ -215,6 +216,7 @@ function fateOf(state: State, job: Job, task: number): "starts" | "ends" | "wait
 
 export function applyWoken(state: State, entry: Woken): void {
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  inheritData(state, job);
   wake(state, job, entry.first, entry.count);
   if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, entry.first, entry.count);
 }

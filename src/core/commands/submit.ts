@@ -15,6 +15,7 @@ import {
   runBytesPerTask,
   stateBytesPerTask,
 } from "../columns.ts";
+import { dataOf, inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
@@ -25,13 +26,15 @@ import { sumDependent, sumPart } from "../sums.ts";
 import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
+import { checkDataLevel } from "./feature-level.ts";
 import { findKey, rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";
 import { stopJob } from "./stop.ts";
 import { useStored } from "./payloads.ts";
 
-export interface SubmitRequest {
+export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
   /** A fresh id; not used when the key names a job that exists. */
   readonly id: string;
@@ -58,14 +61,16 @@ export function submit(
   const { state } = turn;
   const known = request.key === null ? null : findKey(state, request.key);
   if (known !== null) return known.ok ? { ok: true, job: known.job, isNew: false } : known;
-  const refusal = checkRoom(state, request) ?? checkDependencies(state, request);
+  const { scratch } = request.spec;
+  const tooEarly = scratch ? checkDataLevel(state, "scratch jobs") : undefined;
+  const refusal = tooEarly ?? checkRoom(state, request) ?? checkDependencies(state, request);
   if (refusal) return refusal;
   ensureQueue(turn, request.spec);
   const number = state.nextJob;
   const { waitsFor, pairedWith, failed } = dependencies(state, request);
   emit(turn, {
     kind: "jobCreated",
-    v: 1,
+    v: scratch ? 2 : 1,
     job: number,
     id: request.id,
     spec: request.spec,
@@ -74,7 +79,7 @@ export function submit(
     pairedWith,
     key: request.key,
   });
-  for (const [part, input] of request.parts.entries()) addPart(turn, number, part, input);
+  for (const [part, input] of request.parts.entries()) addPart(turn, number, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job: number });
   if (failed) stopJob(turn, number, "upstream");
   return { ok: true, job: number, isNew: true };
@@ -167,6 +172,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     tasks: createColumns(),
     parts: [],
     payloads: new Map(),
+    data: null,
     attempts: 0,
     attemptsLost: 0,
     runMicros: 0,
@@ -183,14 +189,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
   state.bytes += bytesPerJob;
   state.totals.submitted++;
   present(state.queues.get(spec.queue), `queue ${spec.queue}`).jobs++;
-  for (const upstream of [...entry.waitsFor, ...entry.pairedWith]) {
-    const other = present(state.jobs.get(upstream), `job ${upstream}`);
-    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
-    other.dependents.add(job.number);
-    noteRetirable(state, other);
-    state.touched.jobs.add(upstream);
-  }
-  for (const upstream of entry.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
+  if (spec.after.length > 0) followUpstream(state, job);
   if (spec.concurrency !== null) {
     const use = state.concurrency.get(spec.concurrency.key);
     if (use) {
@@ -214,9 +213,21 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
   effects.push({ kind: "jobCreated", job: job.number });
 }
 
+function followUpstream(state: State, job: Job): void {
+  for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
+    const other = present(state.jobs.get(upstream), `job ${upstream}`);
+    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
+    other.dependents.add(job.number);
+    noteRetirable(state, other);
+    state.touched.jobs.add(upstream);
+  }
+  for (const upstream of job.pairedWith) state.jobs.get(upstream)?.paired.add(job.number);
+  inheritData(state, job);
+}
+
 // ── parts ────────────────────────────────────────────────────────────────────────────────
 
-export interface PartRequest {
+export interface PartRequest extends NamesBlobs {
   readonly kind: "part";
   readonly job: number;
   readonly part: number;
@@ -249,12 +260,21 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   }
   const full = roomFor(state, job.spec.queue, [request.input]);
   if (full) return full;
-  addPart(turn, job.number, request.part, request.input);
+  addPart(turn, job.number, request.part, request.input, request);
   return { ok: true, tasks: job.tasks.count };
 }
 
-function addPart(turn: Turn, job: number, partNumber: number, input: PartInput): void {
-  emit(turn, { kind: "partAdded", v: 1, job, part: partNumber, ...input });
+function addPart(
+  turn: Turn,
+  job: number,
+  partNumber: number,
+  input: PartInput,
+  admitted: NamesBlobs,
+): void {
+  const entry: PartAdded = { kind: "partAdded", v: 1, job, part: partNumber, ...input };
+  if (input.payloads.length === 0) return emit(turn, entry);
+  const blobs = blobsAmong(turn.state, input.payloads, new Set(admitted.blobs));
+  emit(turn, blobs.length === 0 ? entry : { ...entry, v: 2, blobs });
 }
 
 export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]): void {
@@ -273,6 +293,10 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   };
   job.parts.push(made);
   sumPart(job, made, 1);
+  if (entry.blobs) {
+    markBlobs(state, entry.blobs, job.spec.scratch ? "scratchInput" : "lasting", effects);
+    dataOf(state, job).namesBlobs = true;
+  }
   for (const hash of entry.payloads) useStored(state, job, hash);
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes += bytesOfPart(made) + entry.count * perTask;

@@ -4,6 +4,7 @@
 import { endReason, taskState, taskStates, type TaskState } from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
+import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
 import { isPassedBy, isSuitable, keyRoom, queueRoom, workerFilters } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -33,6 +34,8 @@ export interface WorkerFacts {
   readonly ailing?: ReadonlyMap<number, string>;
   /** The reason that the result of a finished attempt cannot be stored yet. */
   readonly unstored?: string | undefined;
+  /** Says which file a task waits for and where its copies are, in whole sentences. */
+  readonly absent?: (hash: string) => string | undefined;
 }
 
 export function explain(
@@ -56,14 +59,14 @@ function reasonsFor(
   job: Job,
   task: number,
   time: number,
-  { ailing }: WorkerFacts,
+  { ailing, absent }: WorkerFacts,
 ): Reason[] {
   const byte = stateOf(job.tasks, task);
   if (byte >= taskState.succeeded) return [ended(job, task)];
   if (job.stopping !== null) {
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
-  if (byte === taskState.backoff) return [backoff(job, task, time)];
+  if (byte === taskState.backoff) return [backoff(job, task, time, absent)];
   if (byte === taskState.waiting) return waiting(state, job, task, time);
   return ready(state, job, ailing);
 }
@@ -139,10 +142,17 @@ export function dueOf(job: Job, task: number): number {
   return job.createdTime + (job.tasks.run?.since[task] ?? 0);
 }
 
-function backoff(job: Job, task: number, time: number): Reason {
+function backoff(job: Job, task: number, time: number, absent: WorkerFacts["absent"]): Reason {
   const due = dueOf(job, task);
   const failures = job.tasks.run?.failures[task] ?? 0;
   const seconds = Math.max(0, Math.ceil((due - time) / 1000));
+  const hash = lackedBy(job, task);
+  if (hash !== undefined) {
+    const what =
+      (hash === "" ? undefined : absent?.(hash)) ??
+      "It waits for an input that its worker could not get.";
+    return reason("input", `${what} It tries again in ${seconds} s.`);
+  }
   return reason(
     "backoff",
     `It failed ${failures} of ${job.spec.retry.attempts} times and will be retried in ${seconds} s.`,

@@ -23,6 +23,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "releaseBrake",
   "settleHeld",
   "freePayloads",
+  "freeOldResults",
   "joinMaster",
   "forgetMaster",
   "noteSnapshot",

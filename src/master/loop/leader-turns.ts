@@ -140,7 +140,13 @@ export class LeaderTurns {
   #turn(): void {
     if (this.#flight !== null || !this.#leads || this.#owner.paused()) return;
     const wall = Math.floor(this.#ports.clock.wall());
-    const turn = openTurn(this.#state, this.#state.term, this.#replica.time(), wall);
+    const turn = openTurn(
+      this.#state,
+      this.#state.term,
+      this.#replica.time(),
+      wall,
+      this.#ports.blobs,
+    );
     if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
     const taken = this.#inbox.take();
     const answers: Settle[] = [];

@@ -1,5 +1,6 @@
 // The loop's contract: the ports it calls and the values it hands out.
 
+import type { BlobFacts } from "../../core/data/blob-facts.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Request } from "../../core/machine.ts";
 import type { Recall } from "../../core/placement/recall.ts";
@@ -43,6 +44,8 @@ export interface LoopPorts {
   halt(why: Error): void;
   /** Checks a request against facts outside the state, right before it is decided. */
   admit(request: Request, turn: Turn): Request | Refusal;
+  /** Where blobs are. Without it, decisions assume that no worker has any. */
+  readonly blobs?: BlobFacts;
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;

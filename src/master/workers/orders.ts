@@ -28,6 +28,7 @@ export function describeJob(job: Job): JobDescriptor {
     attemptsMax: spec.retry.attempts,
     finalErrors: spec.retry.finalErrors,
     ...(spec.traceparent === undefined ? {} : { traceparent: spec.traceparent }),
+    ...(spec.scratch && { scratch: true }),
   };
 }
 

@@ -1,6 +1,7 @@
-// The texts of the timeline rows that say who did something: requests, and tokens that were made or ended.
+// The texts of the timeline rows that say who did something: requests, changes of data, and tokens.
 
 import type { Asked } from "../../../core/entry.ts";
+import type { DataNote } from "../../../core/note.ts";
 import type { Token } from "../../../core/state.ts";
 import { ownTokenName } from "../../../protocol/model.ts";
 
@@ -23,6 +24,29 @@ export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) 
   const [did, field] = actions[what];
   // A task's row belongs to its job.
   return { text: `${subject(by)} ${did} ${on}`, by, [field]: on.replace(/\/\d+$/, "") };
+}
+
+export function dataWords(note: DataNote) {
+  const { by } = note;
+  const who = by && ` by ${whom(by)}`;
+  if (note.about === "data.freed") {
+    const text = `The stored inputs and results of job ${note.id} were freed`;
+    if (note.why === "asked") return { text: text + who, job: note.id, ...(by && { by }) };
+    return {
+      text: `${text}, because the workers' disks were full`,
+      job: note.id,
+      level: "warn" as const,
+    };
+  }
+  const name = JSON.stringify(note.name);
+  const until = note.untilWall === 0 ? "" : `, until ${dateOf(note.untilWall)}`;
+  const texts = {
+    kept: `A value was kept under the name ${name}`,
+    replaced: `The value of the name ${name} was replaced`,
+    removed: `The name ${name} was removed`,
+    expired: `The name ${name} has expired`,
+  };
+  return { text: texts[note.what] + who + until, ...(by && { by }) };
 }
 
 export function tokenMadeWords(token: Token) {

@@ -68,8 +68,12 @@ export class TimelineMaker {
     switch (event.kind) {
       case "note": {
         const { kind: _, about, ...row } = event;
-        // The audit must be complete, so its rows have no rate limit.
-        if (row.by !== undefined) return this.#push({ ...row, kind: about });
+        // Programs keep values as often as they submit jobs, so these rows are limited in the same way.
+        if (about === "data.named")
+          return this.#addRow(about, () => ({ ...row, kind: about }), row.by);
+        // The audit must be complete, and so must the record of freed results. They have no rate limit.
+        if (row.by !== undefined || about === "data.freed")
+          return this.#push({ ...row, kind: about });
         return this.#addRow(about, () => ({ ...row, kind: about }));
       }
       case "job": {

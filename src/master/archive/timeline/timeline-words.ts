@@ -7,7 +7,7 @@ import type { EventKind, EventLevel } from "../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
-import { askedWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
+import { askedWords, dataWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -58,6 +58,9 @@ export function noteWords(
     }
     case "cluster.braked":
       return { ...nobody, kind, level: "bad", text: silenceText(note) };
+    case "data.named":
+    case "data.freed":
+      return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "snapshot.taken":
       return {
         ...nobody,
@@ -206,6 +209,7 @@ const names: Partial<Record<EventKind, string>> = {
   "job.ended": "jobs ended",
   "job.cancelled": "jobs were stopped",
   "attempt.failed": "attempts failed",
+  "data.named": "names were changed",
 };
 
 export function manyWords(

@@ -1,0 +1,15 @@
+// What the leader knows about blobs and the journal does not (B4). A decision may use these facts. `apply`
+// never does, because a standby does not have them.
+
+import type { PayloadHash, WorkerNumber } from "../../protocol/ids.ts";
+
+export interface BlobFacts {
+  /** The workers that have a complete copy. */
+  holders(hash: PayloadHash): Iterable<WorkerNumber>;
+  /** The size in bytes, or 0 if it is unknown. */
+  size(hash: PayloadHash): number;
+  /** How long no copy has been reachable. It is 0 if one is, and while the leader cannot tell (B5). */
+  awayMs(hash: PayloadHash): number;
+}
+
+export const noBlobs: BlobFacts = { holders: () => [], size: () => 0, awayMs: () => 0 };
