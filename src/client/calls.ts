@@ -40,6 +40,8 @@ export interface CallRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: Uint8Array | string | undefined;
+  /** Opens a streamed body, once for each try. */
+  readonly open?: () => AsyncIterable<Uint8Array>;
   /** Idempotency-Key. */
   readonly key?: string | undefined;
   readonly silenceMs?: number;
@@ -147,6 +149,7 @@ export class Caller {
         url: master + this.#pathOf(request, options),
         headers: this.#headersOf(request),
         body,
+        stream: request.open?.(),
         signal: guard.signal,
         silenceMs: request.silenceMs ?? silenceMsDefault,
       });

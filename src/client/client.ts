@@ -24,6 +24,7 @@ import type {
 } from "../protocol/views.ts";
 import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
 import { Caller, type CallOptions } from "./calls.ts";
+import { dataCalls, type DataClient } from "./data-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./events.ts";
 import { eventsType, outcomesType, pathOf, queryValues } from "./paths.ts";
@@ -123,7 +124,7 @@ export interface LogsOptions extends CallOptions {
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
  * `retryMs`. Failures are SkeinErrors with a `code`.
  */
-export interface Client extends PictureClient, PayloadClient, TokenClient {
+export interface Client extends PictureClient, PayloadClient, DataClient, TokenClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
   /** Sends and receives padding, to test the network. */
@@ -255,7 +256,8 @@ export function createClient(options: ClientOptions): Client {
     ...masterCalls(ask, caller),
     ...changeCalls(ask, keys),
     ...streamCalls(caller),
-    ...payloadCalls(caller),
+    ...payloadCalls(ask, caller),
+    ...dataCalls(ask, caller, keys),
   };
 }
 

@@ -24,6 +24,15 @@ export type {
   VersionView,
 } from "./client.ts";
 export type { CallOptions } from "./calls.ts";
+export type { NamesPage } from "./data-calls.ts";
+export type { Upload, Uploaded } from "./payload-calls.ts";
+export type {
+  BlobsView,
+  CopiesView,
+  FreedView,
+  NameDetailView,
+  NameView,
+} from "../protocol/data/data-views.ts";
 export type { OutcomeEvent } from "./streams.ts";
 export type { ClusterEvent, ClusterEventData, EventsOptions } from "./events.ts";
 export { addresses } from "./paths.ts";

@@ -14,6 +14,8 @@ export interface TransportRequest {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | string | undefined;
+  /** A body of any size, in place of `body`. If it throws, the request must not end as complete. */
+  readonly stream?: AsyncIterable<Uint8Array> | undefined;
   readonly signal: AbortSignal | undefined;
   /** The longest wait for the start of the response or for its next chunk. */
   readonly silenceMs: number;
@@ -92,6 +94,7 @@ async function sendByFetch(
       headers,
       // Copy the bytes, because fetch does not accept shared memory.
       body: typeof request.body === "string" ? request.body : (request.body?.slice() ?? null),
+      ...(request.stream && streamedBody(request.stream, watch)),
       signal: watch.signal,
       ...more,
     });
@@ -109,6 +112,21 @@ async function sendByFetch(
   }
 }
 
+function streamedBody(source: AsyncIterable<Uint8Array>, watch: SilenceWatch) {
+  const chunks = source[Symbol.asyncIterator]();
+  const body = new ReadableStream<Uint8Array>({
+    pull: async (controller) => {
+      const next = await chunks.next();
+      if (next.done) return controller.close();
+      watch.heard();
+      controller.enqueue(next.value);
+    },
+    cancel: async () => void (await chunks.return?.()),
+  });
+  // To be able to follow a redirect, fetch would keep the whole body in memory.
+  return { body, duplex: "half", redirect: "error" } as const;
+}
+
 interface SilenceWatch {
   readonly signal: AbortSignal;
   heard(): void;
@@ -119,16 +137,19 @@ function watchSilence({ signal, silenceMs }: TransportRequest): SilenceWatch {
   const controller = new AbortController();
   const follow = () => controller.abort(signal?.reason);
   const give = () => controller.abort(new Error(`no byte for ${silenceMs} ms`));
+  let isOver = false;
   let timer = setTimeout(give, silenceMs);
   if (signal?.aborted) follow();
   signal?.addEventListener("abort", follow, { once: true });
   return {
     signal: controller.signal,
     heard: () => {
+      if (isOver) return;
       clearTimeout(timer);
       timer = setTimeout(give, silenceMs);
     },
     end: () => {
+      isOver = true;
       clearTimeout(timer);
       signal?.removeEventListener("abort", follow);
     },

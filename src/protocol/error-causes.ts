@@ -66,6 +66,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:
     "At 80% of the disk or the engine's quota, new work is refused so that there is room for the results of running tasks.",
+  no_room:
+    "Workers keep files and large values, and each must fit on one worker. A worker's room is the free space of its disk, less a reserve, or what --data-max leaves.",
   unreachable:
     "No address is known, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is in the way.",
   other_cluster:

@@ -194,6 +194,13 @@ export const errorKinds = {
     "The journal or the disk is nearly full",
     "Free up disk space. Results are still accepted.",
   ),
+  no_room: kind(
+    507,
+    9,
+    false,
+    "No worker has room for this",
+    "Add a worker, or free the results of a job: skein data rm JOB",
+  ),
   unreachable: kind(
     503,
     7,

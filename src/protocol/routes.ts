@@ -5,16 +5,8 @@ import { z } from "zod";
 import { may } from "./access/may.ts";
 import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
-import {
-  hash,
-  jobRef,
-  listQuery,
-  milliseconds,
-  name,
-  page,
-  pageQuery,
-  uncountedPage,
-} from "./fields.ts";
+import { dataRoutes } from "./data/data-routes.ts";
+import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { submitSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { pictureRoutes } from "./picture-routes.ts";
@@ -225,6 +217,8 @@ export const routes = {
     query: z.object({
       follow: z.enum(["0", "1"]).default("0"),
       from: z.coerce.number().int().min(0).default(0),
+      /** With `refs`, a result above 64 KiB comes as a reference, for a reader that fetches it itself. */
+      blobs: z.enum(["inline", "refs"]).default("inline"),
     }),
     gives: ["application/x-ndjson"],
   },
@@ -318,24 +312,6 @@ export const routes = {
       /** How long the worker must wait before its next push. */
       afterMs: z.int(),
     }),
-  },
-  putPayload: {
-    method: "PUT",
-    path: "/v1/payloads/:hash",
-    may: [...may.submit, "worker"],
-    summary: "Store bytes by their SHA-256",
-    status: 201,
-    params: z.object({ hash }),
-    takes: ["application/octet-stream"],
-    answer: z.object({ hash, size: z.int() }),
-  },
-  payload: {
-    method: "GET",
-    path: "/v1/payloads/:hash",
-    may: [...may.view, "worker"],
-    summary: "Download stored bytes; supports Range",
-    params: z.object({ hash }),
-    gives: ["application/octet-stream"],
   },
   loginCode: {
     method: "POST",
@@ -488,6 +464,7 @@ export const routes = {
     }),
     answer: queueSchema,
   },
+  ...dataRoutes,
   ...pictureRoutes,
   ...tokenRoutes,
 } as const satisfies Record<string, Route>;

@@ -1,6 +1,7 @@
 // Maps each route of protocol/routes.ts to its handler. The imports show which file handles which route.
 // Probes, login, /metrics and the routes between masters are not in that table. api.ts adds them.
 
+import { SkeinError } from "../../protocol/errors.ts";
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
@@ -46,6 +47,8 @@ import { handleJoin } from "./tokens/join.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
 
+const notYet = () => Promise.reject(new SkeinError("not_yet", "This master keeps no blobs."));
+
 export function createHandlers(
   version: string,
   overview: Overview,
@@ -65,6 +68,16 @@ export function createHandlers(
     results: handleResults,
     putPayload: handlePutPayload,
     payload: handlePayload,
+    postPayload: notYet,
+    checkUpload: notYet,
+    payloadCopies: notYet,
+    blobs: notYet,
+    names: notYet,
+    kept: notYet,
+    nameInfo: notYet,
+    keep: notYet,
+    removeName: notYet,
+    freeResults: notYet,
 
     jobAttempts: handleJobAttempts,
     tasks: handleTasks,

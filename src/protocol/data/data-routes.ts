@@ -1,0 +1,129 @@
+// The routes for stored payloads, and for values that are kept under a name.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { hash, jobRef, page, pageQuery } from "../fields.ts";
+import type { Route } from "../route.ts";
+import { blobsSchema, copiesSchema, freedSchema } from "./data-views.ts";
+import { nameDetailSchema, nameSchema } from "./data-views.ts";
+
+const hashPath = z.object({ hash });
+const namePath = z.object({ name: z.string() });
+const stored = z.object({ hash, size: z.int() });
+/** With `as=line`, the body is a line as for a task's input: JSON, or a reference to stored JSON. */
+const as = z.literal("line").optional();
+const ownNames = "A submitter may replace and remove only what it has kept itself.";
+
+export const dataRoutes = {
+  putPayload: {
+    method: "PUT",
+    path: "/v1/payloads/:hash",
+    may: [...may.submit, "worker"],
+    summary: "Store bytes by their SHA-256; bundle=1 marks code, which stays with the masters",
+    status: 201,
+    params: hashPath,
+    query: z.object({ bundle: z.enum(["0", "1"]).default("0") }),
+    takes: ["application/octet-stream"],
+    answer: stored,
+  },
+  postPayload: {
+    method: "POST",
+    path: "/v1/payloads",
+    may: [...may.submit, "worker"],
+    summary: "Store bytes whose hash the sender does not know yet",
+    status: 201,
+    takes: ["*/*"],
+    answer: stored,
+  },
+  checkUpload: {
+    method: "POST",
+    path: "/v1/payloads:check",
+    may: [...may.submit, "worker"],
+    summary: "Ask whether an upload is needed and has room; stored bytes then stay another hour",
+    body: z.strictObject({ hash: hash.optional(), size: z.int().min(0).optional() }).default({}),
+    answer: z.object({ stored: stored.nullable() }),
+  },
+  payload: {
+    method: "GET",
+    path: "/v1/payloads/:hash",
+    may: [...may.view, "worker"],
+    summary: "Download stored bytes; supports Range",
+    params: hashPath,
+    gives: ["application/octet-stream"],
+  },
+  payloadCopies: {
+    method: "GET",
+    path: "/v1/payloads/:hash/copies",
+    may: may.view,
+    summary: "Who has a copy of stored bytes",
+    params: hashPath,
+    answer: copiesSchema,
+  },
+  blobs: {
+    method: "GET",
+    path: "/v1/blobs",
+    may: may.view,
+    summary: "How much each worker stores, and which blobs lack a copy",
+    answer: blobsSchema,
+  },
+  names: {
+    method: "GET",
+    path: "/v1/data",
+    may: may.view,
+    summary: "Kept values, sorted by name",
+    query: z.strictObject({
+      limit: pageQuery.limit,
+      cursor: pageQuery.cursor,
+      fields: pageQuery.fields,
+      prefix: z.string().optional(),
+    }),
+    answer: page(nameSchema),
+  },
+  kept: {
+    method: "GET",
+    path: "/v1/data/:name",
+    may: [...may.view, "worker"],
+    summary: "Download a kept file, a folder as a tar archive, or a value as JSON; supports Range",
+    params: namePath,
+    query: z.object({ as }),
+    gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
+  },
+  nameInfo: {
+    method: "GET",
+    path: "/v1/data/:name/info",
+    may: may.view,
+    summary: "Where the copies of a kept value are, and which jobs use it",
+    params: namePath,
+    answer: nameDetailSchema,
+  },
+  keep: {
+    method: "PUT",
+    path: "/v1/data/:name",
+    may: may.submit,
+    only: ownNames,
+    status: 201,
+    summary: "Keep a JSON body as a value, and any other body as a file; for=90d limits the time",
+    params: namePath,
+    query: z.strictObject({ as, for: z.string().max(32).optional() }),
+    takes: ["*/*"],
+    answer: nameSchema,
+  },
+  removeName: {
+    method: "DELETE",
+    path: "/v1/data/:name",
+    may: may.submit,
+    only: ownNames,
+    summary: "Remove a name; its files stay while something else uses them",
+    params: namePath,
+    answer: z.object({ name: z.string(), done: z.literal(true) }),
+  },
+  freeResults: {
+    method: "DELETE",
+    path: "/v1/jobs/:job/results",
+    may: may.submit,
+    only: "A submitter may change only the jobs of its own name.",
+    summary: "Free the stored inputs and results of a job that has ended",
+    params: z.object({ job: jobRef }),
+    answer: freedSchema,
+  },
+} as const satisfies Record<string, Route>;

@@ -1,0 +1,74 @@
+// The API's response schemas for kept values, and for the copies of stored payloads.
+
+import { z } from "zod";
+
+export const nameSchema = z.object({
+  name: z.string(),
+  kind: z.enum(["file", "folder", "value"]),
+  /** The size of a file or folder. For a value: the size of its JSON and of all its files. */
+  size: z.number(),
+  files: z.int(),
+  /** The name of the token that kept it. */
+  by: z.string(),
+  /** ISO 8601 times. `until` is null if the value stays until somebody removes it. */
+  kept: z.string(),
+  until: z.string().nullable(),
+});
+export type NameView = z.infer<typeof nameSchema>;
+
+export const copiesSchema = z.object({
+  hash: z.string(),
+  /** Null if nobody has reported a copy. */
+  size: z.number().nullable(),
+  /** The connected workers and the masters that have a copy. */
+  workers: z.array(z.string()),
+  masters: z.array(z.string()),
+  /** The workers that had a copy when they were last connected. */
+  away: z.array(z.string()),
+});
+export type CopiesView = z.infer<typeof copiesSchema>;
+
+export const nameDetailSchema = nameSchema.extend({
+  /** The value's files, and the value itself if it is stored. `name` is null for the latter. */
+  payloads: z.array(copiesSchema.extend({ name: z.string().nullable() })),
+  /** The ids of at most 100 jobs that use one of these payloads and are not retired, newest first. */
+  jobs: z.array(z.string()),
+});
+export type NameDetailView = z.infer<typeof nameDetailSchema>;
+
+export const blobsSchema = z.object({
+  /** False after an election, until all workers have listed their blobs. */
+  complete: z.boolean(),
+  names: z.int(),
+  /** The blobs that are in use, and their size without further copies. */
+  blobs: z.int(),
+  bytes: z.number(),
+  /** The blobs that should have two copies and have one, and those that have none. */
+  oneCopy: z.int(),
+  noCopy: z.int(),
+  /** At most 100 of those blobs. */
+  atRisk: z.array(copiesSchema),
+  /** The sentences of `skein status` about blobs. */
+  notes: z.array(z.string()),
+  workers: z.array(
+    z.object({
+      id: z.string(),
+      blobs: z.int(),
+      bytes: z.number(),
+      /** How many more bytes it can take. */
+      roomBytes: z.number(),
+      /** The bytes of blobs that it has sent and received since it started. */
+      sentBytes: z.number(),
+      receivedBytes: z.number(),
+    }),
+  ),
+});
+export type BlobsView = z.infer<typeof blobsSchema>;
+
+export const freedSchema = z.object({
+  job: z.string(),
+  /** The stored payloads that the job used. Those that something else uses stay. */
+  payloads: z.int(),
+  bytes: z.number(),
+});
+export type FreedView = z.infer<typeof freedSchema>;
