@@ -4,6 +4,7 @@
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
 import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
 import type { StartedAttempt } from "./commands/worker.ts";
+import { noBlobs } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
@@ -38,6 +39,7 @@ export class Cluster {
   recalls: readonly Recall[] = [];
   /** Workers that placement passes over. */
   resting: ReadonlySet<number> = new Set();
+  blobs = noBlobs;
   #ids = 0;
 
   constructor(state: State = createState("test")) {
@@ -46,7 +48,13 @@ export class Cluster {
   }
 
   ask<R extends Request>(request: R): AnswerOf<R> {
-    const turn = openTurn(this.state, this.state.term, this.time, 1_700_000_000_000 + this.time);
+    const turn = openTurn(
+      this.state,
+      this.state.term,
+      this.time,
+      1_700_000_000_000 + this.time,
+      this.blobs,
+    );
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {

@@ -123,10 +123,12 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   const all = others.length + 1;
   const own = preferredOf(job, worker);
   const most = Math.max(...others.map((one) => preferredOf(job, one).length));
+  const best =
+    job.data === null ? "the most room" : "the most of its input, or else the most room,";
   const why =
     own.length > most
       ? `has the most preferred labels: ${own.join(", ")}`
-      : "had the most room at the time, among those with as many preferred labels";
+      : `had ${best} at the time, among those with as many preferred labels`;
   return reason("placed", `Of ${all} workers that may run it, ${id} ${why}.`, [id]);
 }
 

@@ -2,6 +2,7 @@
 // rules, or attempts would bounce back and forth forever.
 
 import { limits } from "../../protocol/limits.ts";
+import { fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
@@ -16,9 +17,52 @@ export const stuckClassesMax = 8;
  * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key or a group.
  */
 export function aheadDepth(job: Job): number {
-  if (job.runCount === 0 || job.spec.concurrency !== null || job.spec.group !== null) return 0;
+  if (job.runCount === 0 || !mayGoAhead(job)) return 0;
   const byTime = Math.floor((limits.aheadMs * 1000) / averageMicros(job));
   return Math.min(byTime, limits.aheadPerWorker, job.runCount);
+}
+
+export function mayGoAhead({ spec }: Job): boolean {
+  return spec.concurrency === null && spec.group === null;
+}
+
+/** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */
+export function getsOneAhead(job: Job): boolean {
+  return job.data !== null && aheadDepth(job) === 0;
+}
+
+/** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
+export function roomForOneAhead(state: State, job: Job, worker: Worker): number {
+  if (worker.aheadCount >= worker.activeCount) return 0;
+  let count = -worker.aheadCount;
+  for (const [number, active] of worker.active) {
+    if (state.jobs.get(number)?.classKey === job.classKey) count += active;
+  }
+  return count <= 0 || isWantedByOthers(state, job, worker) ? 0 : count;
+}
+
+/**
+ * Whether another class may have a claim on the worker. A long attempt ahead would take the next slot for
+ * hours, whatever the shares of the queues are by then, and it would block the worker's other amounts.
+ */
+function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
+  if (state.classes.size - (state.classes.has(job.classKey) ? 1 : 0) >= stuckClassesMax)
+    return true;
+  for (const other of state.classes.values()) {
+    const first = other.key === job.classKey ? undefined : waitingFor(state, other, worker);
+    if (!first) continue;
+    const isLessUrgent = other.queue === job.spec.queue && other.priority < job.spec.priority;
+    if (!isLessUrgent || fitCount(worker, first.amounts, 1) > 0) return true;
+  }
+  return false;
+}
+
+/** The class's first job, if only a lack of room keeps it off the worker. */
+function waitingFor(state: State, own: TaskClass, worker: Worker): Job | undefined {
+  const first = state.jobs.get(firstOf(own.open));
+  if (!first) return undefined;
+  const queue = present(state.queues.get(own.queue), `queue ${own.queue}`);
+  return queueRoom(queue) > 0 && isEligible(state, first, own, worker) ? first : undefined;
 }
 
 export function averageMicros(job: Job): number {
@@ -67,10 +111,8 @@ export function givesWay(
   stuck: readonly TaskClass[],
 ): boolean {
   return stuck.slice(0, stuckClassesMax).some((other) => {
-    const first = state.jobs.get(firstOf(other.open));
+    const first = waitingFor(state, other, worker);
     if (!first) return false;
-    const queue = present(state.queues.get(other.queue), `queue ${other.queue}`);
-    if (queueRoom(queue) === 0 || !isEligible(state, first, other, worker)) return false;
     return isMoreUrgent(other, job) || (aheadDepth(first) === 0 && wouldFit(job, first, worker));
   });
 }
@@ -82,6 +124,11 @@ export function isRecalled(
   worker: Worker,
   stuck: readonly TaskClass[],
 ): boolean {
+  if (getsOneAhead(job)) {
+    return (
+      state.queues.get(job.spec.queue)?.paused === true || isWantedByOthers(state, job, worker)
+    );
+  }
   const urgent = stuck.slice(0, stuckClassesMax).filter((other) => isMoreUrgent(other, job));
   return urgent.length > 0 && givesWay(state, job, worker, urgent);
 }

@@ -11,6 +11,7 @@ import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";
 import { Heap } from "./heap.ts";
+import type { Nearness } from "./nearness.ts";
 
 /** The workers' capacity, as seen by one placement call. */
 export interface Room {
@@ -20,6 +21,8 @@ export interface Room {
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
   readonly shapes: Map<string, Shape>;
+  /** Null until a job with blobs is placed. */
+  nearness: Nearness | null;
   /** The remaining budget of this call. */
   looks: number;
 }
@@ -64,7 +67,7 @@ export function openRoom(state: State, looks: number, resting: ReadonlySet<numbe
       if (free > (mostFree.get(name) ?? 0)) mostFree.set(name, free);
     }
   }
-  return { state, workers, mostFree, shapes: new Map(), looks };
+  return { state, workers, mostFree, shapes: new Map(), nearness: null, looks };
 }
 
 /** `stuck` lists the earlier classes that found no room. */
@@ -131,7 +134,7 @@ export function mayReserve(room: Room, own: TaskClass): boolean {
   return room.shapes.get(own.shape)?.allKept !== true;
 }
 
-function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
+export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
   const known = room.shapes.get(own.shape);
   if (known) return known;
   const { state } = room;
@@ -178,7 +181,7 @@ function avoidedFor(
   return other ? deaths : none;
 }
 
-function hasRoom(worker: Worker, job: Job): boolean {
+export function hasRoom(worker: Worker, job: Job): boolean {
   return worker.aheadCount === 0 && fitCount(worker, job.amounts, 1) > 0;
 }
 
@@ -243,14 +246,14 @@ function othersKept(
   );
 }
 
-function preferredCount(job: Job, worker: Worker): number {
+export function preferredCount(job: Job, worker: Worker): number {
   const { preferred } = job.spec.needs;
   return Object.keys(preferred).filter((name) => worker.info.labels[name] === preferred[name])
     .length;
 }
 
 /** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount on this worker. */
-function emptiness(job: Job, worker: Worker): number {
+export function emptiness(job: Job, worker: Worker): number {
   let least = 1000;
   for (const [name] of job.amounts) {
     const total = worker.total.get(name) ?? 0;
@@ -306,7 +309,7 @@ function chooseAhead(
 }
 
 /** How many more attempts may be sent ahead to the worker. */
-function roomAhead(worker: Worker, job: Job, { perSlot, perWorker }: AheadWindow): number {
+export function roomAhead(worker: Worker, job: Job, { perSlot, perWorker }: AheadWindow): number {
   if (hasRoom(worker, job)) return 0;
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);

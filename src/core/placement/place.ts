@@ -1,5 +1,5 @@
 // Placement assigns ready tasks to workers. It runs once, as the last step of a turn, and reads only the
-// state and the turn's time (S1).
+// state, the turn's time (S1), and where blobs are (near.ts).
 //
 // The queue with the smallest dominant share ÷ weight goes first (Ghodsi et al., "Dominant Resource
 // Fairness", NSDI 2011). Ties go to the queue that has waited longest. Within a queue, the order is priority,
@@ -17,14 +17,16 @@ import type { Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
-import type { Queue, State, TaskClass } from "../state.ts";
+import type { Job, Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
-import type { Room } from "./choose.ts";
+import type { Choice, Room } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
+import { chooseNear, goesNear } from "./near.ts";
+import { Nearness } from "./nearness.ts";
 import { recallsFor, type Recalled, type Spared } from "./recall.ts";
 
 export interface PlaceOptions extends Spared {
@@ -156,7 +158,12 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
     const avoids = job.deaths.size > 0;
     if (avoids && looked >= limits.headTasksMax) continue;
     looked++;
-    const choice = chooseWorker(room, job, own, first, step.stuck);
+    let choice: Choice | undefined;
+    if (goesNear(job, first)) {
+      const nearness = (room.nearness ??= new Nearness(state, turn.blobs, room));
+      const near = chooseNear({ room, nearness, job, task: first, own, stuck: step.stuck });
+      if (near) return assignRun(turn, near.job, near.task, near, countFor(near, most, step));
+    } else choice = chooseWorker(room, job, own, first, step.stuck);
     if (!choice) {
       // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
       // avoids a worker, or it has a key and a job without one can still be sent ahead.
@@ -164,21 +171,28 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
       if (!avoids && isLast) return 0;
       continue;
     }
-    const fair = choice.ahead ? choice.count : Math.min(choice.count, step.fair);
-    const wanted = Math.min(most, fair, limits.sliceTasksMax);
-    const count = job.deaths.size > 0 ? 1 : readyRun(job.tasks, first, wanted);
-    emit(turn, {
-      kind: "assigned",
-      v: 1,
-      job: job.number,
-      first,
-      count,
-      attempt: attemptOf(job.tasks, first) + 1,
-      worker: choice.worker.number,
-    });
-    return count;
+    const count = avoids ? 1 : readyRun(job.tasks, first, countFor(choice, most, step));
+    return assignRun(turn, job, first, choice, count);
   }
   return 0;
+}
+
+function countFor(choice: Choice, most: number, step: Step): number {
+  const fair = choice.ahead ? choice.count : Math.min(choice.count, step.fair);
+  return Math.min(most, fair, limits.sliceTasksMax);
+}
+
+function assignRun(turn: Turn, job: Job, first: number, choice: Choice, count: number): number {
+  emit(turn, {
+    kind: "assigned",
+    v: 1,
+    job: job.number,
+    first,
+    count,
+    attempt: attemptOf(job.tasks, first) + 1,
+    worker: choice.worker.number,
+  });
+  return count;
 }
 
 /** A class that is starved by smaller tasks reserves the emptiest worker that is large enough (S4). */

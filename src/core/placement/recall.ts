@@ -9,7 +9,7 @@ import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { averageMicros, isRecalled, isTiny } from "./ahead.ts";
+import { averageMicros, getsOneAhead, isRecalled, isTiny } from "./ahead.ts";
 import { isEligible } from "./filters.ts";
 import { makeClass } from "../classes.ts";
 
@@ -76,14 +76,14 @@ function keepsUntil(state: State, worker: Worker): number {
   return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + limits.aheadMs : 0;
 }
 
-/** Recalls attempts that are in the way of higher-priority tasks in the same queue. */
+/** Recalls attempts that are in the way of higher-priority tasks in the same queue. Long ones yield to more. */
 function makeWay(
   state: State,
   stuck: readonly TaskClass[],
   busy: readonly Worker[],
   recalls: Recall[],
 ): void {
-  if (stuck.length === 0) return;
+  if (stuck.length === 0 && state.copiesWanted === 0) return;
   for (const worker of busy) {
     for (const { job: number, count } of worker.ahead) {
       const job = present(state.jobs.get(number), `job ${number}`);
@@ -106,6 +106,7 @@ function balance(
     .filter(({ number }) => !recalled.has(number))
     .toSorted((a, b) => b.aheadCount - a.aheadCount);
   let next = 0;
+  let looks = 2_000;
   for (const helper of state.workers.values()) {
     const idles = helper.state === "active" && helper.term === state.term;
     if (!idles || helper.aheadCount > 0 || resting.has(helper.number)) continue;
@@ -113,10 +114,34 @@ function balance(
     const run = worker?.ahead[worker.ahead.length - 1];
     if (!worker || !run) return;
     const job = present(state.jobs.get(run.job), `job ${run.job}`);
-    if (!couldHelp(state, job, helper)) continue;
+    if (!couldHelp(state, job, helper)) {
+      if (getsOneAhead(job)) looks -= helpAnother(state, helper, { from, next, looks }, recalls);
+      continue;
+    }
     recalls.push({ worker: worker.number, job: run.job, count: Math.ceil(run.count / 2) });
     next++;
   }
+}
+
+/**
+ * The longest backlog may stay for hours if its tasks are long, and must not hide the others from a worker that
+ * cannot help with it. A worker that is helped leaves `from`. Returns the number of workers checked.
+ */
+function helpAnother(
+  state: State,
+  helper: Worker,
+  { from, next, looks }: { readonly from: Worker[]; readonly next: number; readonly looks: number },
+  recalls: Recall[],
+): number {
+  const others = from.slice(next + 1, next + 1 + looks);
+  for (const [i, { number, ahead }] of others.entries()) {
+    const run = present(ahead.at(-1), "attempts ahead");
+    if (!couldHelp(state, present(state.jobs.get(run.job), `job ${run.job}`), helper)) continue;
+    recalls.push({ worker: number, job: run.job, count: Math.ceil(run.count / 2) });
+    from.splice(next + 1 + i, 1);
+    return i + 1;
+  }
+  return others.length;
 }
 
 function couldHelp(state: State, job: Job, helper: Worker): boolean {

@@ -1,0 +1,92 @@
+// Estimates how much of a task's input each worker already has (N1). It counts the blobs that the input line
+// names, and the result of an upstream task on the worker that ran that task.
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { workerOf } from "../columns.ts";
+import type { BlobFacts } from "../data/blob-facts.ts";
+import { hashesIn } from "../data/hashes-in.ts";
+import { isBlob } from "../data/users.ts";
+import type { Job, State } from "../state.ts";
+import { partOf } from "../tasks.ts";
+
+/** Worker → the bytes of a task's input that it has. */
+export type LocalBytes = ReadonlyMap<WorkerNumber, number>;
+
+/** An input with more files is judged by its first ones. */
+const hashesMax = 32;
+
+/** Remembers its answers, so it must not outlive one placement call. */
+export class Nearness {
+  readonly #state: State;
+  readonly #facts: BlobFacts;
+  readonly #budget: { looks: number };
+  readonly #byTask = new Map<string, LocalBytes>();
+  /** Tasks that read the same data get the same map. */
+  readonly #byData = new Map<string, LocalBytes>();
+
+  constructor(state: State, facts: BlobFacts, budget: { looks: number }) {
+    this.#state = state;
+    this.#facts = facts;
+    this.#budget = budget;
+  }
+
+  of(job: Job, task: number): LocalBytes {
+    const key = `${job.number}/${task}`;
+    const local = this.#byTask.get(key) ?? this.#estimate(job, task);
+    this.#byTask.set(key, local);
+    this.#budget.looks -= 4;
+    return local;
+  }
+
+  #estimate(job: Job, task: number): LocalBytes {
+    const hashes = this.#blobsOf(job, task);
+    const results = this.#upstreamResults(job, task);
+    const key = `${hashes.join()} ${results.join()}`;
+    const known = this.#byData.get(key);
+    if (known) return known;
+    const local = new Map<WorkerNumber, number>();
+    const add = (worker: WorkerNumber, size: number) => {
+      this.#budget.looks--;
+      local.set(worker, (local.get(worker) ?? 0) + Math.max(1, size));
+    };
+    for (const [worker, size] of results) add(worker, size);
+    for (const hash of new Set(hashes)) {
+      const size = this.#facts.size(hash);
+      for (const worker of this.#facts.holders(hash)) add(worker, size);
+    }
+    this.#byData.set(key, local);
+    return local;
+  }
+
+  /** The blobs in the task's line, and those that every attempt of its command gets. */
+  #blobsOf(job: Job, task: number): string[] {
+    const part = partOf(job, task);
+    if (!job.data?.namesBlobs || !part?.bytes || !part.offsets) return [];
+    const n = task - part.first;
+    const line = part.bytes.subarray(part.offsets[n], part.offsets[n + 1]);
+    const hashes = hashesIn(line, hashesMax);
+    const { code } = job.spec;
+    for (const shared of code.kind === "command" ? [code.files, code.pieces] : []) {
+      for (const { hash } of shared?.slice(0, hashesMax) ?? []) hashes.push(hash);
+    }
+    this.#budget.looks -= (line.length >> 6) + 20 * hashes.length;
+    return hashes.filter((hash) => isBlob(this.#state, hash));
+  }
+
+  /** The results of the paired tasks, and of upstream jobs that have a single task. */
+  #upstreamResults(job: Job, task: number): [worker: WorkerNumber, size: number][] {
+    const { jobs, jobNumbers } = this.#state;
+    const results: [WorkerNumber, number][] = [];
+    for (const { job: id, mode } of job.spec.after) {
+      const upstream = jobs.get(jobNumbers.get(id) ?? 0);
+      if (!upstream?.data?.lastBlob) continue;
+      const { tasks, data } = upstream;
+      const size = this.#facts.size(data.lastBlob);
+      if (tasks.count === 1) {
+        for (const worker of this.#facts.holders(data.lastBlob)) results.push([worker, size]);
+      } else if (mode === "each") results.push([workerOf(tasks, task), size]);
+    }
+    this.#budget.looks -= job.spec.after.length + results.length;
+    return results;
+  }
+}
