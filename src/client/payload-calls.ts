@@ -56,7 +56,7 @@ export function payloadCalls(ask: AskRoute, caller: Caller) {
   const checkUpload: PayloadClient["checkUpload"] = (json, options) =>
     ask<{ stored: Uploaded | null }>(
       "checkUpload",
-      { json, waitMs: transferMs(json.size ?? 0) },
+      { json, waitMs: transferMs(json?.size ?? 0) },
       options,
     ).catch(explainOldMaster);
   return {
