@@ -55,6 +55,7 @@ export function specIn(
     parent: null,
     retryOf: null,
     group: null,
+    ...(words.includes("scratch") && { scratch: true }),
   };
 }
 

@@ -48,6 +48,11 @@ export const requests: ReadonlyMap<string, Verb> = new Map(
     end: (world, { words: [name = ""] }) => ask(world, { kind: "endTokens", name, asker: own }),
     key: (world, { words: [pin = "", how] }) =>
       ask(world, { kind: "setKey", pin, replace: how === "new" }),
+    keep: keepValue,
+    remove: (world, command) => ask(world, { kind: "removeName", ...nameIn(world, command) }),
+    free: (world, { words: [name = ""] }) =>
+      ask(world, { kind: "freeResults", job: world.jobNumber(name), id: world.idOf(name) }),
+    full: (world) => ask(world, { kind: "freeOldResults", bytes: 1 }),
     snapshot: noteSnapshot,
     trim: (world, { words }) => ask(world, { kind: "trim", below: Number(words[0]) }),
   } satisfies Record<string, Verb>),
@@ -59,6 +64,7 @@ export const controls: ReadonlyMap<string, Verb> = new Map(
     restart: (world, { words }) => world.restart(words[0] === "journal" ? "journal" : "snapshot"),
     explain: explainTask,
     as: (world, { words: [name = "", hash] }) => void (world.asker = { name, hash }),
+    copies: setCopies,
     state: sayState,
     journal: (world, { words }) => void world.journal.faults.push(words[0] as JournalFault),
     dispatch: (world, { words }) => void (world.dispatchMax = Number(words[0])),
@@ -97,7 +103,8 @@ function submitJob(world: World, command: Command): void {
     return id;
   });
   const count = Number(options.get("tasks") ?? (open ? 0 : 1));
-  const parts = count > 0 ? [inputs(count, options.get("inputs"))] : [];
+  const plain = count > 0 ? [inputs(count, options.get("inputs"))] : [];
+  const parts = options.has("files") ? [fileInputs(filesIn(options))] : plain;
   const key = keyIn(options);
   const strictQueues = words.includes("strict");
   const id = world.newJobId(name);
@@ -270,7 +277,8 @@ function outcome(
     });
     return { ...end, code: end.code | storedBit, micros, logBytes: 0, value };
   }
-  const text = end.code === 0 ? `{"n":${end.task}}` : '{"name":"Error","message":"no"}';
+  const error = { name: "Error", message: "no", hash: filesIn(options)[0] };
+  const text = JSON.stringify(end.code === 0 ? { n: end.task } : error);
   return { ...end, micros, logBytes: 0, value: new TextEncoder().encode(text) };
 }
 
@@ -359,6 +367,43 @@ function joinCluster(world: World, { words }: Command): void {
   ask(world, { kind: "join", invitation, hash, name, on: name, connected }, ({ token }) =>
     world.say(`== ${token.hash} is ${token.name}, ${token.role}`),
   );
+}
+
+// ── data ─────────────────────────────────────────────────────────────────────────────────
+
+/** "copies a w1 w2" makes the payload aaaa… a blob that these workers have. */
+function setCopies(world: World, { words: [digit = "", ...ids] }: Command): void {
+  const on = ids.map((id) => world.workerNumber(id));
+  world.copies.set(digit.repeat(64), { on, since: world.clock.now() });
+}
+
+/** In "files=a,b", each digit stands for a hash. */
+function filesIn(options: Command["options"]): string[] {
+  return (
+    options
+      .get("files")
+      ?.split(",")
+      .map((digit) => digit.repeat(64)) ?? []
+  );
+}
+
+/** One task for each file. */
+function fileInputs(payloads: readonly string[]): PartInput {
+  const lines = payloads.map((hash) => `@${JSON.stringify({ stored: { hash, size: 70_000 } })}\n`);
+  const bytes = new TextEncoder().encode(lines.join(""));
+  return { bytes, count: payloads.length, sum: crc32(bytes), payloads };
+}
+
+/** "keep genome 1 files=a for=90d" keeps the value 1 together with a file. */
+function keepValue(world: World, command: Command): void {
+  const { words, options } = command;
+  const forMs = parseDuration(options.get("for") ?? "0s");
+  const what = { value: words[1] ?? "null", payloads: filesIn(options), forMs };
+  ask(world, { kind: "keep", namespace: "default", ...nameIn(world, command), ...what });
+}
+
+function nameIn({ asker = own }: World, { words: [name = ""], options }: Command) {
+  return { name, by: asker.name, anyOwner: asker.name === own.name, key: keyIn(options) };
 }
 
 // ── questions ────────────────────────────────────────────────────────────────────────────

@@ -36,6 +36,8 @@ export class World {
   /** The workers that have registered in this term. Only they receive orders. */
   readonly hearing = new Set<number>();
   readonly recalls = new Map<number, number>();
+  /** The workers that have each blob, and since when. See the command `copies`. */
+  readonly copies = new Map<string, { readonly on: number[]; readonly since: number }>();
   /** The dispatch limit, which drops as the journal fills up. */
   dispatchMax = 100_000;
   /** Who sends the requests, after the command `as`. */
@@ -184,7 +186,15 @@ export class World {
       deposed: () => this.say("!! the master is deposed"),
       leaderElsewhere: () => undefined,
       halt: (why) => this.say(`!! the master halts: ${why.message}`),
-      admit: (request) => request,
+      admit: (request) => ({ ...request, blobs: [...this.copies.keys()] }),
+      blobs: {
+        holders: (hash) => this.copies.get(hash)?.on ?? [],
+        size: () => 70_000,
+        awayMs: (hash) => {
+          const copies = this.copies.get(hash);
+          return copies?.on.length === 0 ? clock.now() - copies.since : 0;
+        },
+      },
       dispatchMax: () => this.dispatchMax,
       recalling: () => this.#recalling(),
       resting: () => new Set(),

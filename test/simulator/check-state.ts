@@ -24,6 +24,7 @@ export function digestOf(state: State): string {
   const touched = {
     jobs: new Set(state.jobs.keys()),
     workers: new Set(state.workers.keys()),
+    names: new Set(state.names.keys()),
     tokens: new Set(state.tokens.keys()),
   };
   return digest({ ...state, touched }, createDigestMemory());

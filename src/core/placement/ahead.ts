@@ -46,8 +46,9 @@ export function roomForOneAhead(state: State, job: Job, worker: Worker): number 
  * hours, whatever the shares of the queues are by then, and it would block the worker's other amounts.
  */
 function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
-  if (state.classes.size - (state.classes.has(job.classKey) ? 1 : 0) >= stuckClassesMax)
-    return true;
+  const others = state.classes.size - (state.classes.has(job.classKey) ? 1 : 0);
+  if (others >= stuckClassesMax) return true;
+  if (worker.ahead.some((run) => state.jobs.get(run.job)?.classKey !== job.classKey)) return true;
   for (const other of state.classes.values()) {
     const first = other.key === job.classKey ? undefined : waitingFor(state, other, worker);
     if (!first) continue;

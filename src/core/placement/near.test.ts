@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { plainSpec } from "../cluster.fixture.ts";
+import { lines, plainSpec } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
 import { dataCluster } from "../data/data-cluster.fixture.ts";
 import type { Job } from "../state.ts";
@@ -171,6 +171,23 @@ describe("one task ahead", () => {
     expect(cluster.letters(job)).toBe("aar");
     cluster.end(job, 0);
     expect(cluster.letters(other)).toBe("a");
+  });
+
+  it("the attempt makes way for short tasks that were sent ahead behind it", () => {
+    const cluster = dataCluster(0);
+    cluster.worker("w1", { cpu: 1_000, gpu: 1_000 });
+    const needs = { ...plainSpec.needs, amounts: { gpu: 1_000 } };
+    const short = cluster.submit({ spec: { needs }, open: true });
+    const add = (part: number) =>
+      cluster.ask({ kind: "part", job: short.number, part, input: lines(1) });
+    for (const task of [0, 1, 2]) {
+      add(task);
+      cluster.end(short, task, { micros: 1_000 });
+    }
+    const long = cluster.read(same(2, 1));
+    add(3);
+    expect(cluster.letters(short)).toBe("SSSa");
+    expect(cluster.recalls).toEqual([{ worker: 1, job: long.number, count: 1 }]);
   });
 
   it("it stays for less urgent work, and is recalled when its queue is paused", () => {
