@@ -5,6 +5,7 @@ import { SkeinError } from "../protocol/errors.ts";
 
 export { defineCommand, defineTask, isTask } from "./define-task.ts";
 export { SkeinError } from "../protocol/errors.ts";
+export { StoredFile } from "../files/stored-file.ts";
 export { parseDuration, parseSize } from "./units.ts";
 
 /** Always throws `inside_task`, because loading a module in a slot must not submit work. */

@@ -40,6 +40,9 @@ export type {
 } from "./job-handle.ts";
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
+export { StoredFile } from "../files/stored-file.ts";
+export type { FileSlice } from "../files/stored-file.ts";
+export type { PutSource } from "../files/source.ts";
 export { loadTasks } from "./bundling/load-tasks.ts";
 export { parseDuration, parseSize } from "./units.ts";
 export type { Duration, Size } from "./units.ts";

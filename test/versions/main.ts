@@ -15,6 +15,7 @@ const layers = [
   "lib",
   "journal",
   "payloads",
+  "files",
   "client",
   "sdk",
   "testing",

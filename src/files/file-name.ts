@@ -1,0 +1,21 @@
+// Checks the name of a file before it is stored or becomes part of a local path.
+
+import { isFileName } from "../protocol/data/values.ts";
+import { SkeinError } from "../protocol/errors.ts";
+
+/** Common file systems take no longer names. */
+const partBytesMax = 255;
+const nameBytesMax = 1_024;
+
+export function checkFileName(name: unknown): string {
+  if (typeof name === "string" && isFileName(name) && isUsable(name)) return name;
+  const shown = JSON.stringify(String(name).slice(0, 100));
+  throw new SkeinError("invalid", `${shown} cannot be the name of a file.`, {
+    hint: `Use a name of at most ${partBytesMax} bytes, or a relative path without "..", such as out/a.bam.`,
+  });
+}
+
+function isUsable(name: string): boolean {
+  const isPart = (part: string) => !/^\.?$/.test(part) && Buffer.byteLength(part) <= partBytesMax;
+  return Buffer.byteLength(name) <= nameBytesMax && name.split("/").every(isPart);
+}

@@ -1,0 +1,97 @@
+// Writes a stored file or folder to the local disk.
+//
+// - Bytes go to a hidden draft first, so a failed download leaves the destination as it was.
+// - A link in the destination is never followed, so nothing is written outside it.
+
+import { randomBytes } from "node:crypto";
+import type { Stats } from "node:fs";
+import { chmod, lstat, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { makeDir } from "../lib/files/make-dir.ts";
+import { TarError } from "../lib/tar/format.ts";
+import { unpackFolder } from "../lib/tar/unpack.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { checkFileName } from "./file-name.ts";
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+/** A folder is merged into an existing one, as by `tar x`. */
+export async function saveFile(bytes: Bytes, path: string, isFolder: boolean): Promise<void> {
+  const target = resolve(path);
+  const old = await whatIsAt(target);
+  // Renaming would replace the device or the pipe itself.
+  if (!isFolder && old && isDevice(target, old)) return writeFile(target, bytes).catch(asFinal);
+  checkReplaceable(path, old, isFolder);
+  // An existing folder may be a mount point, and a rename cannot cross disks.
+  const parent = old?.isDirectory() ? target : dirname(target);
+  makeDir(parent);
+  const draft = join(parent, `.skein-${randomBytes(6).toString("hex")}.draft`);
+  try {
+    if (isFolder) {
+      await unpackFolder(bytes, draft);
+    } else {
+      // A private file stays private when it is replaced.
+      const mode = old?.isFile() ? old.mode & 0o777 : undefined;
+      await writeFile(draft, bytes, { flag: "wx", flush: true, mode });
+      if (mode !== undefined) await chmod(draft, mode);
+    }
+    // The first pass finds conflicts before anything is replaced.
+    await merge(draft, target, isFolder, async () => {});
+    await merge(draft, target, isFolder, rename);
+  } catch (error) {
+    if (error instanceof TarError) throw new SkeinError("invalid", error.message, { hint: error.hint });
+    // The user knows the destination, not the draft.
+    if (error instanceof Error && "syscall" in error) Object.assign(error, { path });
+    throw error;
+  } finally {
+    await rm(draft, { recursive: true, force: true });
+  }
+}
+
+/** Returns the path in `folder` for a name that came from the cluster. It refuses to pass through a link. */
+export async function pathBelow(folder: string, name: string): Promise<string> {
+  let parent = folder;
+  for (const part of checkFileName(name).split("/").slice(0, -1)) {
+    parent = join(parent, part);
+    checkReplaceable(parent, await whatIsAt(parent), true);
+  }
+  return join(folder, name);
+}
+
+function whatIsAt(path: string): Promise<Stats | undefined> {
+  return lstat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+    return undefined;
+  });
+}
+
+function isDevice(path: string, stats: Stats): boolean {
+  if (stats.isSymbolicLink()) return /^\/(dev\/std(out|err)|(dev|proc\/\w+)\/fd\/\d+)$/.test(path);
+  return !stats.isFile() && !stats.isDirectory();
+}
+
+/** A device cannot take bytes back, so a damaged download must not be repeated. */
+function asFinal(cause: unknown): never {
+  if (!(cause instanceof SkeinError) || cause.code !== "payload_differs") throw cause;
+  throw new SkeinError("conflict", cause.message, { cause, hint: cause.hint });
+}
+
+function checkReplaceable(path: string, old: Stats | undefined, isFolder: boolean): void {
+  if (!old || old.isDirectory() === isFolder) return;
+  const is = old.isDirectory() ? "folder" : old.isSymbolicLink() ? "link" : "file";
+  const message = `A ${isFolder ? "folder" : "file"} cannot be saved as ${path}, which is a ${is}.`;
+  throw new SkeinError("conflict", message, { hint: "Choose another path." });
+}
+
+async function merge(
+  from: string,
+  to: string,
+  isFolder: boolean,
+  move: (from: string, to: string) => Promise<void>,
+): Promise<void> {
+  const old = await whatIsAt(to);
+  checkReplaceable(to, old, isFolder);
+  if (!old || !isFolder) return move(from, to);
+  for (const entry of await readdir(from, { withFileTypes: true }))
+    await merge(join(from, entry.name), join(to, entry.name), entry.isDirectory(), move);
+}

@@ -1,0 +1,155 @@
+// Turns whatever `put` is given into a name and a stream of bytes.
+
+import type { BigIntStats } from "node:fs";
+import { createReadStream } from "node:fs";
+import { open, stat } from "node:fs/promises";
+import { basename, resolve } from "node:path";
+import { TarError } from "../lib/tar/format.ts";
+import { packFolder } from "../lib/tar/pack.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { checkFileName } from "./file-name.ts";
+
+/** A file or folder, text, bytes, a `Blob`, or a stream. A string is the content, never a path. */
+export type PutSource =
+  | { readonly path: string }
+  | string
+  | ArrayBuffer
+  | ArrayBufferView
+  | Blob
+  | AsyncIterable<Uint8Array | string>;
+
+export interface SourceOptions {
+  /** The file's name. Defaults to the last part of the path, or to "file". */
+  readonly name?: string | undefined;
+  /** The names of entries to leave out of a folder, at any depth. */
+  readonly without?: readonly string[] | undefined;
+}
+
+export interface Source {
+  readonly name: string;
+  readonly encoding: "bytes" | "tar";
+  /** The expected size. It is unknown for folders and streams. */
+  readonly size?: number;
+  /** The absolute path, if the source is a regular file. */
+  readonly file?: string;
+  /** Whether `read` may be called more than once. */
+  readonly isRepeatable: boolean;
+  /** Yields the bytes. It throws a SkeinError if the source breaks off or changes. */
+  read(): AsyncGenerator<Uint8Array, void, undefined>;
+}
+
+type Chunks = AsyncIterable<unknown> | Iterable<unknown>;
+type Found = Omit<Source, "read"> & { readonly read: () => Chunks };
+
+const chunkBytes = 256 * 1024;
+
+/** Holds no file open: only reading does. @throws SkeinError `invalid` */
+export async function openSource(given: PutSource, options: SourceOptions = {}): Promise<Source> {
+  const found = await find(given, options);
+  const name = checkFileName(options.name ?? found.name);
+  return { ...found, name, read: () => checked(found.read, name) };
+}
+
+function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
+  const plain = { name: "file", encoding: "bytes", isRepeatable: true } as const;
+  const bytes = bytesOf(given);
+  if (bytes) return { ...plain, size: bytes.length, read: () => [bytes] };
+  if (given instanceof Blob) {
+    const name = "name" in given && typeof given.name === "string" ? given.name : plain.name;
+    return { ...plain, name, size: given.size, read: () => given.stream() };
+  }
+  if (typeof given === "object" && given !== null) {
+    const path = "path" in given && typeof given.path === "string" ? given.path : "";
+    // A stream of node:fs has a path too, but may cover only a part of its file.
+    if (isStream(given)) {
+      holdErrors(given);
+      return { ...plain, name: basename(path) || plain.name, isRepeatable: false, read: () => given };
+    }
+    if (path !== "") return findAt(path, options);
+  }
+  const what = given instanceof Promise ? "a promise. Await it" : "this value";
+  throw new SkeinError("invalid", `put cannot store ${what}.`, {
+    hint: 'Give { path: "…" }, text, bytes, a Blob, or an async iterable of bytes.',
+  });
+}
+
+function bytesOf(given: unknown): Uint8Array | undefined {
+  if (typeof given === "string") return Buffer.from(given);
+  if (given instanceof ArrayBuffer) return new Uint8Array(given);
+  if (!ArrayBuffer.isView(given)) return undefined;
+  return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);
+}
+
+export function isStream(given: unknown): given is AsyncIterable<unknown> {
+  return typeof given === "object" && given !== null && Symbol.asyncIterator in given;
+}
+
+/** A Node stream that fails before anyone reads it would end the process. Reading reports the error. */
+function holdErrors(stream: object): void {
+  if ("on" in stream && typeof stream.on === "function") stream.on("error", () => {});
+}
+
+async function findAt(given: string, { without = [] }: SourceOptions): Promise<Found> {
+  const path = resolve(given);
+  const name = basename(path) || "root";
+  const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
+    const why = cause.code === "ENOENT" ? "there is no such file or folder" : cause.message;
+    throw new SkeinError("invalid", `${given} cannot be read: ${why}.`, {
+      cause,
+      hint: "Check the path and its permissions.",
+    });
+  });
+  if (stats.isDirectory()) {
+    const read = () => packFolder(path, { skip: (entry) => without.includes(basename(entry)) });
+    return { name, encoding: "tar", isRepeatable: true, read };
+  }
+  // A pipe, as from the shell's <(…), can be read only once.
+  if (!stats.isFile())
+    return { name, encoding: "bytes", isRepeatable: false, read: () => createReadStream(path) };
+  const read = () => readUnchanged(path, stats, given);
+  return { name, encoding: "bytes", size: Number(stats.size), file: path, isRepeatable: true, read };
+}
+
+async function* readUnchanged(path: string, before: BigIntStats, shown: string) {
+  const handle = await open(path);
+  try {
+    // Files in /proc have the size 0 whatever they contain.
+    for (let left = Number(before.size) || Infinity; left > 0;) {
+      const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafeSlow(Math.min(left, chunkBytes)));
+      if (bytesRead === 0) break;
+      left -= bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+    const after = await handle.stat({ bigint: true });
+    if (after.size !== before.size || after.mtimeNs !== before.mtimeNs) throw sourceChanged(shown);
+  } finally {
+    await handle.close();
+  }
+}
+
+export function sourceChanged(name: string): SkeinError {
+  return new SkeinError("conflict", `${name} changed while it was being read.`, {
+    hint: "Put it again when nothing writes to it, or put a copy.",
+  });
+}
+
+/** Cuts large chunks, so that hashing one does not block the process. */
+async function* checked(read: () => Chunks, name: string) {
+  let size = 0;
+  try {
+    for await (const chunk of read()) {
+      const bytes = bytesOf(chunk);
+      if (!bytes) throw new TypeError(`it gave a value of type ${typeof chunk} instead of bytes`);
+      size += bytes.length;
+      for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
+    }
+  } catch (cause) {
+    if (cause instanceof SkeinError) throw cause;
+    if (cause instanceof TarError) throw new SkeinError("invalid", cause.message, { hint: cause.hint });
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
+      cause,
+      hint: "Nothing was stored. Correct the source, and put it again.",
+    });
+  }
+}
