@@ -1,0 +1,85 @@
+// Downloads a stored file, or a part of it.
+//
+// - A download that is cut off goes on at the same byte, through whichever master answers.
+// - A whole file is compared with its hash before its last chunk is handed out. A part has no hash.
+
+import { createHash } from "node:crypto";
+import type { Client } from "../../client/index.ts";
+import { pause, retryDelayMs } from "../../client/wait.ts";
+import { saveFile } from "../../files/save.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { Turns } from "./turns.ts";
+
+export interface DownloadOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((file: FileRef, bytes: number) => void) | undefined;
+}
+
+interface Range {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** How many responses in a row may end without a new byte. */
+const emptyTriesMax = 8;
+const saves = new Turns(16);
+
+export async function* download(
+  client: Client,
+  file: FileRef,
+  range: Range,
+  { signal, onProgress }: DownloadOptions,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const size = range.to - range.from;
+  const hash = size === file.size ? createHash("sha256") : undefined;
+  let got = 0;
+  for await (const chunk of resuming(client, file, range, signal)) {
+    got += chunk.length;
+    hash?.update(chunk);
+    if (got > size || (got === size && hash && hash.digest("hex") !== file.hash)) {
+      throw new SkeinError("payload_differs", `${file.name} arrived damaged.`, {
+        hint: "Read it again. If that does not help, store it again.",
+      });
+    }
+    onProgress?.(file, got);
+    yield chunk;
+  }
+}
+
+export function saveInTurn(client: Client, ...what: Parameters<typeof saveFile>): Promise<void> {
+  return saves.run(client, undefined, () => saveFile(...what));
+}
+
+async function* resuming(client: Client, file: FileRef, { from, to }: Range, signal?: AbortSignal) {
+  let cause: unknown;
+  for (let at = from, emptyTries = 0; at < to; emptyTries++) {
+    if (emptyTries === emptyTriesMax) {
+      const message = `The download of ${file.name} keeps breaking off at byte ${at} of ${file.size}.`;
+      throw new SkeinError("unreachable", message, { cause, hint: "Check `skein status`, and try again." });
+    }
+    if (emptyTries > 0) await pause(retryDelayMs(emptyTries - 1), signal);
+    // Without a range, the master can check the hash too, and report a damaged copy.
+    const part = to - at === file.size ? {} : { range: { from: at, to: to - 1 } };
+    try {
+      for await (const chunk of client.payloadStream(file.hash, { ...part, signal })) {
+        if (chunk.length === 0) continue;
+        at += chunk.length;
+        emptyTries = -1;
+        yield chunk;
+      }
+    } catch (error) {
+      signal?.throwIfAborted();
+      // The client has already repeated a request that was refused.
+      if (error instanceof SkeinError) throw error.code === "not_found" ? gone(file, error) : error;
+      cause = error;
+    }
+  }
+}
+
+function gone({ name }: FileRef, cause: SkeinError): SkeinError {
+  return new SkeinError("not_found", `${name} is no longer stored.`, {
+    cause,
+    hint: "Put it again, or run its job again. A file that is kept under a name stays.",
+  });
+}

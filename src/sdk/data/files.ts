@@ -1,0 +1,17 @@
+// Makes the `StoredFile`s of a program, which read through a master. The code that does the work is loaded
+// on first use.
+
+import type { Client } from "../../client/index.ts";
+import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import type { DownloadOptions } from "./download.ts";
+
+export function filesOf(client: Client, options: DownloadOptions = {}): (ref: FileRef) => StoredFile {
+  const access: FileAccess = {
+    async *read(ref, from, to) {
+      yield* (await import("./download.ts")).download(client, ref, { from, to }, options);
+    },
+    save: async (...what) => (await import("./download.ts")).saveInTurn(client, ...what),
+  };
+  return (ref) => new StoredFile(ref, access);
+}

@@ -1,0 +1,147 @@
+// Stores a file, a folder, bytes or a stream in the cluster.
+//
+// A source that can be read twice is hashed first. So nothing is sent that the cluster has, and a failed
+// upload is repeated. A long stream is sent once, and hashed on the way.
+
+import { createHash } from "node:crypto";
+import type { Client } from "../../client/index.ts";
+import { abortReason, onAbort } from "../../client/wait.ts";
+import { isStream, openSource, sourceChanged } from "../../files/source.ts";
+import type { PutSource, Source } from "../../files/source.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { Turns } from "./turns.ts";
+
+export interface PutOptions {
+  /** The file's name. Defaults to the last part of its path, or to "file". */
+  readonly name?: string | undefined;
+  /** The names of entries to leave out of a folder, at any depth, such as "node_modules". */
+  readonly without?: readonly string[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((progress: PutProgress) => void) | undefined;
+}
+
+export interface PutProgress {
+  readonly name: string;
+  readonly step: "hashing" | "sending";
+  readonly bytes: number;
+  /** Undefined while the size is not known. */
+  readonly size: number | undefined;
+}
+
+type Stored = Pick<FileRef, "hash" | "size">;
+type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
+
+const puts = new Turns(8);
+/** A stream up to this size is held in memory, so that its upload can be repeated. */
+const heldBytesMax = 64 * 1024;
+/** Before it hashes a file of this size, `put` checks that the cluster has room. */
+const askFirstBytes = 2 ** 30;
+
+export function put(client: Client, given: PutSource, options: PutOptions = {}): Promise<FileRef> {
+  const store = async () => {
+    const source = await openSource(given, options);
+    const { hash, size } = await (source.isRepeatable ? putTwice : putOnce)(client, source, options);
+    return { hash, size, encoding: source.encoding, name: source.name };
+  };
+  // One producer may feed many streams, so a stream that waited for its turn could block the others forever.
+  return isStream(given) ? store() : puts.run(client, options.signal, store);
+}
+
+async function putTwice(client: Client, source: Source, options: PutOptions): Promise<Stored> {
+  const { signal, onProgress } = options;
+  const { name } = source;
+  if (source.size !== undefined && source.size >= askFirstBytes) await checkRoom(client, source.size, signal);
+  const hash = createHash("sha256");
+  let size = 0;
+  for await (const chunk of source.read()) {
+    signal?.throwIfAborted();
+    hash.update(chunk);
+    size += chunk.length;
+    onProgress?.({ name, step: "hashing", bytes: size, size: source.size });
+  }
+  async function* open(): Chunks {
+    let bytes = 0;
+    for await (const chunk of source.read()) {
+      bytes += chunk.length;
+      if (bytes > size) break;
+      onProgress?.({ name, step: "sending", bytes, size });
+      yield chunk;
+    }
+    if (bytes !== size) throw sourceChanged(name);
+  }
+  return client.upload({ open, hash: hash.digest("hex"), size }, { signal }).catch((error: unknown) => {
+    throw error instanceof SkeinError && error.code === "payload_differs" ? sourceChanged(name) : error;
+  });
+}
+
+/** A file that is stored already needs no room. That is possible only if a worker stores so many bytes. */
+async function checkRoom(client: Client, size: number, signal?: AbortSignal): Promise<void> {
+  try {
+    await client.checkUpload({ size }, { signal });
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== "no_room") throw error;
+    const { workers } = await client.blobs({ signal });
+    if (workers.every(({ bytes }) => bytes < size)) throw error;
+  }
+}
+
+async function putOnce(client: Client, source: Source, options: PutOptions): Promise<Stored> {
+  const chunks = source.read();
+  try {
+    const head = await unlessAborted(readHead(chunks), options.signal);
+    const read = async function* (): Chunks {
+      if (head.length > 0) yield head;
+      // The producer may use its buffer again while the connection still sends it.
+      for await (const chunk of chunks) yield Buffer.from(chunk);
+    };
+    const send = head.length <= heldBytesMax ? putTwice : sendOnce;
+    return await send(client, { ...source, read }, options);
+  } finally {
+    // A silent stream closes only after its next chunk, so nothing waits for it.
+    chunks.return().catch(() => {});
+  }
+}
+
+/** Reads until the stream ends or exceeds `heldBytesMax`. */
+async function readHead(chunks: Chunks): Promise<Uint8Array> {
+  const head: Uint8Array[] = [];
+  for (let size = 0; size <= heldBytesMax;) {
+    const next = await chunks.next();
+    if (next.done) break;
+    head.push(Buffer.from(next.value));
+    size += next.value.length;
+  }
+  return Buffer.concat(head);
+}
+
+function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (!signal) return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) reject(abortReason(signal));
+    const unlink = onAbort(signal, () => reject(abortReason(signal)));
+    work.finally(unlink).then(resolve, reject);
+  });
+}
+
+async function sendOnce(client: Client, source: Source, options: PutOptions): Promise<Stored> {
+  const { name } = source;
+  const hash = createHash("sha256");
+  let bytes = 0;
+  async function* open(): Chunks {
+    for await (const chunk of source.read()) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      options.onProgress?.({ name, step: "sending", bytes, size: undefined });
+      yield chunk;
+    }
+  }
+  const hint = "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
+  const stored = await client.upload({ open, once: true }, { signal: options.signal }).catch((cause: unknown) => {
+    if (bytes === 0 || !(cause instanceof SkeinError) || !cause.kind.retryable) throw cause;
+    const message = `The upload of ${name} broke off after ${bytes} bytes: ${cause.message}`;
+    throw new SkeinError(cause.code, message, { cause, hint });
+  });
+  if (stored.hash === hash.digest("hex")) return stored;
+  throw new SkeinError("payload_differs", `${name} was damaged on its way to the cluster.`, { hint });
+}
