@@ -6,6 +6,7 @@ import type { Dialer } from "../lib/tls/dialer.ts";
 import type { PayloadStore } from "../payloads/payload-store.ts";
 import type { RefusalLog } from "./access/refusal-log.ts";
 import type { Archive } from "./archive/archive.ts";
+import type { Blobs } from "./blobs/blobs.ts";
 import type { ClusterKey } from "./disk/key-files.ts";
 import type { Usage } from "./disk/usage-watch.ts";
 import type { History } from "./history/history.ts";
@@ -79,6 +80,8 @@ export interface Master {
 
   // Workers
   readonly sessions: WorkerSessions;
+  /** Which workers have which blobs. Only a leader knows. */
+  readonly blobs: Blobs;
   /** Fetches the logs of attempts from the workers that ran them. */
   readonly logs: LogRelay;
   /** The logs that workers have pushed, to this master or to another. */

@@ -20,6 +20,7 @@ export type PerformingParts = Pick<
   readonly history: Pick<Master["history"], "add">;
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
+  readonly blobs?: Master["blobs"];
 };
 
 /** Updates the parts from a loaded state, because the batches in it were never performed. */
@@ -66,7 +67,16 @@ export function perform(
 /** Effects on masters and their files. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
-  { readonly kind: "elected" | "resigned" | "masters" | "payloadsFreed" | "trim" | "tokensEnded" }
+  {
+    readonly kind:
+      | "elected"
+      | "resigned"
+      | "masters"
+      | "payloadsFreed"
+      | "trim"
+      | "tokensEnded"
+      | "blobsUsed";
+  }
 >;
 
 function isRare(effect: Effect): effect is Rare {
@@ -75,6 +85,7 @@ function isRare(effect: Effect): effect is Rare {
     case "resigned":
     case "masters":
     case "payloadsFreed":
+    case "blobsUsed":
     case "trim":
     case "tokensEnded":
       return true;
@@ -83,16 +94,22 @@ function isRare(effect: Effect): effect is Rare {
   }
 }
 
-/** Deletes the payloads or batches that an entry has released. */
+/** Deletes the payloads or batches that an entry has released, and checks the copies of new blobs. */
 function housekeep(
   effect: Rare,
   { index }: Durable,
   master: PerformingParts,
   halt: (why: Error) => void,
 ): void {
-  const { loop, copies } = master;
-  if (effect.kind === "payloadsFreed") copies.freed(index, effect.hashes).catch(halt);
-  else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
+  const { loop, copies, blobs } = master;
+  if (effect.kind === "payloadsFreed") {
+    // This master may have the second copy of a new result with the same bytes.
+    const unneeded = effect.hashes.filter((hash) => !blobs?.isNeeded(hash));
+    copies.freed(index, unneeded).catch(halt);
+    blobs?.term?.freed(unneeded);
+  } else if (effect.kind === "blobsUsed") {
+    for (const hash of effect.hashes) blobs?.term?.recheck(hash);
+  } else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
 }
 
 /** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */

@@ -35,6 +35,7 @@ export function socketsOf(master: Master): Record<string, ServeSocket> {
       clock: systemClock,
       log,
       copies,
+      isBlob: (hash) => master.blobs.isBlob(hash),
       ...(tls && { nearest }),
     }),
     [peerPath]: servePeers({ peers, log }),

@@ -5,7 +5,9 @@ import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
+import { workerKey } from "../payloads/transfer/grants.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
+import { wireBlobs } from "./blob-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
@@ -58,6 +60,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const metrics = new Metrics();
   const ports = loopPorts(options, parts, metrics);
   const loop = new Loop(await options.loadState(), identity, ports);
+  const blobs = wireBlobs({ ...options, loop }, parts);
   const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
   const peers = wirePeers(options, parts);
   const nearest = (address: string) =>
@@ -92,9 +95,10 @@ export async function wire(options: WiringOptions): Promise<Master> {
       peers,
       others,
       index: () => loop.durableIndex,
-      named: () => loop.peek((state) => state.payloads.keys()),
+      named: () => loop.peek(keptByMasters),
     }),
-    sessions: wireSessions(options, loop, logs, parts),
+    sessions: wireSessions(options, { loop, logs, blobs }, parts),
+    blobs,
     absences: new Absences({
       clock: systemClock,
       loop,
@@ -124,6 +128,8 @@ export function startParts(master: Master): void {
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
   const { stores, usage, log, halt } = options;
   const ofJournal = journalPorts(stores.journal, halt);
+  const isStored = (hash: string) => stores.payloads.has(hash);
+  const isOnWorkers = (hash: string) => parts().blobs.has(hash);
   return {
     clock: systemClock,
     log,
@@ -145,7 +151,10 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     deposed: () => parts().sessions.deposed(),
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
-    admit: (request, turn) => admit(request, turn, (hash) => stores.payloads.has(hash)),
+    admit: (request, turn) => admit(request, turn, isStored, isOnWorkers),
+    get blobs() {
+      return parts().blobs.facts;
+    },
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => parts().sessions.recalls.recalling(),
     resting() {
@@ -244,8 +253,7 @@ function lookNow({ tail }: Master, done: (answered: boolean) => void): void {
 
 function wireSessions(
   options: WiringOptions,
-  loop: Loop,
-  logs: LogRelay,
+  { loop, logs, blobs }: Pick<Master, "loop" | "logs" | "blobs">,
   parts: () => Master,
 ): WorkerSessions {
   const { stores, log, version, identity, lostAfterMs } = options;
@@ -258,6 +266,12 @@ function wireSessions(
     identity,
     lostAfterMs,
     headTerm: (done) => headTerm(stores.journal, done),
+    blobs,
+    forPort: ({ id, incarnation }) => ({
+      key: workerKey(options.token, id, incarnation),
+      wall: systemClock.wall(),
+      listens: parts().tls !== undefined,
+    }),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onForbidden: (detail, from) =>
@@ -313,6 +327,11 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       parts().leadership.refused();
     },
   });
+}
+
+/** A blob is yielded as undefined, so that the caller can pause in a long run of them. */
+function* keptByMasters({ payloads }: State): Generator<string | undefined> {
+  for (const [hash, { copies }] of payloads) yield copies === undefined ? hash : undefined;
 }
 
 /** The addresses of other masters: the leader's, then those in the state, then those known at startup. */

@@ -136,6 +136,20 @@ export const limits = {
   storePatienceMs: 120_000,
   /** Results that masters cannot store may use this much of a worker's disk before they hold up other work. */
   unstoredBytesMax: 2_048 * mib,
+  /** A worker that restarts within this time causes no copying. */
+  repairAfterMs: 30_000,
+  /** Copies that a worker sends at a time for repairs and drains. It receives as many. */
+  repairsMax: 2,
+  /** How long an ordered copy of a blob may make no progress. */
+  copyStuckMs: 10_000,
+  /** The peers that the leader names for one blob. */
+  blobPeersMax: 10,
+  /** An uploaded blob stays this long, even if nothing names it. */
+  uploadKeptMs: 3_600_000,
+  /** How long a grant opens the port of a worker. */
+  grantMs: 3_600_000,
+  /** How full the workers' disks may be on average before old results go. */
+  oldResultsPercent: 80,
   /** Concurrent downloads of payloads from each other master. */
   payloadCopiesMax: 4,
   /** How often a master checks for referenced payloads that it lacks. */

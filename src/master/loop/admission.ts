@@ -1,43 +1,62 @@
-// Checks that the payloads a request names are on this master's disk (A1). The check runs in the loop, right
-// before the decision, because a payload may have been freed since the API checked it.
+// Checks that the payloads a request names are on this master's disk (A1) or on workers (B4). The check runs in
+// the loop, right before the decision, because a payload may have been freed since the API checked it.
 
+import type { ReportedBlock } from "../../core/commands/report.ts";
 import type { Request } from "../../core/machine.ts";
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import type { Turn } from "../../core/turn.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 
+type Has = (hash: string) => boolean;
+
 /**
- * Returns the request to decide. A submit or a part is refused if it names a payload that is not stored or is
- * being freed in this turn. A result without its payload is marked, so that its task runs again.
+ * Returns the request to decide, with the list of its blobs. A submit, a part or a name is refused if it names
+ * a payload that nobody has. A result without its payload or one of its files is marked, so that its task runs
+ * again.
  */
 export function admit(
   request: Request,
   turn: Turn,
-  isStored: (hash: string) => boolean,
+  isStored: Has,
+  isOnWorkers?: Has,
 ): Request | Refusal {
-  const isGone = (hash: string) => !isStored(hash) || isFreedIn(turn, hash);
-  if (request.kind === "report") return withGone(request, request.blocks, isGone);
-  if (request.kind === "register") return withGone(request, request.ends ?? [], isGone);
-  const missing = namedBy(request).find(isGone);
-  if (missing === undefined) return request;
-  return refuse("payload_missing", `The payload ${missing} is not stored here.`);
+  if (request.kind === "submit" && request.spec.code.kind === "function") {
+    const { bundle } = request.spec.code;
+    if (!isStored(bundle) || isFreedIn(turn, bundle)) return missing(bundle);
+  }
+  const named = namedBy(request);
+  if (named.length === 0) return request;
+  const blobs: string[] = [];
+  const gone: string[] = [];
+  for (const hash of new Set(named)) {
+    // Workers delete a freed blob only if nothing uses it when the batch is durable, so it may be named again.
+    if (isOnWorkers?.(hash)) blobs.push(hash);
+    else if (!isStored(hash) || isFreedIn(turn, hash)) gone.push(hash);
+    else if (turn.state.payloads.get(hash)?.copies !== undefined) blobs.push(hash);
+  }
+  const marks = { blobs };
+  if (gone[0] === undefined) return blobs.length === 0 ? request : { ...request, ...marks };
+  const isResult = request.kind === "report" || request.kind === "register";
+  return isResult ? { ...request, ...marks, gone } : missing(gone[0]);
 }
 
-function withGone<R extends Request>(
-  request: R,
-  blocks: readonly { readonly bytes: Uint8Array }[],
-  isGone: (hash: string) => boolean,
-): R {
-  const gone = blocks.flatMap(({ bytes }) => storedHashes(bytes)).filter(isGone);
-  return gone.length === 0 ? request : { ...request, gone };
-}
+const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
+  if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
+  if (request.kind === "submit") return request.parts.flatMap((part) => part.payloads);
   if (request.kind === "part") return request.input.payloads;
-  if (request.kind !== "submit") return [];
-  const inputs = request.parts.flatMap((part) => part.payloads);
-  const { code } = request.spec;
-  return code.kind === "function" ? [code.bundle, ...inputs] : inputs;
+  if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
+  return request.kind === "keep" ? request.payloads : nothing;
+}
+
+/** The stored values of a block, and the files inside its values. */
+export function namedByBlock({ bytes, payloads }: ReportedBlock): readonly string[] {
+  return payloads ? [...storedHashes(bytes), ...payloads] : storedHashes(bytes);
+}
+
+function missing(hash: string): Refusal {
+  return refuse("payload_missing", `The payload ${hash} is not stored here.`);
 }
 
 function isFreedIn(turn: Turn, hash: string): boolean {

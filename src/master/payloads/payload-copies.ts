@@ -20,8 +20,8 @@ export interface PayloadCopiesOptions extends PeerAccess {
   readonly others: () => readonly string[];
   /** Index of the last durable batch. */
   readonly index: () => number;
-  /** The hashes that the state names. They may change during iteration. */
-  readonly named: () => Iterable<string>;
+  /** The hashes that the state names, with undefined for each blob. They may change during iteration. */
+  readonly named: () => Iterable<string | undefined>;
 }
 
 export class PayloadCopies {

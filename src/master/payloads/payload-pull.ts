@@ -59,7 +59,7 @@ export class PayloadPull {
   }
 
   /** Fetches the missing ones among these payloads, and resolves with the number still missing. */
-  pullNamed(named: Iterable<string>): Promise<number> {
+  pullNamed(named: Iterable<string | undefined>): Promise<number> {
     this.#looking ??= this.#pullAll(named).finally(() => (this.#looking = undefined));
     return this.#looking;
   }
@@ -68,12 +68,12 @@ export class PayloadPull {
     this.#stop.abort();
   }
 
-  async #pullAll(named: Iterable<string>): Promise<number> {
+  async #pullAll(named: Iterable<string | undefined>): Promise<number> {
     const { payloads } = this.#options;
     const missing: string[] = [];
     let looked = 0;
     for (const hash of named) {
-      if (!payloads.has(hash)) missing.push(hash);
+      if (hash !== undefined && !payloads.has(hash)) missing.push(hash);
       if (++looked % sliceHashes === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     let lacking = 0;

@@ -5,10 +5,12 @@ import type { Log } from "../../lib/log.ts";
 import type {
   LogChunk,
   MasterMessage,
+  MasterWelcome,
   WorkerHello,
   WorkerMessage,
 } from "../../protocol/messages.ts";
 import type { WorkerInfo } from "../../protocol/model.ts";
+import type { Blobs } from "../blobs/blobs.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
 
@@ -32,6 +34,10 @@ export interface SessionsPorts {
   readonly identity: MasterIdentity;
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
+  /** Without it, no worker keeps blobs. */
+  readonly blobs?: Blobs;
+  /** What a worker needs to serve blobs on its port. */
+  forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens">;
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */

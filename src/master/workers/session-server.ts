@@ -10,8 +10,8 @@ import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
-import { storedHashes } from "../../protocol/outcome-block.ts";
 import { bearerOf } from "../access/bearer.ts";
+import { namedByBlock } from "../loop/admission.ts";
 import { MessageError } from "../sockets/message-fields.ts";
 import type { PayloadCopies } from "../payloads/payload-copies.ts";
 import { PayloadGate } from "../payloads/payload-gate.ts";
@@ -25,6 +25,8 @@ export interface SessionServerOptions {
   readonly log: Log;
   /** A result that is a stored payload waits until enough masters have it. */
   readonly copies: Pick<PayloadCopies, "areSecure" | "secure">;
+  /** A blob does not wait here, because its worker has waited for the copies (B3). */
+  readonly isBlob?: (hash: string) => boolean;
   /** Turns a master's address into the one for workers on this machine. */
   readonly nearest?: (address: string) => string;
 }
@@ -56,7 +58,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
   const failed = (error: unknown) => refuse(wire, error, log);
   const gate = new PayloadGate<WorkerMessage>({
     copies: options.copies,
-    named: storedBy,
+    named: (message) => storedBy(message, options),
     pass: (message) => sessions.received(connection, message),
     failed,
   });
@@ -114,16 +116,19 @@ function refuse(wire: Wire<MasterMessage, WorkerMessage>, error: unknown, log: L
   wire.close(`a frame could not be read: ${why}`);
 }
 
-/** Stored payloads that the results in a message name. */
-function storedBy(message: WorkerMessage): readonly string[] {
+/** The payloads that the results in a message name, and that masters keep. */
+function storedBy(message: WorkerMessage, { isBlob }: SessionServerOptions): readonly string[] {
   if (message.kind !== "report" && message.kind !== "register") return [];
   const reports = message.kind === "report" ? [message] : message.reports;
   const blocks = reports.flatMap((report) => report.blocks);
-  return blocks.flatMap(({ bytes, payloads = [] }) => [...storedHashes(bytes), ...payloads]);
+  const named = blocks.flatMap(namedByBlock);
+  return isBlob && named.length > 0 ? named.filter((hash) => !isBlob(hash)) : named;
 }
 
 function weight(message: MasterMessage): number {
   if (message.kind === "start")
     return message.ranges.reduce((sum, range) => sum + range.inputs.length, 1_024);
+  if (message.kind === "free") return 256 + message.hashes.length;
+  if (message.kind === "fetch") return 512 * (message.peers.length + 1);
   return message.kind === "verdict" ? 64 * (message.kill.length + 1) : 256;
 }

@@ -14,6 +14,7 @@ import type { StartedAttempt } from "../../core/commands/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
 import type { State } from "../../core/state.ts";
+import { isBlobNews } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
   MasterMessage,
@@ -33,7 +34,7 @@ import { startMessages, type AssignedRange } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
-import { cancelMessage, drainMessage, registration, verdictMessages } from "./verdict.ts";
+import { cancelMessage, drainMessage, registration, verdictMessages, withData } from "./verdict.ts";
 
 export class WorkerSessions {
   readonly #ports: SessionsPorts;
@@ -65,6 +66,7 @@ export class WorkerSessions {
 
   stop(): void {
     this.#liveness.stop();
+    this.#ports.blobs?.deposed();
     for (const { connection } of [...this.#sessions.values()]) connection.close("the master stops");
   }
 
@@ -112,6 +114,7 @@ export class WorkerSessions {
     this.#bound.clear();
     this.recalls.clear();
     this.#liveness.elected(state);
+    this.#ports.blobs?.elected(term);
     for (const session of this.#sessions.values()) {
       if (session.hello === null) continue;
       session.phase = "greeted";
@@ -123,6 +126,7 @@ export class WorkerSessions {
   deposed(): void {
     for (const worker of this.#bound.keys()) this.#ports.onWorkerGone(worker);
     this.#liveness.deposed();
+    this.#ports.blobs?.deposed();
     this.#bound.clear();
     this.recalls.clear();
     this.#hints = new Hints();
@@ -224,6 +228,7 @@ export class WorkerSessions {
   #drain(state: State, number: number): void {
     const worker = state.workers.get(number);
     if (worker) this.sendTo(number, drainMessage(state, worker));
+    this.#ports.blobs?.term?.drainSent(number);
   }
 
   // ── messages from workers ──────────────────────────────────────────────────────────────
@@ -262,6 +267,9 @@ export class WorkerSessions {
     if (session.hello === null)
       return this.#refuse(session, "bad_request", "The first message must be hello.");
     if (message.kind === "register") return this.#register(session, message);
+    if (isBlobNews(message)) {
+      return this.#ports.blobs?.term?.received(connection, session.hello, message);
+    }
     // Other messages count only on the worker's bound session. Those that follow a registration wait for it,
     // because a dropped report would later be mistaken for recorded.
     if (session.worker === 0 || this.#bound.get(session.worker) !== session) {
@@ -281,6 +289,7 @@ export class WorkerSessions {
     if (!session) return;
     this.#sessions.delete(connection);
     session.phase = "closed";
+    this.#ports.blobs?.term?.closed(connection);
     const { worker } = session;
     if (worker === 0 || this.#bound.get(worker) !== session) return;
     this.#bound.delete(worker);
@@ -304,7 +313,8 @@ export class WorkerSessions {
     session.incarnation = hello.incarnation;
     session.phase = "greeted";
     const masters = loop.peek(addressesOf);
-    session.connection.send([welcome(hello, { ...this.#ports, masters })]);
+    const greeting = welcome(hello, { ...this.#ports, masters });
+    session.connection.send([{ ...greeting, ...this.#ports.forPort?.(hello) }]);
     if (!loop.leads) return;
     const term = this.#term;
     const holder = this.#bound.get(loop.peek((state) => state.workerNumbers.get(hello.id) ?? 0));
@@ -337,6 +347,8 @@ export class WorkerSessions {
       !this.#clones.isMute(other);
     this.#clones.registers(session, other);
     session.phase = "registering";
+    const enrolment = this.#ports.blobs?.term?.enrolment;
+    enrolment?.registers(session.connection, message);
     session.early.length = 0;
     const started = this.#hints.startedBy(known);
     const { info, reports } = message;
@@ -353,6 +365,7 @@ export class WorkerSessions {
         return;
       }
       this.#bind(session, answer.worker, info.incarnation);
+      enrolment?.bound(session.connection, answer.worker);
       for (const report of reports) this.#report(session, report);
       this.#settle(session, message);
       for (const early of session.early.splice(0)) this.received(session.connection, early);
@@ -385,7 +398,7 @@ export class WorkerSessions {
   }
 
   #settle(session: WorkerSession, message: WorkerRegister): void {
-    const { log, loop } = this.#ports;
+    const { blobs, loop } = this.#ports;
     const { worker, incarnation } = session;
     const request = { kind: "settleHeld", worker, incarnation, held: message.held } as const;
     loop.request(request, 64, (answer) => {
@@ -394,21 +407,31 @@ export class WorkerSessions {
         if (answer.code !== "not_leading") session.connection.close(answer.message);
         return;
       }
-      const look = (state: State): MasterMessage[] | undefined => {
-        const found = state.workers.get(worker);
-        if (found?.info.incarnation !== incarnation) return undefined;
-        return verdictMessages(state, found, message.held);
-      };
-      loop.read(look, (verdict) => {
-        if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
-        if (!verdict) return session.connection.close("another process took this worker's place");
-        session.phase = "active";
-        session.connection.send(verdict);
-        log.info("a worker has registered", { worker: session.hello?.id, term: this.#term });
-        const said = { started: message.started, tasks: [] };
-        loop.peek((state) => this.#hints.take(state, worker, said));
-        loop.poke();
-      });
+      const go = () => this.#giveVerdict(session, message);
+      if (blobs?.term) blobs.term.enrolment.whenChecked(session.connection, go);
+      else go();
+    });
+  }
+
+  #giveVerdict(session: WorkerSession, message: WorkerRegister): void {
+    const { blobs, log, loop } = this.#ports;
+    const { worker, incarnation } = session;
+    const look = (state: State): MasterMessage[] | undefined => {
+      const found = state.workers.get(worker);
+      if (found?.info.incarnation !== incarnation) return undefined;
+      return verdictMessages(state, found, message.held);
+    };
+    loop.read(look, (verdict) => {
+      if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
+      if (!verdict) return session.connection.close("another process took this worker's place");
+      session.phase = "active";
+      const send = (data: boolean) => session.connection.send(data ? withData(verdict) : verdict);
+      if (blobs?.term) blobs.term.enrolment.verdict(session.connection, send);
+      else send(false);
+      log.info("a worker has registered", { worker: session.hello?.id, term: this.#term });
+      const said = { started: message.started, tasks: [] };
+      loop.peek((state) => this.#hints.take(state, worker, said));
+      loop.poke();
     });
   }
 
@@ -433,7 +456,8 @@ export class WorkerSessions {
   }
 
   /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */
-  #leaves({ worker, incarnation }: WorkerSession, deadlineMs: number): void {
+  #leaves({ worker, incarnation, connection }: WorkerSession, deadlineMs: number): void {
+    this.#ports.blobs?.term?.leaves(connection);
     const wish = { deadlineMs, exit: true, undo: false };
     this.#ports.loop.request({ kind: "drain", worker, incarnation, ...wish }, 64, () => {});
   }
@@ -444,6 +468,7 @@ export class WorkerSessions {
     if (session?.incarnation !== incarnation) return;
     this.#bound.delete(worker);
     this.#ports.onWorkerGone(worker);
+    this.#ports.blobs?.term?.closed(session.connection);
     session.connection.close(reason);
   }
 }

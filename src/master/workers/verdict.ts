@@ -32,6 +32,11 @@ export function verdictMessages(
   ];
 }
 
+/** Adds to a verdict that the worker keeps blobs. */
+export function withData(messages: readonly MasterMessage[]): MasterMessage[] {
+  return messages.map((one) => (one.kind === "verdict" ? { ...one, data: true } : one));
+}
+
 /** The request that is decided first for a registration. Its reports follow separately. */
 export function registration({ info, reports, recorded, leaving }: WorkerRegister) {
   const ends = firstBlocks(reports, limits.partBytesMax);

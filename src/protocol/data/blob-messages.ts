@@ -120,6 +120,19 @@ export type BlobNews =
   | WorkerSpare
   | WorkerStock;
 
+const newsKinds: ReadonlySet<string> = new Set<BlobNews["kind"]>([
+  "have",
+  "made",
+  "release",
+  "seek",
+  "spare",
+  "stock",
+]);
+
+export function isBlobNews(message: { readonly kind: string }): message is BlobNews {
+  return newsKinds.has(message.kind);
+}
+
 // ── leader to worker ─────────────────────────────────────────────────────────────────────
 
 /** Answers `seek`, or orders a copy. Without peers, nobody can send the blob now. */

@@ -1,0 +1,61 @@
+// What the leader's handling of blobs needs from the outside world. The simulator supplies its own.
+
+import type { Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import type { BlobOrder, DataOffer, Peer } from "../../protocol/data/blob-messages.ts";
+import type { Loop } from "../loop/loop.ts";
+
+export interface BlobPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly loop: Pick<Loop, "peek" | "read" | "request" | "time">;
+  readonly master: OwnCopies;
+  /** Checks that a worker's port answers as that worker. An error says why it does not. */
+  probe(port: OfferedPort, done: (found: Endpoint | Error) => void): void;
+  /** Lets `to` read from a worker's port, or upload to it. */
+  grant(worker: Life, to: string, what: "data" | "store"): string;
+}
+
+/** This master as a place for copies. */
+export interface OwnCopies {
+  readonly id: string;
+  /** The machine of the masters. If they run on several, it is a name that no worker has. */
+  host(): string;
+  address(isLocal: boolean): string;
+  /** The size of a payload that this master stores. */
+  size(hash: string): number | undefined;
+  /** Whether this master can read the blob in the folder of a stopped worker. */
+  finds(hash: string): boolean;
+  hasRoom(bytes: number): boolean;
+  /** Fetches a blob from the workers and stores it. */
+  take(hash: string, size: number, done: (isStored: boolean) => void): void;
+}
+
+export interface Life {
+  readonly id: string;
+  readonly incarnation: string;
+}
+
+export interface OfferedPort extends Life {
+  readonly offer: DataOffer;
+  /** The host:port that the worker's session comes from. */
+  readonly remote: string;
+}
+
+export interface Endpoint {
+  readonly address: string;
+  /** The loopback address of a worker on this master's machine, for readers on that machine. */
+  readonly local?: string;
+}
+
+/** A worker's connection. */
+export interface BlobLink {
+  readonly remote: string;
+  send(messages: readonly BlobOrder[]): void;
+}
+
+/** Whoever is told a `Peer`. */
+export interface Reader extends Pick<Peer, "id"> {
+  /** It runs on this master's machine. */
+  readonly isLocal: boolean;
+}

@@ -1,0 +1,186 @@
+// Walks through all blobs, in slices that keep the loop responsive. The walk finds what must be copied or
+// deleted, tells draining workers when they may leave, and counts for `skein status`.
+
+import type { CopyOrders, Wish } from "./copy-orders.ts";
+import { aimOf, spread, spreadOf } from "./copy-plan.ts";
+import type { Freeing } from "./freeing.ts";
+import type { Keeper } from "./keeper.ts";
+import type { Ledger } from "./ledger.ts";
+import type { Repair } from "./repair.ts";
+
+/** The blobs that jobs and names use. Copies on a worker that may be restarting still count. */
+export interface BlobCounts {
+  blobs: number;
+  bytes: number;
+  /** Blobs that need two copies, and have one. Copies on one of several machines count as one. */
+  single: number;
+  /** Blobs that nobody can send now. It is 0 until all workers have sent their lists. */
+  missing: number;
+  /** The first few hashes of both kinds. */
+  readonly singleHashes: string[];
+  readonly missingHashes: string[];
+}
+
+export function noCounts(): BlobCounts {
+  return { blobs: 0, bytes: 0, single: 0, missing: 0, singleHashes: [], missingHashes: [] };
+}
+
+interface Walk {
+  readonly hashes: Iterator<string>;
+  readonly counts: BlobCounts;
+  /** The best spread that the workers allow, alone and together with the master. */
+  readonly ceiling: number;
+  readonly ceilingWithMaster: number;
+  readonly owed: Map<Keeper, Keeper["owed"]>;
+  readonly unused: string[];
+  steps: number;
+}
+
+export interface CensusParts {
+  readonly ledger: Ledger;
+  readonly orders: CopyOrders;
+  readonly repair: Repair;
+  readonly freeing: Freeing;
+}
+
+/** A slice takes a few milliseconds. */
+const sliceHashes = 1_000;
+const examplesMax = 100;
+/** The rest between two walks grows with their length, so that they take a few percent of the time. */
+const restMsPerHash = 0.1;
+/** Without any news, a walk only finds uploads whose hour is over, and copies to try again. */
+const idleRestMs = 5_000;
+
+export class Census {
+  readonly #parts: CensusParts;
+  #counts = noCounts();
+  #walk: Walk | undefined;
+  #restUntil = 0;
+  #news: "none" | "blobs" | "workers" = "workers";
+
+  constructor(parts: CensusParts) {
+    this.#parts = parts;
+  }
+
+  /** As of the last complete walk. */
+  get counts(): Readonly<BlobCounts> {
+    return this.#counts;
+  }
+
+  blobsChanged(): void {
+    if (this.#news === "none") this.#news = "blobs";
+  }
+
+  /** The next walk begins without a rest. */
+  workersChanged(): void {
+    this.#news = "workers";
+  }
+
+  beginIfDue(): void {
+    const { ledger, repair } = this.#parts;
+    const dueAt = this.#restUntil + (this.#news === "none" ? idleRestMs : 0);
+    if (this.#walk || (this.#news !== "workers" && ledger.ports.clock.now() < dueAt)) return;
+    this.#news = "none";
+    const keepers = [...ledger.roster.all];
+    const places = keepers.filter(({ counts, standing }) => counts || standing === "away");
+    const draining = keepers.filter((one) => one.standing === "draining" && one.isListed);
+    repair.clear();
+    this.#walk = {
+      hashes: this.#hashes(),
+      counts: noCounts(),
+      ceiling: spreadOf(places),
+      ceilingWithMaster: spreadOf([...places, { host: ledger.ports.master.host() }]),
+      owed: new Map(draining.map((keeper) => [keeper, { blobs: 0, bytes: 0 }])),
+      unused: [],
+      steps: 0,
+    };
+    this.#slice(this.#walk);
+  }
+
+  /** Yields "" for a payload that needs no look, so that a slice ends in time. */
+  *#hashes(): Generator<string> {
+    const { holders, ports } = this.#parts.ledger;
+    yield* holders.hashes();
+    const named = ports.loop.peek((state) => (state.copiesWanted > 0 ? state.payloads : []));
+    for (const [hash, { copies }] of named) {
+      yield copies !== undefined && holders.sizeOf(hash) === undefined ? hash : "";
+    }
+  }
+
+  #slice(walk: Walk): void {
+    const { ledger, freeing } = this.#parts;
+    // For the blobs of a draining worker, all other workers are compared.
+    const cost = walk.owed.size > 0 ? 1 + ledger.roster.takers.length / 16 : 1;
+    let isDone = false;
+    for (let work = 0; work < sliceHashes && !isDone; work += cost, walk.steps++) {
+      const next = walk.hashes.next();
+      if (next.done === true) isDone = true;
+      else if (next.value !== "") this.#visit(walk, next.value);
+    }
+    freeing.freeUnused(walk.unused.splice(0));
+    if (isDone) this.#finish(walk);
+    else ledger.after(1, () => this.#slice(walk));
+  }
+
+  #visit(walk: Walk, hash: string): void {
+    const { ledger, repair, freeing } = this.#parts;
+    const holders = ledger.holders.of(hash);
+    // The second half of the walk comes to this blob again if the journal knows it.
+    if (holders.length === 0 && ledger.holders.sizeOf(hash) !== undefined) {
+      return ledger.holders.tidy(hash);
+    }
+    const wish = repair.wishFor(hash);
+    if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
+    this.#count(walk, wish);
+    const withMaster = wish.mayUseMaster || ledger.ports.master.size(hash) !== undefined;
+    const ceiling = withMaster ? walk.ceilingWithMaster : walk.ceiling;
+    if (wish.copies.length > 0 && spreadOf(wish.copies) >= Math.min(aimOf(wish.wanted), ceiling)) {
+      return;
+    }
+    repair.add(wish);
+    if (!wish.mayUseMaster || !this.#holdsUpDrain(wish)) return;
+    for (const holder of holders) {
+      const owed = walk.owed.get(holder);
+      if (!owed) continue;
+      owed.blobs++;
+      owed.bytes += ledger.sizeOf(hash) ?? 0;
+    }
+  }
+
+  /** A worker with the last copy stays until its deadline, even if there is no other place. */
+  #holdsUpDrain(wish: Wish): boolean {
+    const { orders } = this.#parts;
+    return wish.copies.length === 0 || orders.has(wish.hash) || orders.canImprove(wish);
+  }
+
+  #count({ counts, ceiling }: Walk, { hash, copies }: Wish): void {
+    const { ledger } = this.#parts;
+    const used = ledger.usedCopies(hash);
+    if (used === 0) return;
+    counts.blobs++;
+    counts.bytes += ledger.sizeOf(hash) ?? 0;
+    if (!ledger.roster.isReady) return;
+    const enough = ceiling >= spread.machines ? spread.machines : spread.oneMachine;
+    if (!ledger.isReachable(hash)) {
+      if (counts.missing++ < examplesMax) counts.missingHashes.push(hash);
+    } else if (used === 2 && spreadOf(copies) < enough) {
+      if (counts.single++ < examplesMax) counts.singleHashes.push(hash);
+    }
+  }
+
+  #finish({ counts, owed, steps }: Walk): void {
+    const { ports, term, roster } = this.#parts.ledger;
+    this.#walk = undefined;
+    this.#counts = counts;
+    this.#restUntil = ports.clock.now() + steps * restMsPerHash;
+    // If a worker has changed meanwhile, the walk may have relied on its copies.
+    const isCurrent = this.#news !== "workers" && roster.isReady;
+    for (const [keeper, left] of owed) {
+      keeper.owed = left;
+      const isFree = keeper.stored.blobs === 0 || (isCurrent && left.blobs === 0);
+      if (!isFree || keeper.isRelieved || keeper.standing !== "draining") continue;
+      keeper.isRelieved = true;
+      keeper.send({ kind: "relieved", term });
+    }
+  }
+}

@@ -1,0 +1,56 @@
+// Decides where the next copy of a blob goes, and whether a copy may be deleted (B2, B6). All of it is pure.
+
+export interface Place {
+  readonly host: string;
+  readonly zone?: string | undefined;
+}
+
+/** How well a set of copies is spread. A higher level survives more. */
+export const spread = { none: 0, single: 1, oneMachine: 2, machines: 3, zones: 4 } as const;
+
+export function spreadOf(places: readonly Place[]): number {
+  if (places.length < 2) return places.length;
+  if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
+  const first = places.find(({ zone }) => zone !== undefined)?.zone;
+  const hasTwoZones = places.some(({ zone }) => zone !== undefined && zone !== first);
+  return hasTwoZones ? spread.zones : spread.machines;
+}
+
+/** The number of copies that a blob needs: 1 for scratch data, and 0 if nothing needs it. */
+export type Wanted = 0 | 1 | 2;
+
+/** The level from which on a further copy is of no use. */
+export function aimOf(wanted: Wanted): number {
+  return wanted === 2 ? spread.zones : wanted;
+}
+
+/** Returns the candidates that improve the spread most. It is empty if no further copy would help. */
+export function bestPlaces<Candidate extends Place>(
+  copies: readonly Place[],
+  wanted: Wanted,
+  candidates: readonly Candidate[],
+): Candidate[] {
+  let level = spreadOf(copies) + 1;
+  let best: Candidate[] = [];
+  if (level > aimOf(wanted)) return best;
+  for (const candidate of candidates) {
+    const reached = spreadOf([...copies, candidate]);
+    if (reached > level) [level, best] = [reached, []];
+    if (reached === level) best.push(candidate);
+  }
+  return best;
+}
+
+/** Whether the other copies are enough, and are spread as well without this one. */
+export function isSurplus(copy: Place, others: readonly Place[], wanted: Wanted): boolean {
+  if (others.length < wanted) return false;
+  return spreadOf(others) >= Math.min(aimOf(wanted), spreadOf([...others, copy]));
+}
+
+/** A number that looks random and depends only on its arguments, so that a simulation repeats exactly. */
+export function lot(hash: string, serial: number): number {
+  let mixed = Number.parseInt(hash.slice(0, 8), 16) ^ Math.imul(serial, 0x9e3779b1);
+  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+  return (mixed ^ (mixed >>> 16)) >>> 0;
+}
