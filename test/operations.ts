@@ -47,6 +47,7 @@ function callsOf(
     status: () => client.status(),
     openapi: () => client.openapi(),
     submit: () => client.submit({ spec: { task: "t", code: { kind: "command", argv: ["x"] } } }),
+    submitJobs: () => client.submitJobs({ submits: [] }),
     part: () => client.part("4f2a", 0, "1\n"),
     close: () => client.close("4f2a"),
     jobs: () => client.jobs({ filter: "state:failed" }),

@@ -29,6 +29,7 @@ import { IdempotencyKeys, newClientId } from "./keys.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./events.ts";
 import { eventsType, outcomesType, pathOf, queryValues } from "./paths.ts";
 import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
+import { SubmitGroups, type SubmittedGroup } from "./submit-groups.ts";
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
@@ -52,6 +53,8 @@ export interface ClientOptions {
   readonly clientId?: string | undefined;
   /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
+  /** Lets small submits share requests while many are under way. */
+  readonly groupSubmits?: boolean | undefined;
 }
 
 /** One page of a list. `total` counts the matching items on all pages. */
@@ -133,6 +136,11 @@ export interface Client extends PictureClient, PayloadClient, DataClient, TokenC
   openapi(options?: CallOptions): Promise<unknown>;
   /** Submits a job. All retries use the same idempotency key. */
   submit(submit: SubmitInput | LinesSubmit, options?: SubmitOptions): Promise<SubmittedView>;
+  /** Submits several small jobs in one request. Give each a key, because the call may be repeated. */
+  submitJobs(
+    body: RouteBody<"submitJobs">,
+    options?: CallOptions,
+  ): Promise<SubmittedGroup<SubmittedView>>;
   /** Adds part n of an open job's inputs: NDJSON, at most 256 KiB. */
   part(
     job: string,
@@ -254,7 +262,7 @@ export function createClient(options: ClientOptions): Client {
     ...pictureCalls(ask),
     ...tokenCalls(ask),
     ...masterCalls(ask, caller),
-    ...changeCalls(ask, keys),
+    ...changeCalls(ask, keys, options.groupSubmits ? new SubmitGroups(ask) : undefined),
     ...streamCalls(caller),
     ...payloadCalls(ask, caller),
     ...dataCalls(ask, caller, keys),
@@ -312,7 +320,7 @@ function masterCalls(ask: AskRoute, caller: Caller) {
   } satisfies Partial<Client>;
 }
 
-function changeCalls(ask: AskRoute, keys: IdempotencyKeys) {
+function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups<SubmittedView>) {
   return {
     submit: async (submit, options = {}) => {
       const { waitMs } = options;
@@ -322,6 +330,9 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const { json, lines } = submitBody(submit);
       const send = async (key?: string) => {
         const keyed = { query: { wait: waitMs }, waitMs, headers, json, lines, key };
+        // A group cannot wait, retry or abort for one of its members.
+        const isPlain = (waitMs ?? options.retryMs ?? options.signal) === undefined;
+        if (groups && isPlain) return groups.submit(keyed);
         try {
           return await ask<SubmittedView>("submit", keyed, options);
         } catch (error) {
@@ -333,6 +344,7 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const { key } = "head" in submit ? submit.head : submit;
       return key === undefined ? keys.use(options.signal, send) : send();
     },
+    submitJobs: (body, options) => ask("submitJobs", { json: body }, options),
     part: (job, part, body, options = {}) => {
       const { payloads = [], first } = options;
       const query = { payloads: payloads.length > 0 ? payloads.join(",") : undefined, first };

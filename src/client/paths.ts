@@ -16,6 +16,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   reference: ["GET", "/v1/reference"],
   status: ["GET", "/v1/status"],
   submit: ["POST", "/v1/jobs"],
+  submitJobs: ["POST", "/v1/jobs:submit"],
   part: ["PUT", "/v1/jobs/:job/parts/:part"],
   close: ["POST", "/v1/jobs/:job/close"],
   jobs: ["GET", "/v1/jobs"],

@@ -7,10 +7,10 @@ import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
-import { submitSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { pictureRoutes } from "./picture-routes.ts";
 import type { Route } from "./route.ts";
+import { submitRoutes } from "./submit-routes.ts";
 import {
   eventSchema,
   jobLogsSchema,
@@ -88,22 +88,7 @@ export const routes = {
     summary: "A summary of the cluster's status",
     answer: statusSchema,
   },
-  submit: {
-    method: "POST",
-    path: "/v1/jobs",
-    may: may.submit,
-    status: 201,
-    summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to end.",
-    query: z.object({ wait: z.coerce.number().int().min(0).max(300_000).optional() }),
-    body: submitSchema,
-    takes: ["application/json", "application/x-ndjson"],
-    /** With `wait`, a job with a single task also has its `outcome`. */
-    answer: jobSchema.extend({
-      outcome: z.unknown().optional(),
-      /** False if the idempotency key matched an existing job, and absent otherwise. */
-      isNew: z.literal(false).optional(),
-    }),
-  },
+  ...submitRoutes,
   part: {
     method: "PUT",
     path: "/v1/jobs/:job/parts/:part",

@@ -72,6 +72,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
       token: cluster.token,
       transport: laptop ? guarded(transport, laptop) : transport,
       retryMs,
+      groupSubmits: true,
     });
     // Report a wrong address or token now rather than at the first submit.
     await client.version({ signal, retryMs: firstMs });

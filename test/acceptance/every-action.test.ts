@@ -20,6 +20,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   openapi: "for programs that make other programs",
   reference: "the same for people: a page of the master",
   pushLogs: "workers alone send it",
+  submitJobs: "a command submits one job",
   findTasks: "`skein task list` and `skein worker get` ask for tasks of one job, or of one worker",
   jobAttempts: "`skein task get` tells the attempts of each task",
   graph: "`skein job get` names the jobs that a job waits for",
@@ -31,6 +32,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
 /** Changes that the page does not make, and why. */
 const withoutPage: Readonly<Record<string, string>> = {
   submit: "work comes from where its code is; the page shows the command",
+  submitJobs: "the same",
   part: "the same",
   close: "the same",
   putPayload: "the same",

@@ -29,6 +29,7 @@ import { handleClose, handlePart } from "./jobs/parts.ts";
 import { handlePayload, handlePutPayload } from "./jobs/payloads.ts";
 import { handleResults } from "./jobs/results.ts";
 import { handleRetryJob } from "./jobs/retry.ts";
+import { handleSubmitJobs } from "./jobs/submit-group.ts";
 import { handleSubmit } from "./jobs/submit.ts";
 import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
@@ -56,6 +57,7 @@ export function createHandlers(
 ): Handlers {
   return {
     submit: handleSubmit,
+    submitJobs: handleSubmitJobs,
     part: handlePart,
     close: handleClose,
     jobs: handleJobs,

@@ -44,6 +44,7 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
 /** What a refusal calls each route that some person may not use. */
 export const acts: Partial<Record<RouteName, string>> = {
   submit: "submit a job",
+  submitJobs: "submit jobs",
   part: "add inputs to a job",
   close: "close a job",
   cancelJob: "cancel a job",

@@ -11,7 +11,7 @@ const keyCharsMax = 255;
 const reserved = `An Idempotency-Key of your own may not begin with "${clientKeyPrefix}".`;
 
 export interface KeySource {
-  readonly request: FastifyRequest;
+  readonly request: Pick<FastifyRequest, "headers" | "raw">;
   /** A user's key from the body. It takes precedence over the header. */
   readonly own: string | undefined;
   /** The namespace and route within which a user's key is unique. */
@@ -35,7 +35,7 @@ export function requestKey({ request, own, scope, content }: KeySource): Request
   return { kind: "user", key: `${owner}${scope}/${own ?? header}`, fingerprint };
 }
 
-function headerKey(request: FastifyRequest): string | undefined {
+function headerKey(request: KeySource["request"]): string | undefined {
   const header = request.headers["idempotency-key"];
   if (typeof header !== "string" || header === "") return undefined;
   if (header.length > keyCharsMax) {

@@ -17,7 +17,7 @@ import { toError } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
-import { requestKey } from "./idempotency-key.ts";
+import { requestKey, type KeySource } from "./idempotency-key.ts";
 import { toParts } from "./input-lines.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
@@ -25,7 +25,11 @@ import { readSubmit } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
-export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
+/** A submit that came alone or in a group. */
+type SubmitCall = Pick<Call<"submit">, "bearer" | "bytes" | "query" | "reply"> &
+  Pick<KeySource, "request">;
+
+export async function handleSubmit(context: ApiContext, call: SubmitCall): Promise<JsonText> {
   const { master } = context;
   const { bearer, bytes, request, query } = call;
   checkCapacity(master);

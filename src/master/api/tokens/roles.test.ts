@@ -48,6 +48,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/probe": "VSsOACWw",
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
+  "POST /v1/jobs:submit": "SsOAC",
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
@@ -173,6 +174,9 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/worker-logs": bytes,
     "POST /v1/jobs": json({ spec: commandSpec, inputs: [1] }),
     "PUT /v1/jobs/:job/parts/:part": { body: "1\n2\n", type: "application/x-ndjson" },
+    "POST /v1/jobs:submit": json({
+      submits: [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }],
+    }),
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:retry": json({ filter: "by:sam" }),
     "PATCH /v1/queues/:queue": json({ weight: 7 }),
