@@ -231,6 +231,26 @@ export const limits = {
   killGraceMs: 5_000,
   /** A slot is replaced when earlier tasks have left this share of its memory in use. */
   leftBehindShare: 0.5,
+  /** The chunks of a blob. Readers tell each other which ones they have. */
+  chunksMax: 4_096,
+  /** The peers that a reader uses for one blob. */
+  fetchPeersKeptMax: 16,
+  /** The chunks of one blob that a reader requests at a time. */
+  chunkRequestsMax: 16,
+  /** The chunks that a worker sends at a time. */
+  chunkAnswersMax: 8,
+  /** How long a request for a chunk waits for its turn. */
+  chunkQueueMs: 1_000,
+  /** A chunk is late after this time, or after four times the usual time if that is longer. */
+  chunkLateMs: 2_000,
+  /** How long a reader waits for the next byte from a worker. */
+  peerSilentMs: 10_000,
+  /** How long a connection to a worker's port may be idle, or a worker may take no bytes. */
+  peerStalledMs: 60_000,
+  /** How long a worker waits for a master that passes on a program's paused upload or download. */
+  relayStalledMs: 3_600_000,
+  /** The connections to a worker's port. */
+  peerConnectionsMax: 4_096,
   /** The lifetime of a one-time login code (`skein ui`), and how many may be valid at once. */
   loginCodeMs: 60_000,
   loginCodesMax: 64,

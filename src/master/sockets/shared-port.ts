@@ -13,8 +13,9 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { fixedServerName } from "../../lib/tls/certificate.ts";
 import { isLoopback } from "../../lib/tls/dialer.ts";
+import { OpenConnections } from "../../lib/tls/open-connections.ts";
+import { limits } from "../../protocol/limits.ts";
 import { listenOn } from "./listen-on.ts";
-import { OpenConnections } from "./open-connections.ts";
 import { inUrl } from "./own-address.ts";
 import type { KeyPair } from "./own-certificate.ts";
 
@@ -42,7 +43,7 @@ export class SharedPort {
   constructor(options: SharedPortOptions) {
     const { http, tls, clock } = options;
     this.#options = options;
-    this.#connections = new OpenConnections(clock, http.maxConnections);
+    this.#connections = new OpenConnections(clock, http.maxConnections, limits.silentConnectionMs);
     const ofCluster = createSecureContext(contextOf(tls));
     this.#tls = createTlsServer({
       ...contextOf(tls),

@@ -5,8 +5,7 @@
 // oldest silent connection of the address that has the most, so a flood displaces only itself.
 
 import type { Socket } from "node:net";
-import type { CancelTimer, Clock } from "../../lib/clock.ts";
-import { limits } from "../../protocol/limits.ts";
+import type { CancelTimer, Clock } from "../clock.ts";
 
 interface Connection {
   /** The TCP socket. Destroying it also ends the TLS socket on top of it. */
@@ -19,15 +18,17 @@ interface Connection {
 export class OpenConnections {
   readonly #clock: Clock;
   readonly #max: number;
+  readonly #silentMs: number;
   readonly #all = new Map<string, Connection>();
   /** The silent connections by remote address, oldest first. */
   readonly #silent = new Map<string, Set<Connection>>();
   /** The silent connections that the HTTP server has, by the socket that it sees. */
   readonly #awaited = new WeakMap<Socket, Connection>();
 
-  constructor(clock: Clock, max: number) {
+  constructor(clock: Clock, max: number, silentMs: number) {
     this.#clock = clock;
     this.#max = max;
+    this.#silentMs = silentMs;
   }
 
   /** Returns false if the port is full of connections that have sent requests. */
@@ -75,7 +76,7 @@ export class OpenConnections {
     // If this process was paused, the request may be waiting. It is read before the immediate runs.
     const lastLook = () => void (group.has(connection) && this.#close(connection));
     const late = () => void setImmediate(lastLook);
-    connection.cancelDeadline = this.#clock.after(limits.silentConnectionMs, late);
+    connection.cancelDeadline = this.#clock.after(this.#silentMs, late);
   }
 
   #stopWaiting(connection: Connection): void {

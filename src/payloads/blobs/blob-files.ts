@@ -1,0 +1,147 @@
+// The layout of blobs on disk. It extends that of a master's payloads, so each can link the other's files.
+//
+//   <dir>/ab/abcdef….<size>     a blob, read-only
+//   <dir>/sums/abcdef…          the sums of a large blob's blocks; they are computed again if they are missing
+//   <dir>/incoming/…            drafts; any found at startup were left by a crash
+//   <dir>/damaged/…             the last file whose bytes did not match its name
+//
+// Every blob's file has the same modification time, the stamp. Any write changes it, so a restarted worker
+// and its neighbours can tell an untouched file without keeping a list of times (B12).
+
+import type { Stats } from "node:fs";
+import { mkdir, open, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { asError } from "../../lib/as-error.ts";
+import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { hashPattern } from "../../protocol/ids.ts";
+import { bufferBytes, Measurer, sumsLength, withBuffer, type Measured } from "./blocks.ts";
+
+export interface BlobId {
+  readonly hash: string;
+  readonly size: number;
+}
+
+export const stamp = new Date("2000-01-01T00:00:00Z");
+
+export function isUntouched(stats: Stats, size: number): boolean {
+  return stats.size === size && stats.mtimeMs === stamp.getTime();
+}
+
+export function blobFile(dir: string, { hash, size }: BlobId): string {
+  if (!hashPattern.test(hash)) throw new TypeError("not the hash of a blob");
+  return join(dir, hash.slice(0, 2), `${hash}.${size}`);
+}
+
+/** Reads only names, so that a worker with many blobs starts quickly. Files are checked when they are used. */
+export async function listBlobFiles(dir: string): Promise<BlobId[]> {
+  const prefixes = (await namesIn(dir)).filter((name) => /^[0-9a-f]{2}$/.test(name));
+  const lists = await Promise.all(prefixes.map((prefix) => blobsIn(dir, prefix)));
+  return lists.flat();
+}
+
+/** Looks for an intact copy in folders that other processes own. */
+export async function findBlobFile(
+  dirs: readonly string[],
+  hash: string,
+): Promise<{ path: string; size: number } | undefined> {
+  if (!hashPattern.test(hash)) return undefined;
+  for (const dir of dirs) {
+    try {
+      const blob = (await blobsIn(dir, hash.slice(0, 2))).find((one) => one.hash === hash);
+      if (!blob) continue;
+      const found = { path: blobFile(dir, blob), size: blob.size };
+      if (isUntouched(await stat(found.path), blob.size)) return found;
+      await using handle = await open(found.path);
+      if ((await measureFile(handle)).hash === hash) return found;
+    } catch {
+      // Its owner has just deleted it, or this process may not read it. Another folder may have it.
+    }
+  }
+  return undefined;
+}
+
+export async function removeBlobFile(dir: string, blob: BlobId): Promise<void> {
+  const file = blobFile(dir, blob);
+  if (hasSumsFile(blob)) await rm(sumsFile(dir, blob), { force: true });
+  await rm(file, { force: true });
+}
+
+async function blobsIn(dir: string, prefix: string): Promise<BlobId[]> {
+  return (await namesIn(join(dir, prefix))).flatMap((name) => {
+    const [, hash, digits] = /^([0-9a-f]{64})\.(0|[1-9]\d{0,14})$/.exec(name) ?? [];
+    return hash?.startsWith(prefix) ? [{ hash, size: Number(digits) }] : [];
+  });
+}
+
+async function namesIn(folder: string): Promise<string[]> {
+  return (await unlessMissing(readdir(folder))) ?? [];
+}
+
+export function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => {
+    if (["ENOENT", "ENOTDIR"].includes(systemCode(error))) return undefined;
+    throw error;
+  });
+}
+
+/** Hashing a small blob again costs less than a second file. */
+const hasSumsFile = ({ size }: BlobId): boolean => size > 4 * bufferBytes;
+const sumsFile = (dir: string, { hash }: BlobId): string => join(dir, "sums", hash);
+
+/** The sums may be wrong. Only a wrong hash proves that a blob is damaged. */
+export async function loadSums(dir: string, blob: BlobId): Promise<Buffer | undefined> {
+  if (!hasSumsFile(blob)) return undefined;
+  const sums = await readFile(sumsFile(dir, blob)).catch(() => undefined);
+  return sums?.length === sumsLength(blob.size) ? sums : undefined;
+}
+
+export async function saveSums(dir: string, blob: Measured): Promise<void> {
+  if (!hasSumsFile(blob)) return;
+  try {
+    await mkdir(dirname(sumsFile(dir, blob)), { recursive: true });
+    await writeFile(sumsFile(dir, blob), blob.sums);
+  } catch {
+    // The next reader computes them again.
+  }
+}
+
+export function measureFile(handle: FileHandle): Promise<Measured> {
+  return withBuffer(async (buffer) => {
+    const measurer = new Measurer();
+    for (let at = 0; ; at += buffer.length) {
+      const bytes = await readAt(handle, buffer, at);
+      measurer.add(bytes);
+      if (bytes.length < buffer.length) return measurer.result();
+    }
+  });
+}
+
+/** Fills the buffer unless the file ends, and returns the filled part. */
+export async function readAt(handle: FileHandle, into: Buffer, position: number): Promise<Buffer> {
+  let filled = 0;
+  while (filled < into.length) {
+    const { bytesRead } = await handle.read(into, filled, into.length - filled, position + filled);
+    if (bytesRead === 0) break;
+    filled += bytesRead;
+  }
+  return into.subarray(0, filled);
+}
+
+/** On a disk that is nearly full, a write takes only a part and reports no error. */
+export async function writeAt(handle: FileHandle, bytes: Buffer, position: number): Promise<void> {
+  for (let at = 0; at < bytes.length;) {
+    at += (await handle.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
+  }
+}
+
+/** Converts a file system error to a SkeinError, and throws it. */
+export function throwDiskError(cause: unknown): never {
+  if (cause instanceof SkeinError) throw cause;
+  if (isNoSpace(cause)) throw new SkeinError("no_room", "The worker's disk is full.", { cause });
+  throw new SkeinError("internal", `The worker's disk failed: ${asError(cause).message}`, {
+    cause,
+    hint: "Look at the worker's disk and its log.",
+  });
+}

@@ -1,0 +1,47 @@
+// Limits how many chunks a peer sends at a time. Readers take turns in the order in which they asked.
+//
+// A request waits briefly before it is refused. If it were refused at once, a reader that has just finished a
+// chunk would always be first to ask again, and the others would starve.
+
+import type { Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+
+/** Ends a turn. A second call does nothing. */
+export type EndTurn = () => void;
+
+export class Turns {
+  readonly #clock: Clock;
+  readonly #waiting = new Set<() => void>();
+  #running = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Calls `start` once: without an argument if no turn came in time. */
+  take(start: (end?: EndTurn) => void): void {
+    if (this.#running < limits.chunkAnswersMax) return start(this.#begin());
+    const cancel = this.#clock.after(limits.chunkQueueMs, () => {
+      this.#waiting.delete(wake);
+      start();
+    });
+    const wake = () => {
+      cancel();
+      this.#waiting.delete(wake);
+      start(this.#begin());
+    };
+    this.#waiting.add(wake);
+  }
+
+  #begin(): EndTurn {
+    let isOver = false;
+    this.#running++;
+    return () => {
+      if (isOver) return;
+      isOver = true;
+      this.#running--;
+      const [next] = this.#waiting;
+      next?.();
+    };
+  }
+}
