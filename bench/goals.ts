@@ -11,13 +11,13 @@ import { manyWorkers } from "./many-workers.ts";
 import type { PeerRow } from "./peers/model.ts";
 import { runPeers } from "./peers/peers.ts";
 import { figure, medianOf, type Row } from "./rows.ts";
-import { queued, roundTrips, submits, throughput, type Queued } from "./skein.ts";
+import { pairedTrips, queued, roundTrips, submits, throughput, type Queued } from "./skein.ts";
 import { runSuite } from "./suite.ts";
 
 /** Skein's side of the ratios. A figure is missing if `--only` left it out. */
 interface Own {
   rate?: number;
-  tripMs?: number;
+  tripRatios?: readonly number[];
 }
 
 export function runGoals(args: readonly string[]): Promise<void> {
@@ -36,7 +36,6 @@ export function runGoals(args: readonly string[]): Promise<void> {
           medianOf(all.map((one) => one.p50)),
           medianOf(all.map((one) => one.p99)),
         ];
-        own.tripMs = p50.value;
         return [
           { what: "one task, submit → result, p50", unit: "ms", ...p50 },
           { what: "one task, submit → result, p99", unit: "ms", goal: { atMost: 4 }, ...p99 },
@@ -45,7 +44,14 @@ export function runGoals(args: readonly string[]): Promise<void> {
       async peers() {
         if (!withPeers) return [];
         const sizes = { tasks: 20_000 * share, warmup: 5_000 * share, roundTrips: 10_000 * share };
-        const peers = await runPeers({ ...sizes, rounds, log: console.error });
+        const peers = await runPeers({
+          ...sizes,
+          rounds,
+          log: console.error,
+          async pairTrips(trip) {
+            own.tripRatios = await pairedTrips(trip, 5_000 * share);
+          },
+        });
         return [...peers.flatMap((peer) => againstPeer(own, peer)), ...peers.flatMap(rowsOfPeer)];
       },
       async submits() {
@@ -62,15 +68,15 @@ export function runGoals(args: readonly string[]): Promise<void> {
   });
 }
 
-function againstPeer({ rate, tripMs }: Own, peer: PeerRow): Row[] {
+function againstPeer({ rate, tripRatios }: Own, peer: PeerRow): Row[] {
   const ratio = (value: number) => ({ value, unit: "×", samples: [value] });
   if (rate && peer.what === "throughput" && peer.variant === "appendfsync everysec") {
     const what = "no-op tasks ÷ BullMQ (everysec)";
     return [{ what, goal: { atLeast: 25 }, ...ratio(rate / peer.median) }];
   }
-  if (tripMs && peer.what === "roundtrip" && peer.variant === "appendfsync always") {
+  if (tripRatios && peer.what === "roundtrip" && peer.variant === "appendfsync always") {
     const what = "one task, p50 ÷ BullMQ (always)";
-    return [{ what, goal: { atMost: 0.9 }, ...ratio(tripMs / peer.p50) }];
+    return [{ what, goal: { atMost: 0.9 }, ...medianOf(tripRatios) }];
   }
   return [];
 }

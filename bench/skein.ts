@@ -3,37 +3,59 @@
  * submits and outcomes are fsynced: SQLite, WAL, synchronous=FULL.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Skein } from "../src/sdk/index.ts";
+import { ProcessCluster } from "../test/processes/process-cluster.ts";
 import { look, startBenchCluster } from "./cluster.ts";
 import { noopRate } from "./noop-rate.ts";
+import { ratioOfRates } from "./pairs.ts";
 import { percentile } from "./statistics.ts";
 import { noop } from "./tasks.ts";
 
 /** No-op tasks a second in each round, from the first submit to the last result at the client. */
 export async function throughput(tasks: number, rounds: number): Promise<number[]> {
-  await using cluster = await startBenchCluster(2);
+  await using cluster = await ProcessCluster.start({ workers: 2 });
   await using skein = await cluster.connect();
   return await afterWarmup(rounds, () => noopRate(skein, tasks));
 }
 
 /** One durable task at a time, from the submit to the result at the client. The figures are milliseconds. */
 export async function roundTrips(trips: number, rounds: number) {
-  await using cluster = await startBenchCluster(1);
+  await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
-  return await afterWarmup(rounds, async () => {
-    const ms: number[] = [];
-    for (let i = 0; i < trips; i++) {
-      const began = performance.now();
-      const result = await skein.run(noop, i);
-      ms.push(performance.now() - began);
-      if (result !== i) throw new Error(`task ${i} gave ${String(result)}`);
-    }
-    return { p50: percentile(ms, 0.5), p99: percentile(ms, 0.99) };
-  });
+  return await afterWarmup(rounds, () => timeTrips(trips, tripOf(skein)));
+}
+
+/** Skein's p50 ÷ that of a peer, in short turns, because the machine's speed drifts within a minute. */
+export async function pairedTrips(peer: Trip, trips: number): Promise<number[]> {
+  await using cluster = await ProcessCluster.start({ workers: 1 });
+  await using skein = await cluster.connect();
+  await timeTrips(2 * trips, tripOf(skein));
+  const rateOf = (trip: Trip) => async () => 1_000 / (await timeTrips(trips / 10, trip)).p50;
+  return [...(await ratioOfRates(10, rateOf(peer), rateOf(tripOf(skein)))).samples];
+}
+
+type Trip = (index: number) => Promise<unknown>;
+
+function tripOf(skein: Skein): Trip {
+  return async (i) => {
+    const result = await skein.run(noop, i);
+    if (result !== i) throw new Error(`task ${i} gave ${String(result)}`);
+  };
+}
+
+async function timeTrips(count: number, trip: Trip) {
+  const ms: number[] = [];
+  for (let i = 0; i < count; i++) {
+    const began = performance.now();
+    await trip(i);
+    ms.push(performance.now() - began);
+  }
+  return { p50: percentile(ms, 0.5), p99: percentile(ms, 0.99) };
 }
 
 /** Durable single-task submits a second from 64 callers in one process. Nothing runs. */
 export async function submits(count: number, rounds: number): Promise<number[]> {
-  await using cluster = await startBenchCluster(0);
+  await using cluster = await ProcessCluster.start({ workers: 0 });
   await using skein = await cluster.connect();
   return await afterWarmup(rounds, async () => {
     let next = 0;

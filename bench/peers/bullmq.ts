@@ -129,6 +129,7 @@ async function roundTrips(
       return job.waitUntilFinished(events, 10_000);
     };
     const measured = await measureRoundTrips(call, roundTripLimits(options));
+    if (subject.variant === "appendfsync always") await options.pairTrips?.(call);
     const arrangement = "add → waitUntilFinished; client and worker in one process";
     return { ...subject, what: "roundtrip", ...measured, arrangement };
   } finally {

@@ -13,6 +13,8 @@ export interface PeerOptions {
   readonly roundTripMsMax?: number;
   /** Only peers whose name is listed; default all. */
   readonly only?: readonly PeerName[];
+  /** Gets BullMQ's warm round trip with `appendfsync always`, to measure it in turns with another. */
+  readonly pairTrips?: (trip: (index: number) => Promise<unknown>) => Promise<void>;
   /** Receives one progress line per step. */
   readonly log?: (line: string) => void;
 }
