@@ -29,6 +29,7 @@ export class BlobTerm {
   readonly census: Census;
   readonly #repair: Repair;
   readonly #onReady: () => void;
+  #isReviewDue = false;
 
   constructor(ports: BlobPorts, term: number, onReady: () => void) {
     const ledger = new Ledger(ports, term);
@@ -65,12 +66,18 @@ export class BlobTerm {
   #refresh(): void {
     const { roster, isOver } = this.ledger;
     if (isOver || !roster.refresh()) return;
-    this.ledger.releaseLost();
-    this.orders.check();
-    this.securing.checkIdle();
-    this.seeking.workersChanged();
     this.census.workersChanged();
     if (roster.isReady) this.#onReady();
+    if (this.#isReviewDue) return;
+    // After an election, hundreds of workers change in one moment.
+    this.#isReviewDue = true;
+    this.ledger.after(1, () => {
+      this.#isReviewDue = false;
+      this.ledger.releaseLost();
+      this.orders.check();
+      this.securing.checkIdle();
+      this.seeking.workersChanged();
+    });
   }
 
   #orderEnded(hash: string): void {

@@ -47,7 +47,7 @@ export interface CensusParts {
 const sliceHashes = 1_000;
 const examplesMax = 100;
 /** The rest between two walks grows with their length, so that they take a few percent of the time. */
-const restMsPerHash = 0.1;
+const restMsPerHash = { workers: 0.005, blobs: 0.1, none: 0.1 };
 /** Without any news, a walk only finds uploads whose hour is over, and copies to try again. */
 const idleRestMs = 5_000;
 
@@ -55,7 +55,7 @@ export class Census {
   readonly #parts: CensusParts;
   #counts = noCounts();
   #walk: Walk | undefined;
-  #restUntil = 0;
+  #last = { endedAt: 0, steps: 0 };
   #news: "none" | "blobs" | "workers" = "workers";
 
   constructor(parts: CensusParts) {
@@ -71,15 +71,16 @@ export class Census {
     if (this.#news === "none") this.#news = "blobs";
   }
 
-  /** The next walk begins without a rest. */
+  /** The next walk begins after a much shorter rest. */
   workersChanged(): void {
     this.#news = "workers";
   }
 
   beginIfDue(): void {
     const { ledger, repair } = this.#parts;
-    const dueAt = this.#restUntil + (this.#news === "none" ? idleRestMs : 0);
-    if (this.#walk || (this.#news !== "workers" && ledger.ports.clock.now() < dueAt)) return;
+    const { endedAt, steps } = this.#last;
+    const restMs = steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
+    if (this.#walk || ledger.ports.clock.now() < endedAt + restMs) return;
     this.#news = "none";
     const keepers = [...ledger.roster.all];
     const places = keepers.filter(({ counts, standing }) => counts || standing === "away");
@@ -172,7 +173,7 @@ export class Census {
     const { ports, term, roster } = this.#parts.ledger;
     this.#walk = undefined;
     this.#counts = counts;
-    this.#restUntil = ports.clock.now() + steps * restMsPerHash;
+    this.#last = { endedAt: ports.clock.now(), steps };
     // If a worker has changed meanwhile, the walk may have relied on its copies.
     const isCurrent = this.#news !== "workers" && roster.isReady;
     for (const [keeper, left] of owed) {

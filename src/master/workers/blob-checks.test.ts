@@ -1,0 +1,47 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
+import { MessageError } from "../sockets/message-fields.ts";
+import { checkOffer } from "./blob-checks.ts";
+import { WorkerMessages } from "./worker-messages.ts";
+
+const hash = "0123456789abcdef".repeat(4);
+const hashes = packHashes([hash]);
+const room = { bytes: 1, percent: 50.5 };
+const have = { kind: "have", term: 1, seen: 0, hashes, sizes: [1], gone: hashes, last: true };
+const fetching = [{ hash, size: 2, bytes: 1, from: ["w2"] }];
+const valid = [
+  have,
+  { kind: "made", term: 1, seen: 0, hash, size: 1, scratch: true },
+  { kind: "release", term: 1, hashes },
+  { kind: "seek", term: 1, hash, slice: false },
+  { kind: "spare", term: 1, hashes, bytes: 1 },
+  { kind: "stock", term: 1, room, fetching, sentBytes: 0, receivedBytes: 0 },
+];
+const check = (message: object) => new WorkerMessages().check([message]);
+
+test.each(valid)("`$kind` is refused if any one field is wrong", (message) => {
+  expect(check(message)).toEqual([message]);
+  const blocks = [new Uint8Array(33), new Uint8Array(32 * 1_001)];
+  for (const field of Object.keys(message)) {
+    for (const wrong of [null, -1, 0.5, Number.NaN, "../x", {}, [null], ...blocks]) {
+      expect(() => check({ ...message, [field]: wrong }), field).toThrow(MessageError);
+    }
+  }
+});
+
+test("a list needs one size for each hash, and an offer needs a port", () => {
+  expect(() => check({ ...have, sizes: [1, 2] })).toThrow("one size for each hash");
+  checkOffer({ port: 7421, room });
+  for (const port of [0, 65_536, "80"]) expect(() => checkOffer({ port, room })).toThrow("port");
+});
+
+test("a block of hashes is their bytes, one after the other", () => {
+  const lists = fc.array(fc.uint8Array({ minLength: 32, maxLength: 32 }));
+  const property = fc.property(lists, (list) => {
+    const texts = list.map((bytes) => Buffer.from(bytes).toString("hex"));
+    expect(unpackHashes(Buffer.concat(list))).toEqual(texts);
+    expect(Buffer.from(packHashes(texts))).toEqual(Buffer.concat(list));
+  });
+  fc.assert(property, { seed: 1 });
+});
