@@ -112,7 +112,7 @@ function reportBlock(
   const files = payloads.filter((hash) => gone.has(hash));
   const missing = { all: gone, files, isAlone: columns.count === 1 };
   const items = Array.from({ length: columns.count }, (_, i) =>
-    checkData(turn, job, outcomeItem(columns, i), missing),
+    checkData(turn.blobs, job, outcomeItem(columns, i), missing),
   );
   const stored = payloads.filter((hash) => !gone.has(hash));
   judgeItems(turn, worker, job, { items, payloads: stored, blobs });

@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { decodeStored, storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Job } from "../state.ts";
-import type { Turn } from "../turn.ts";
+import type { BlobFacts } from "./blob-facts.ts";
 import { hashesIn } from "./hashes-in.ts";
 import { timesLacked } from "./job-data.ts";
 
@@ -26,10 +26,10 @@ export interface Gone {
 const noValue = new Uint8Array(0);
 
 /** Returns the item as it must be judged. A success whose bytes are missing does not count. */
-export function checkData(turn: Turn, job: Job, item: OutcomeItem, gone: Gone): CheckedItem {
+export function checkData(blobs: BlobFacts, job: Job, item: OutcomeItem, gone: Gone): CheckedItem {
   if (item.code === endReasons.noInput.code) {
     const [lacked = ""] = hashesIn(item.value, 1);
-    const isGone = lacked !== "" && turn.blobs.awayMs(lacked) >= limits.inputGoneMs;
+    const isGone = lacked !== "" && blobs.awayMs(lacked) >= limits.inputGoneMs;
     return isGone ? { ...item, code: endReasons.payloadGone.code } : { ...item, lacked };
   }
   if ((item.code & storedBit) !== 0 && gone.all.has(decodeStored(item.value).hash)) {

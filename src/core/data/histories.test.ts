@@ -46,7 +46,7 @@ it.each([1, 2, 3, 4])("history %i keeps the state consistent and leaves no worke
 
 function askSomething(cluster: DataCluster, pick: Dice): void {
   const jobs = [...cluster.state.jobs.values()];
-  const { number: job = 0, id = "" } = jobs[pick(jobs.length + 1)] ?? {};
+  const { number: job, id } = jobs[pick(jobs.length + 1)] ?? { number: 0, id: "" };
   const after = job > 0 && pick(2) === 0 ? [{ job: id, mode: "each" as const }] : [];
   const spec = { after, scratch: pick(2) === 0, queue: pick(6) === 0 ? "other" : "q" };
   const name = `name${pick(3)}`;

@@ -21,7 +21,7 @@ import {
 } from "./ahead.ts";
 import { chooseWorker, emptiness, hasRoom, preferredCount, roomAhead, shapeOf } from "./choose.ts";
 import type { Choice, Room } from "./choose.ts";
-import { isKept } from "./filters.ts";
+import { isEligible, isKept } from "./filters.ts";
 import type { LocalBytes, Nearness } from "./nearness.ts";
 
 interface Task {
@@ -57,6 +57,31 @@ export function chooseNear(head: Head): (Choice & Task) | undefined {
   const isFree = plain !== undefined && hasRoom(plain.worker, job);
   if (!isFree && (!mayGoAhead(job) || hasHistory(job, task))) return undefined;
   if (!plain && aheadDepth(job) > 0) return undefined;
+  const near = nearTaker(head, isFree ? plain.worker : undefined);
+  return near
+    ? { ...near, job, task, count: runFrom(head, head, near.count) }
+    : search(head, isFree);
+}
+
+/** The usual case needs no look at all workers: one that is nearest to the first task can take it. */
+function nearTaker(head: Head, bestFree: Worker | undefined): Choice | undefined {
+  const { room, nearness, job, task, own } = head;
+  if (hasHistory(job, task)) return undefined;
+  const local = nearness.of(job, task);
+  const most = mostAmong(local, nearness.open);
+  const nearest = most === 0 && bestFree ? [bestFree] : [];
+  room.looks -= 4 * local.size;
+  for (const [number, bytes] of local) {
+    const worker = bytes === most ? nearness.open.get(number) : undefined;
+    if (worker && isEligible(room.state, job, own, worker)) nearest.push(worker);
+  }
+  if (!bestFree) return busyTakers(head, nearest)[0];
+  const labels = preferredCount(job, bestFree);
+  return freeTakers(head, nearest).find(({ worker }) => preferredCount(job, worker) === labels);
+}
+
+function search(head: Head, isFree: boolean): (Choice & Task) | undefined {
+  const { room, job, own } = head;
   const workers = shapeOf(room, job, own).suitable.filter((one) => !isKept(room.state, own, one));
   room.looks -= 4 * workers.length;
   const choices = isFree ? freeTakers(head, workers) : busyTakers(head, workers);
@@ -92,13 +117,13 @@ function hasHistory(job: Job, task: number): boolean {
 }
 
 /** The free workers with the most preferred labels, the emptiest first. */
-function freeTakers({ job, task, own }: Head, workers: readonly Worker[]): Choice[] {
+function freeTakers({ room, job, task, own }: Head, workers: readonly Worker[]): Choice[] {
   const free = workers.filter((worker) => hasRoom(worker, job));
   // A worker without room for the input is always the emptiest, so it would get the task again and again.
   const failedOn = job.data?.lacks.get(task)?.worker;
   const others = free.length > 1 ? free.filter(({ number }) => number !== failedOn) : free;
   const labels = others.reduce((most, one) => Math.max(most, preferredCount(job, one)), 0);
-  const share = Math.ceil(own.ready / workers.length);
+  const share = Math.ceil(own.ready / shapeOf(room, job, own).suitable.length);
   return others
     .filter((worker) => preferredCount(job, worker) === labels)
     .toSorted((a, b) => emptiness(job, b) - emptiness(job, a))

@@ -6,7 +6,7 @@ import { workerOf } from "../columns.ts";
 import type { BlobFacts } from "../data/blob-facts.ts";
 import { hashesIn } from "../data/hashes-in.ts";
 import { isBlob } from "../data/users.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
 import { partOf } from "../tasks.ts";
 
 /** Worker → the bytes of a task's input that it has. */
@@ -17,17 +17,25 @@ const hashesMax = 32;
 
 /** Remembers its answers, so it must not outlive one placement call. */
 export class Nearness {
+  /** The workers that may be given work. */
+  readonly open: ReadonlyMap<WorkerNumber, Worker>;
   readonly #state: State;
   readonly #facts: BlobFacts;
   readonly #budget: { looks: number };
+  readonly #holders = new Map<string, readonly WorkerNumber[]>();
   readonly #byTask = new Map<string, LocalBytes>();
   /** Tasks that read the same data get the same map. */
   readonly #byData = new Map<string, LocalBytes>();
 
-  constructor(state: State, facts: BlobFacts, budget: { looks: number }) {
+  constructor(
+    state: State,
+    facts: BlobFacts,
+    room: { readonly workers: readonly Worker[]; looks: number },
+  ) {
+    this.open = new Map(room.workers.map((worker) => [worker.number, worker]));
     this.#state = state;
     this.#facts = facts;
-    this.#budget = budget;
+    this.#budget = room;
   }
 
   of(job: Job, task: number): LocalBytes {
@@ -39,7 +47,7 @@ export class Nearness {
   }
 
   #estimate(job: Job, task: number): LocalBytes {
-    const hashes = this.#blobsOf(job, task);
+    const hashes = this.#blobsOf(job, task).filter((hash) => this.#holdersOf(hash).length > 0);
     const results = this.#upstreamResults(job, task);
     const key = `${hashes.join()} ${results.join()}`;
     const known = this.#byData.get(key);
@@ -52,10 +60,21 @@ export class Nearness {
     for (const [worker, size] of results) add(worker, size);
     for (const hash of new Set(hashes)) {
       const size = this.#facts.size(hash);
-      for (const worker of this.#facts.holders(hash)) add(worker, size);
+      for (const worker of this.#holdersOf(hash)) add(worker, size);
     }
     this.#byData.set(key, local);
     return local;
+  }
+
+  /** A blob that every worker has makes none of them nearer, so it counts for none. */
+  #holdersOf(hash: string): readonly WorkerNumber[] {
+    const known = this.#holders.get(hash);
+    if (known) return known;
+    const all = [...this.#facts.holders(hash)].filter((worker) => this.open.has(worker));
+    const holders = all.length === this.open.size ? [] : all;
+    this.#budget.looks -= all.length;
+    this.#holders.set(hash, holders);
+    return holders;
   }
 
   /** The blobs in the task's line, and those that every attempt of its command gets. */
@@ -83,7 +102,7 @@ export class Nearness {
       const { tasks, data } = upstream;
       const size = this.#facts.size(data.lastBlob);
       if (tasks.count === 1) {
-        for (const worker of this.#facts.holders(data.lastBlob)) results.push([worker, size]);
+        for (const worker of this.#holdersOf(data.lastBlob)) results.push([worker, size]);
       } else if (mode === "each") results.push([workerOf(tasks, task), size]);
     }
     this.#budget.looks -= job.spec.after.length + results.length;
