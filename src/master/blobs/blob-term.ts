@@ -134,7 +134,7 @@ export class BlobTerm {
         const wanted = news.scratch === true ? 1 : 2;
         ledger.claim(keeper, news.hash, wanted);
         this.#add(keeper, news, 0);
-        return this.securing.made(keeper, news.hash, wanted);
+        return this.securing.made(keeper, news.hash, wanted, news.n ?? 0);
       }
       case "release":
         return this.#release(keeper, unpackHashes(news.hashes));

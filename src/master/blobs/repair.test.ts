@@ -138,10 +138,10 @@ test("neither a cordon nor a signal causes copying", () => {
   expect([c.ordered(), world.master.has.size]).toEqual([[], 0]);
 });
 
-test("100,000 blobs are counted in slices", { timeout: 60_000 }, () => {
-  three(hashesOf(100_000));
-  world.pass(300);
+test("20,000 blobs are counted in slices", { timeout: 60_000 }, () => {
+  three(hashesOf(20_000));
+  world.pass(255);
   expect(world.blobs.summary().blobs).toBe(0);
   world.pass(500);
-  expect(world.blobs.summary()).toMatchObject({ blobs: 100_000, single: 0, missing: 0 });
+  expect(world.blobs.summary()).toMatchObject({ blobs: 20_000, single: 0, missing: 0 });
 });

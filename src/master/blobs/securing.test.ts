@@ -132,3 +132,10 @@ test("an upload waits for both copies, and fails without a holder or when the te
   world.blobs.deposed();
   expect(answers).toEqual([true, false, false]);
 });
+
+test("`secured` names the newest `made` that it answers", () => {
+  const [a, b] = [world.join("a"), world.join("b")];
+  for (const n of [1, 2, 3]) a.say({ kind: "made", seen: 0, hash, size, n, scratch: n === 1 });
+  b.have([hash]);
+  expect(a.take("secured").map(({ n }) => n)).toEqual([1, 3]);
+});

@@ -9,7 +9,8 @@ import { most, type Ledger } from "./ledger.ts";
 
 interface Wait {
   wanted: Wanted;
-  readonly makers: Set<Keeper>;
+  /** The workers that wait, each with the number of its newest `made`. */
+  readonly makers: Map<Keeper, number>;
   readonly uploads: ((isSecured: boolean) => void)[];
   /** When somebody could last send the blob. */
   seenAt: number;
@@ -35,8 +36,8 @@ export class Securing {
     this.#ordersFrom = ledger.ports.clock.now() + listsMs;
   }
 
-  made(keeper: Keeper, hash: string, wanted: Wanted): void {
-    this.#waitFor(hash, wanted).makers.add(keeper);
+  made(keeper: Keeper, hash: string, wanted: Wanted, n: number): void {
+    this.#waitFor(hash, wanted).makers.set(keeper, n);
     this.check(hash);
   }
 
@@ -52,7 +53,7 @@ export class Securing {
 
   #waitFor(hash: string, wanted: Wanted): Wait {
     const seenAt = this.#ledger.ports.clock.now();
-    const wait: Wait = this.#waits.get(hash) ?? { wanted, makers: new Set(), uploads: [], seenAt };
+    const wait: Wait = this.#waits.get(hash) ?? { wanted, makers: new Map(), uploads: [], seenAt };
     wait.wanted = most(wait.wanted, wanted);
     this.#waits.set(hash, wait);
     return wait;
@@ -69,7 +70,7 @@ export class Securing {
     const { makers, uploads } = wait;
     const { holders, ports, term } = this.#ledger;
     const now = ports.clock.now();
-    for (const maker of makers) if (!maker.link) makers.delete(maker);
+    for (const maker of makers.keys()) if (!maker.link) makers.delete(maker);
     if (uploads.length > 0) holders.keepUntil(hash, now + limits.uploadKeptMs);
     if (makers.size + uploads.length === 0) return void this.#waits.delete(hash);
     if (this.#orders.sourcesOf(hash).length === 0) {
@@ -79,10 +80,10 @@ export class Securing {
     }
     wait.seenAt = now;
     if (!this.#advance(hash, wait, now)) return;
-    for (const maker of makers) {
+    for (const [maker, n] of makers) {
       if (!maker.hasVerdict) continue;
       makers.delete(maker);
-      maker.send({ kind: "secured", term, hashes: packHashes([hash]) });
+      maker.send({ kind: "secured", term, n, hashes: packHashes([hash]) });
     }
     if (makers.size === 0) this.#waits.delete(hash);
     for (const done of uploads.splice(0)) done(true);

@@ -34,6 +34,7 @@ test("only a few workers load a bundle from the master, and any that must ask ag
   world.master.has.add(hash);
   const all = seekers(20);
   expect(all.map(peersOf).filter((list) => list.includes("m1"))).toHaveLength(3);
+  world.pass(5_000);
   all[19]?.say({ kind: "seek", hash });
   expect(peersOf(all[19])).toContain("m1");
 });

@@ -8,9 +8,10 @@ import type { Keeper } from "./keeper.ts";
 import type { Ledger } from "./ledger.ts";
 
 interface Seeker {
+  readonly firstAt: number;
   readonly askedAt: number;
   readonly isSlice: boolean;
-  /** It has asked before, so its peers have not been enough. */
+  /** It first asked a while ago, so its peers have not been enough. */
   readonly isRepeat: boolean;
   /** How many workers had the blob, or parts of it, at the last answer. */
   known: number;
@@ -19,6 +20,8 @@ interface Seeker {
 
 /** A worker that has not repeated its `seek` for this long has given up. */
 const forgottenMs = 12_000;
+/** A worker also asks several times in a row: for the size, and for each slice. */
+const repeatMs = 3_000;
 /** News for earlier seekers waits this long, because seekers come in bursts. */
 const burstMs = 20;
 /** Complete copies get this many places among the peers, and more if there are few other seekers. */
@@ -40,7 +43,9 @@ export class Seeking {
   seek(keeper: Keeper, hash: string, isSlice: boolean): void {
     const swarm = this.#swarms.get(hash) ?? new Map<Keeper, Seeker>();
     const askedAt = this.#ledger.ports.clock.now();
-    const seeker = { askedAt, isSlice, isRepeat: swarm.has(keeper), known: 0, hadSource: false };
+    const firstAt = swarm.get(keeper)?.firstAt ?? askedAt;
+    const isRepeat = askedAt - firstAt >= repeatMs;
+    const seeker = { firstAt, askedAt, isSlice, isRepeat, known: 0, hadSource: false };
     this.#swarms.set(hash, swarm.set(keeper, seeker));
     this.awayMs(hash);
     this.#answer(keeper, seeker, hash, this.#offersOf(hash));

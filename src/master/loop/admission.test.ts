@@ -55,3 +55,39 @@ test("a result whose bytes are not here is marked, and the rest of its block is 
   expect(admit(report, turn, () => true)).toBe(report);
   expect(admit(report, turn, () => false)).toMatchObject({ gone: [hash] });
 });
+
+test("a blob on workers is let in and marked, also if it is freed in the same turn", () => {
+  const turn = openTurn(createState("j"), 1, 0, 0);
+  emit(turn, { kind: "payloadsFreed", v: 1, hashes: [hash] });
+  expect(
+    admit(
+      part,
+      turn,
+      () => false,
+      () => true,
+    ),
+  ).toEqual({ ...part, blobs: [hash] });
+});
+
+test("the files inside a result are checked too", () => {
+  const lost = "b".repeat(64);
+  const item = { task: 0, attempt: 1, code: 0, micros: 1, logBytes: 0, value: Uint8Array.of(49) };
+  const blocks = [{ job: 1, bytes: encodeOutcomes([item]), payloads: [hash, lost] }];
+  const report: Request = {
+    kind: "report",
+    worker: 1,
+    incarnation: "x",
+    n: 1,
+    blocks,
+    returned: [],
+  };
+  const turn = openTurn(createState("j"), 1, 0, 0);
+  expect(
+    admit(
+      report,
+      turn,
+      () => false,
+      (one) => one === hash,
+    ),
+  ).toMatchObject({ blobs: [hash], gone: [lost] });
+});

@@ -12,7 +12,7 @@ const have = { kind: "have", term: 1, seen: 0, hashes, sizes: [1], gone: hashes,
 const fetching = [{ hash, size: 2, bytes: 1, from: ["w2"] }];
 const valid = [
   have,
-  { kind: "made", term: 1, seen: 0, hash, size: 1, scratch: true },
+  { kind: "made", term: 1, seen: 0, hash, size: 1, scratch: true, n: 1 },
   { kind: "release", term: 1, hashes },
   { kind: "seek", term: 1, hash, slice: false },
   { kind: "spare", term: 1, hashes, bytes: 1 },

@@ -22,6 +22,7 @@ export function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
       checkHash(message);
       checkWhole(message, "seen");
       checkWhole(message, "size");
+      if (message["n"] !== undefined) checkWhole(message, "n");
       return checkFlag(message, "scratch");
     case "seek":
       checkHash(message);

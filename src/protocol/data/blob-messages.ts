@@ -59,6 +59,8 @@ export interface WorkerHave {
 /** The worker has the blob, and a running task or an unrecorded result needs it. */
 export interface WorkerMade {
   readonly kind: "made";
+  /** It rises with each claim. `secured` repeats it, so that a late answer secures no later claim. */
+  readonly n?: number;
   readonly term: number;
   readonly seen: number;
   readonly hash: string;
@@ -150,6 +152,8 @@ export interface MasterFetch {
 /** Answers `made`: enough copies exist, so the outcome can be reported (B3). */
 export interface MasterSecured {
   readonly kind: "secured";
+  /** The number of the newest `made` that this answers. */
+  readonly n?: number;
   readonly term: number;
   readonly hashes: Uint8Array;
 }
