@@ -8,6 +8,8 @@ export const limits = {
   inlineBytesMax: 16 * kib,
   /** One part of a job's inputs, which is one journal entry. The limit keeps batches and turns short. */
   partBytesMax: 256 * kib,
+  /** The files in one stored input. Its line lists them, and must fit into a part. */
+  filesPerInputMax: 2_000,
   /** One batch, which is written with one fsync. */
   batchBytesMax: 1 * mib,
   /** One stored payload: it is hashed and copied in one piece. */

@@ -7,6 +7,8 @@ import type { CommandResult, CommandFile, StdinPiece } from "../protocol/model.t
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { Duration, Size } from "./units.ts";
+import { withCodec } from "./values/task-codec.ts";
+import type { Json, Sendable, WhenDecided } from "./values/types.ts";
 
 /** Marks a task definition; slots look for it. */
 const taskMark: unique symbol = Symbol.for("skein.task");
@@ -106,7 +108,8 @@ export interface Command {
 
 /**
  * Defines a task: a function that runs on a worker. Export the task from its module, which Skein bundles and
- * ships automatically. Inputs and results are sent as JSON.
+ * ships automatically. Inputs and results are sent as JSON, but Maps, Sets, bigints, typed arrays, errors and
+ * stored files keep their types.
  *
  * @example
  * export const shade = defineTask({
@@ -123,6 +126,10 @@ export function defineTask<Schema extends StandardSchemaV1, Output, Setup = unde
   options: TaskOptions<SchemaOutput<Schema>, Output, Setup> & { readonly input: Schema },
 ): Task<SchemaInput<Schema>, Json<Output>>;
 export function defineTask<Input, Output, Setup = undefined>(
+  options: TaskOptions<Input, Output, Setup> & { readonly input?: undefined } & WhenDecided<Input>,
+): Task<Sendable<Input>, Json<Output>>;
+/** In generic code the compiler cannot tell which inputs survive the way. */
+export function defineTask<Input, Output, Setup = undefined>(
   options: TaskOptions<Input, Output, Setup> & { readonly input?: undefined },
 ): Task<Input, Json<Output>>;
 export function defineTask(
@@ -138,7 +145,7 @@ export function defineTask(
     run,
     setup,
   };
-  return withModule(task, module ?? callerUrl(defineTask));
+  return withModule(withCodec(task), module ?? callerUrl(defineTask));
 }
 
 export interface CommandOptions<Input> extends TaskPolicy {
@@ -217,24 +224,3 @@ function callerUrl(callee: (options: never) => unknown): string | undefined {
     Error.prepareStackTrace = before;
   }
 }
-
-type Plain = string | number | boolean | null;
-
-/** The type in which a result arrives: `JSON.parse(JSON.stringify(value))`, with undefined as null. */
-export type Json<T> = unknown extends T
-  ? T
-  : T extends Plain
-    ? T
-    : // A function without a result gives void.
-      T extends undefined | void
-      ? null
-      : T extends { toJSON(...args: never): infer Said }
-        ? Json<Said>
-        : T extends readonly unknown[]
-          ? { [Key in keyof T]: Json<T[Key]> }
-          : T extends object
-            ? { [Key in keyof T]: Field<T[Key]> }
-            : never;
-
-/** JSON omits fields that are undefined or functions. */
-type Field<T> = T extends undefined | ((...args: never) => unknown) ? undefined : Json<T>;

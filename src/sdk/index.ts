@@ -43,6 +43,7 @@ export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export type { FileSlice } from "../files/stored-file.ts";
 export type { PutSource } from "../files/source.ts";
+export type { CannotBeSent, Json, Sendable } from "./values/types.ts";
 export { loadTasks } from "./bundling/load-tasks.ts";
 export { parseDuration, parseSize } from "./units.ts";
 export type { Duration, Size } from "./units.ts";

@@ -7,7 +7,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
-import { DecodedBlock, taskFailed, type Outcome } from "./results/outcomes.ts";
+import { DecodedBlock, sourceOf, taskFailed, type Outcome } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { parseDuration, type Duration } from "./units.ts";
 
@@ -78,7 +78,7 @@ export class JobHandle<out Output> {
     }
     for await (const event of this.#events(options)) {
       if (event.kind === "end") continue;
-      const block = new DecodedBlock(event.block, this.#fetch(options));
+      const block = new DecodedBlock(event.block, sourceOf(this.#client, options));
       const { stored } = block;
       for (let first = 0; first < block.columns.count; first += fetchAhead) {
         const length = Math.min(fetchAhead, block.columns.count - first);
@@ -98,8 +98,8 @@ export class JobHandle<out Output> {
    */
   async results(options: ResultsOptions = {}): Promise<Output[]> {
     if (options.whole) return resultsFrom(this.id, this.outcomes(options));
-    const fetch = this.#fetch(options);
-    const results = await collectResults(this.id, this.#events(options), fetch);
+    const source = sourceOf(this.#client, options);
+    const results = await collectResults(this.id, this.#events(options), source);
     return results as Output[];
   }
 
@@ -222,10 +222,6 @@ export class JobHandle<out Output> {
       if (event.kind === "end") this.#onEnd();
       yield event;
     }
-  }
-
-  #fetch({ signal }: WaitOptions): (hash: string) => Promise<Uint8Array> {
-    return (hash) => this.#client.payload(hash, { signal });
   }
 }
 

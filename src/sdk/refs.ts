@@ -1,7 +1,9 @@
-// References to other jobs' results inside inputs. During serialization, a reference's `toJSON` records it
-// and returns a placeholder, so inputs without references cost nothing extra.
+// References to other jobs' results inside inputs. The encoder writes a placeholder for each, and the worker
+// replaces it.
 
+import { referenceMark } from "../protocol/data/values.ts";
 import type { OutputRef } from "../protocol/lines.ts";
+import type { Opaque } from "./values/types.ts";
 
 declare const refersTo: unique symbol;
 
@@ -19,10 +21,17 @@ export interface OutputsRef<out Output> extends Ref<Output[]> {
 }
 
 /** `T` with references allowed at any depth. */
-export type WithRefs<T> =
-  | T
-  | Ref<T>
-  | (T extends object ? { readonly [Key in keyof T]: WithRefs<T[Key]> } : never);
+export type WithRefs<T> = T | Ref<T> | RefsInside<T>;
+
+type RefsInside<T> = T extends Opaque
+  ? never
+  : T extends ReadonlyMap<infer Key, infer Value>
+    ? ReadonlyMap<Key, WithRefs<Value>>
+    : T extends ReadonlySet<infer Item>
+      ? ReadonlySet<WithRefs<Item>>
+      : T extends object
+        ? { readonly [Key in keyof T]: WithRefs<T[Key]> }
+        : never;
 
 class Reference<Value> implements Ref<Value> {
   declare readonly [refersTo]: Value;
@@ -34,11 +43,13 @@ class Reference<Value> implements Ref<Value> {
     this.task = task;
   }
 
-  toJSON(): unknown {
-    const ref = this.task === undefined ? { job: this.job } : { job: this.job, task: this.task };
-    // Outside an input, for example in a log, serialize the reference itself.
-    if (!collecting) return ref;
-    return { $skein: collected.push(ref) - 1 };
+  get [referenceMark](): true {
+    return true;
+  }
+
+  /** For logs. The encoder recognizes the mark and does not call this. */
+  toJSON(): OutputRef {
+    return this.task === undefined ? { job: this.job } : { job: this.job, task: this.task };
   }
 }
 
@@ -52,26 +63,4 @@ export function oneOutput<Output>(job: string, task: number): Ref<Output> {
 
 export function isOutputs(value: unknown): value is OutputsRef<unknown> {
   return value instanceof Reference && value.task === undefined;
-}
-
-let collecting = false;
-let collected: OutputRef[] = [];
-const none: readonly OutputRef[] = [];
-
-/** Like JSON.stringify, but also returns the references in the value. */
-export function stringifyWithRefs(value: unknown): {
-  readonly json: string | undefined;
-  readonly refs: readonly OutputRef[];
-} {
-  // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
-  if (Number.isFinite(value)) return { json: String(value), refs: none };
-  collecting = true;
-  try {
-    // TypeScript's declaration omits that undefined and functions yield undefined.
-    const json = JSON.stringify(value) as string | undefined;
-    return { json, refs: collected.length === 0 ? none : collected };
-  } finally {
-    collecting = false;
-    if (collected.length > 0) collected = [];
-  }
 }

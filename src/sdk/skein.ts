@@ -8,18 +8,21 @@ import { bundleTask } from "./bundling/bundle.ts";
 import type { Task } from "./define-task.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
-import { DecodedBlock, taskFailed } from "./results/outcomes.ts";
+import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
 import { toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
-import { feed } from "./submit/feed.ts";
+import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
 import { JobWriter, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads, type Payloads } from "./submit/uploads.ts";
 
-/** The inputs of a map, one per task. With a job's `outputs`, input i is that job's result i. */
+/**
+ * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are
+ * still being made. With a job's `outputs`, input i is that job's result i.
+ */
 export type MapInputs<Input> =
-  | Iterable<WithRefs<Input>>
+  | Iterable<WithRefs<Input> | PromiseLike<WithRefs<Input>>>
   | AsyncIterable<WithRefs<Input>>
   | OutputsRef<Input>;
 
@@ -104,9 +107,10 @@ export class Skein implements AsyncDisposable {
     inputs: MapInputs<NoInfer<Input>>,
     options: MapOptions<Output> = {},
   ): Promise<JobHandle<Output>> {
+    const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
     return traced(task.name, options.queue, (traceparent) =>
-      this.#map(task, inputs, options, traceparent),
+      this.#map(task, inputs, options, { traceparent, rejected }),
     );
   }
 
@@ -114,7 +118,7 @@ export class Skein implements AsyncDisposable {
     task: Task<Input, Output>,
     inputs: MapInputs<Input>,
     options: MapOptions<Output>,
-    traceparent: string | undefined,
+    { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<Feeding, "rejected">,
   ): Promise<JobHandle<Output>> {
     const { signal, onJob } = options;
     const paired = isOutputs(inputs) ? inputs : undefined;
@@ -124,7 +128,7 @@ export class Skein implements AsyncDisposable {
       traceparent,
     });
     const items = paired ? await this.#pairs(paired.job, signal) : inputs;
-    const builder = new PartBuilder(task);
+    const builder = new PartBuilder(task, fileMaker(this.client));
     const writer = new JobWriter(this.client, this.#uploads, plan);
     try {
       // An `outputs` reference was expanded into an array above.
@@ -132,6 +136,7 @@ export class Skein implements AsyncDisposable {
         builder,
         writer,
         signal,
+        rejected,
         keyed: options.key !== undefined,
       });
       let id: string;
@@ -175,7 +180,7 @@ export class Skein implements AsyncDisposable {
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions, waitMs?: number) {
     return traced(task.name, options.queue, async (traceparent) => {
       const plan = await this.#plan(task, options, { traceparent });
-      const builder = new PartBuilder(task);
+      const builder = new PartBuilder(task, fileMaker(this.client));
       const late = builder.add(input === undefined ? noInputFor(task) : input);
       if (late) await late;
       const writer = new JobWriter(this.client, this.#uploads, plan);
@@ -213,8 +218,7 @@ export class Skein implements AsyncDisposable {
     if (typeof encoded !== "string") return undefined;
     for (const record of new RecordReader().push(Buffer.from(encoded, "base64"))) {
       if (record.kind !== "block") continue;
-      const fetch = (hash: string) => this.client.payload(hash, options);
-      return new DecodedBlock(record.block, fetch).outcome(0);
+      return new DecodedBlock(record.block, sourceOf(this.client, options)).outcome(0);
     }
     return undefined;
   }

@@ -1,6 +1,7 @@
 // skein results JOB: prints one line of JSON per result, in task order.
 
 import type { Command } from "commander";
+import { toPlain } from "../../protocol/data/decode.ts";
 import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -63,7 +64,7 @@ export function defineResults(results: Command, cli: Cli): void {
 
 /** A line that begins with "@" stands for a task without a result, or names stored bytes. */
 function jsonOf(line: string): string {
-  if (!line.startsWith("@")) return line;
+  if (!line.startsWith("@")) return toPlain(line);
   const { stored } = JSON.parse(line.slice(1)) as { readonly stored?: unknown };
   return stored === undefined ? "null" : JSON.stringify({ stored });
 }

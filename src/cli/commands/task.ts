@@ -17,6 +17,7 @@ import {
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
+import { plainParsed } from "../../protocol/data/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
@@ -103,10 +104,14 @@ function defineGet(get: Command, cli: Cli): void {
     const client = await cli.client(options);
     const { signal } = cli.io;
     const { job, task } = await oneTask(client, text, { signal });
-    const view = await client.task(job, task, { signal });
+    const view = withPlainValues(await client.task(job, task, { signal }));
     if (options.json) return cli.json(view);
     cli.print(taskPage(view, cli));
   });
+}
+
+function withPlainValues(view: TaskDetailView): TaskDetailView {
+  return { ...view, input: plainParsed(view.input), result: plainParsed(view.result) };
 }
 
 interface CancelOptions extends ClusterOptions {
@@ -131,7 +136,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
     const { signal } = cli.io;
     const { dryRun = false, reason } = options;
     const { job, task } = await oneTask(client, text, { signal });
-    const before = await client.task(job, task, { signal });
+    const before = withPlainValues(await client.task(job, task, { signal }));
     const idle = dryRun || hasEnded(before);
     const body = reason === undefined ? {} : { reason };
     const view = idle ? before : await client.cancelTask(job, task, body, { signal });

@@ -1,5 +1,7 @@
 // Prints a map's results in input order as they arrive, along with progress and the first failure.
 
+import { toPlain } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
@@ -189,5 +191,5 @@ export class MapWatch {
 /** Prints null for a task that did not succeed, so that line n belongs to input n. */
 function resultLine(outcome: Outcome<unknown>): string {
   const value = outcome.state === "succeeded" ? outcome.value : null;
-  return `${JSON.stringify(value ?? null)}\n`;
+  return `${toPlain(encodeValue(value ?? null))}\n`;
 }

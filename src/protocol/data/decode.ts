@@ -50,6 +50,16 @@ export function plainParsed(parsed: unknown, makeFile: MakeFile = asFields): unk
   return read(parsed, { makeFile, isPlain: true });
 }
 
+/** An input as lists and command lines show it: plain JSON, with each file as its name. It never throws. */
+export function shownInput(json: string): string {
+  try {
+    return toPlain(json, ({ name }) => name);
+  } catch {
+    // The task fails with the reason, and the list shows what was sent.
+    return json;
+  }
+}
+
 const asFields: MakeFile = (file) => file;
 
 function read(value: unknown, reading: Reading): unknown {

@@ -4,7 +4,15 @@
 // make every value several times slower, and JSON.stringify would search base64 for characters to escape.
 
 import { isBuffer, toBase64 } from "./binary.ts";
-import { BadValue, binaryTypes, fileMark, fileTag, referenceMark, stepTo } from "./values.ts";
+import {
+  BadValue,
+  binaryTypes,
+  fileMark,
+  fileTag,
+  isTooLong,
+  referenceMark,
+  stepTo,
+} from "./values.ts";
 import type { FileRef } from "./values.ts";
 
 export interface EncodeOptions {
@@ -19,7 +27,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The quick walk gives up at this depth, because it does not detect cycles. */
 const depthMax = 32;
 
-/** @throws BadValue with the place, or V8's RangeError if the text is too long for a string */
+/** @throws BadValue with the place, or an error for which `isTooLong` is true */
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
   if (Number.isFinite(value)) return String(value);
@@ -85,7 +93,7 @@ class Writer {
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
-    if (this.#outer.has(value)) throw new BadValue("it contains itself. Remove the circular link");
+    if (this.#outer.has(value)) throw new BadValue("it is circular: it contains itself");
     this.#outer.add(value);
     const json = Array.isArray(value) ? this.#list(value) : this.#object(value);
     this.#outer.delete(value);
@@ -175,7 +183,7 @@ function tag(type: string, json: string): string {
 /** Adds a step to the place of an error. A getter or a `toJSON` may have thrown it. */
 function placed(error: unknown, step: string): unknown {
   if (error instanceof BadValue) return error.under(step);
-  if (!(error instanceof Error) || error.message === "Invalid string length") return error;
+  if (!(error instanceof Error) || isTooLong(error)) return error;
   return new BadValue(error.message, { cause: error }).under(step);
 }
 

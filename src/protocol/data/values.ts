@@ -56,6 +56,13 @@ export class BadValue extends Error {
   }
 }
 
+/** Whether V8 or Node refused to make a string, because it would have more than 512 MiB. */
+export function isTooLong(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  if ("code" in error && error.code === "ERR_STRING_TOO_LONG") return true;
+  return error.message === "Invalid string length";
+}
+
 /** The step to a field or an element, as a program writes it. */
 export function stepTo(key: string | number): string {
   const isWord = typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key);

@@ -208,7 +208,22 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
     target: "node20",
     absWorkingDir: dirname(ours("in-task")),
   });
-  return outputFiles[0]?.text ?? "";
+  return withValuesEnclosed(outputFiles[0]?.text ?? "");
+}
+
+/**
+ * Moves the code for values and files into a scope of its own. esbuild renames a user's `read` or `tag` if
+ * Skein's part has that name at its top level. The user's code would then differ from what an older version
+ * bundled, and a program that is run again with its key would not find its job (same-code.ts).
+ */
+function withValuesEnclosed(source: string): string {
+  // esbuild starts each module with a comment that holds its path.
+  const modules = source.split(/^(?=\/\/ )/m);
+  const isEnclosed = (text: string) =>
+    /^\/\/ (?:\.\.\/files|\.\.\/protocol\/data|values)\//.test(text);
+  const names = "{ withCodec, StoredFile }";
+  const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
+  return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }
 
 /** Native code cannot be shipped. It is loaded by path, and a worker that lacks it reports a clear error. */

@@ -2,7 +2,7 @@
 
 import type { OutcomeEvent } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { DecodedBlock, taskFailed, type Fetch, type Outcome } from "./outcomes.ts";
+import { DecodedBlock, taskFailed, type Outcome, type ValueSource } from "./outcomes.ts";
 
 /** Stored values fetched at once. */
 const fetchesMax = 8;
@@ -11,7 +11,7 @@ const fetchesMax = 8;
 export async function collectResults(
   job: string,
   events: AsyncIterable<OutcomeEvent>,
-  fetch: Fetch,
+  source: ValueSource,
 ): Promise<unknown[]> {
   const results: unknown[] = [];
   const failures: { readonly block: DecodedBlock; readonly i: number }[] = [];
@@ -20,7 +20,7 @@ export async function collectResults(
   let count = 0;
   for await (const event of events) {
     if (event.kind === "end") continue;
-    const block = new DecodedBlock(event.block, fetch);
+    const block = new DecodedBlock(event.block, source);
     const { tasks } = block.columns;
     count += tasks.length;
     for (let i = 0; i < tasks.length; i++) {

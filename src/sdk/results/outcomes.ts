@@ -1,9 +1,13 @@
 // Turns outcome blocks into outcomes. Each value is parsed on demand.
 
+import type { CallOptions, Client } from "../../client/index.ts";
+import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
+import { mayHaveTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { endReason, type TaskError } from "../../protocol/model.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
+import { filesOf } from "../data/files.ts";
 
 interface Ended {
   /** The task's number within its job, from 0. */
@@ -24,21 +28,35 @@ export type Outcome<Output> =
   | (Ended & { readonly state: "succeeded"; readonly value: Output })
   | (Ended & { readonly state: "failed" | "cancelled"; readonly error: TaskError });
 
-/** Fetches a stored payload by its hash. */
-export type Fetch = (hash: string) => Promise<Uint8Array>;
+/** Where the stored values and the files of results come from. */
+export interface ValueSource {
+  readonly fetch: (hash: string) => Promise<Uint8Array>;
+  readonly makeFile: MakeFile;
+}
+
+export function sourceOf(client: Client, { signal }: CallOptions): ValueSource {
+  return { fetch: (hash) => client.payload(hash, { signal }), makeFile: fileMaker(client) };
+}
+
+/** Like `filesOf`, but it prepares nothing until a value has a file. */
+export function fileMaker(client: Client): MakeFile {
+  return (file) => filesOf(client)(file);
+}
 
 /** A decoded block whose values are parsed individually. */
 export class DecodedBlock {
   readonly columns: OutcomeColumns;
-  readonly #fetch: Fetch;
+  readonly #source: ValueSource;
+  readonly #hasTags: boolean;
   /** All values as one string if every character is one byte. Otherwise they are decoded individually. */
   readonly #text: string | undefined;
 
-  constructor(block: Uint8Array, fetch: Fetch) {
+  constructor(block: Uint8Array, source: ValueSource) {
     this.columns = decodeOutcomes(block);
-    this.#fetch = fetch;
+    this.#source = source;
     const { bytes } = this.columns;
     const text = textOf(bytes);
+    this.#hasTags = mayHaveTags(text);
     this.#text = text.length === bytes.length ? text : undefined;
   }
 
@@ -50,7 +68,7 @@ export class DecodedBlock {
     if ((codes[i] ?? 0) >= storedBit) return this.#stored(bytes.subarray(from, to));
     if (from === to) return undefined;
     const text = this.#text?.slice(from, to) ?? textOf(bytes.subarray(from, to));
-    return JSON.parse(text);
+    return this.#hasTags ? decodeValue(text, this.#source.makeFile) : JSON.parse(text);
   }
 
   succeeded(i: number): boolean {
@@ -86,8 +104,8 @@ export class DecodedBlock {
 
   async #stored(value: Uint8Array): Promise<unknown> {
     const { hash, encoding } = decodeStored(value);
-    const bytes = await this.#fetch(hash);
-    return encoding === "json" ? JSON.parse(textOf(bytes)) : bytes;
+    const bytes = await this.#source.fetch(hash);
+    return encoding === "json" ? decodeValue(textOf(bytes), this.#source.makeFile) : bytes;
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { onAbort } from "../../client/wait.ts";
 import { setImmediate } from "node:timers/promises";
+import { isThenable } from "../values/task-codec.ts";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";
 
@@ -14,6 +15,24 @@ export interface Feeding {
   readonly signal: AbortSignal | undefined;
   /** With a key, the same inputs must produce the same parts, so parts are cut by size and never by time. */
   readonly keyed: boolean;
+  /** What `watchPromises` returned for these inputs. */
+  readonly rejected?: AbortSignal | undefined;
+}
+
+/**
+ * Returns a signal that aborts when one of the promises among the inputs is rejected, or undefined if there
+ * are none. Call it before the first await: a promise may be rejected long before its turn, and Node would
+ * end the program for it. Other iterables are not read ahead, because they may be endless.
+ */
+export function watchPromises(inputs: unknown): AbortSignal | undefined {
+  const all: unknown = inputs instanceof Set ? [...inputs] : inputs;
+  if (!Array.isArray(all)) return undefined;
+  const promises = all.filter((input) => input instanceof Promise);
+  if (promises.length === 0) return undefined;
+  const rejected = new AbortController();
+  const reject = (error: unknown) => rejected.abort(error);
+  for (const promise of promises) promise.catch(reject);
+  return rejected.signal;
 }
 
 /** Feeds all inputs. The last, incomplete part stays in the builder. */
@@ -23,20 +42,36 @@ export async function feed(
 ): Promise<void> {
   if (isAsync(inputs)) return feedSlowly(inputs, feeding);
   const { builder, writer, signal } = feeding;
-  for (const input of inputs) {
+  const rest = inputs[Symbol.iterator]();
+  for (const input of { [Symbol.iterator]: () => rest }) {
+    // The await keeps the loop from closing the iterator too early.
+    if (isThenable(input)) return await feedSlowly(awaited(handled(input), rest), feeding);
     const late = builder.add(input);
     if (late) await late;
-    if (!builder.full) continue;
-    signal?.throwIfAborted();
-    await writer.write(builder.take(), builder.jobs);
-    // Yield to the event loop, so that the part is sent and the program stays responsive.
-    await setImmediate();
+    while (builder.full) {
+      signal?.throwIfAborted();
+      await writer.write(builder.take(), builder.jobs);
+      // Yield to the event loop, so that the part is sent and the program stays responsive.
+      await setImmediate();
+    }
   }
+}
+
+/** After an abort nobody awaits the promise that was taken last. */
+function handled(input: PromiseLike<unknown>): Promise<unknown> {
+  const promise = Promise.resolve(input);
+  promise.catch(() => {});
+  return promise;
+}
+
+async function* awaited(first: PromiseLike<unknown>, rest: Iterator<unknown>) {
+  yield await first;
+  for (let next = rest.next(); !next.done; next = rest.next()) yield await next.value;
 }
 
 async function feedSlowly(
   inputs: AsyncIterable<unknown>,
-  { builder, writer, signal, keyed }: Feeding,
+  { builder, writer, signal, keyed, rejected }: Feeding,
 ): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   let lingering: Promise<void> | undefined;
@@ -49,17 +84,19 @@ async function feedSlowly(
       .catch((error: unknown) => void (failure ??= error));
   };
   const over = new AbortController();
-  const unlink = [signal, writer.failed].map((one) => {
+  const unlink = [signal, writer.failed, rejected].map((one) => {
     if (one?.aborted) over.abort(one.reason);
     return one && onAbort(one, () => over.abort(one.reason));
   });
+  // The inputs before the first promise must not wait for it.
+  if (!keyed && !builder.empty) timer = setTimeout(linger, lingerMs);
   try {
     for await (const input of untilAborted(inputs, over.signal)) {
       const late = builder.add(input);
       if (late) await late;
       if (failure !== undefined) throw failure;
-      if (builder.full) await writer.write(builder.take(), builder.jobs);
-      else if (!keyed) timer ??= setTimeout(linger, lingerMs);
+      while (builder.full) await writer.write(builder.take(), builder.jobs);
+      if (!keyed && !builder.empty) timer ??= setTimeout(linger, lingerMs);
     }
   } finally {
     for (const forget of unlink) forget?.();

@@ -1,17 +1,20 @@
 // Validates and serializes inputs, and packs them into parts of NDJSON.
 //
-// - The schema checks the input after a JSON round trip, just as the slot will, so a Date is a string by
+// - The schema checks the input after a round trip, just as the slot will, so a Date is a string by
 //   then. An input with references is checked only in the slot, where their values are known.
 // - A line above `inlineBytesMax` becomes a stored payload and is replaced by a reference line.
 // - A part never exceeds `partBytesMax`.
 
 import { createHash } from "node:crypto";
 import { validateJson } from "../../lib/validate-json.ts";
+import { decodeValue, toPlain, type MakeFile } from "../../protocol/data/decode.ts";
+import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
+import { storedLine } from "../../protocol/data/stored-line.ts";
+import { fileTag, isTooLong, mayHaveTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { OutputRef, ReferenceLine } from "../../protocol/lines.ts";
+import type { OutputRef } from "../../protocol/lines.ts";
 import type { Task } from "../define-task.ts";
-import { stringifyWithRefs } from "../refs.ts";
 import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
 
@@ -22,6 +25,12 @@ export interface InputPart {
   readonly tasks: number;
   /** The stored payloads that the lines reference, by hash. */
   readonly payloads: ReadonlyMap<string, Uint8Array>;
+}
+
+interface StoredInput {
+  readonly line: string;
+  readonly hash: string;
+  readonly bytes: Uint8Array;
 }
 
 const packLines = 256;
@@ -45,8 +54,18 @@ export class PartBuilder {
   #bytes = 0;
   #tasks = 0;
   #payloads = new Map<string, Uint8Array>();
+  /** A long list of files that did not fit. It begins the next part. */
+  #waiting: StoredInput | undefined;
+  /** The references in the input that was encoded last. */
+  #refs: OutputRef[] = [];
+  readonly #encoding: EncodeOptions = {
+    onReference: (job, task) => this.#refs.push(task === undefined ? { job } : { job, task }) - 1,
+  };
+  readonly #makeFile: MakeFile;
 
-  constructor({ input, kind }: Pick<Task<never, unknown>, "input" | "kind">) {
+  /** `makeFile` makes the files that the schema sees. */
+  constructor({ input, kind }: Pick<Task<never, unknown>, "input" | "kind">, makeFile: MakeFile) {
+    this.#makeFile = makeFile;
     this.#schema = input;
     this.#isCommand = kind === "command";
   }
@@ -55,8 +74,9 @@ export class PartBuilder {
     return this.#tasks === 0;
   }
 
-  /** Whether the part must be taken before another input is added. */
+  /** Whether the part must be taken before another input is added. The next part may be full at once. */
   get full(): boolean {
+    if (this.#waiting) return true;
     return (
       this.#bytes > limits.partBytesMax - packBytesMax || this.#payloads.size >= payloadsPerPartMax
     );
@@ -69,10 +89,14 @@ export class PartBuilder {
    */
   add(input: unknown): void | Promise<void> {
     const index = this.taken++;
-    const { json, refs } = stringify(input, index);
+    const json = this.#encode(input, index);
+    if (this.#refs.length > 0) return this.#addReferring(json, index);
     const schema = this.#schema?.["~standard"];
-    if (!schema || refs.length > 0) return this.#addLine(json, refs, index);
-    const result = validateJson((value) => schema.validate(value), JSON.parse(json));
+    if (!schema) return this.#addValue(json, index);
+    const result = validateJson(
+      (value) => schema.validate(value),
+      decodeValue(json, this.#makeFile),
+    );
     if (result instanceof Promise)
       return result.then((late) => this.#addChecked(late, json, index));
     this.#addChecked(result, json, index);
@@ -88,39 +112,57 @@ export class PartBuilder {
     this.#bytes = 0;
     this.#tasks = 0;
     this.#payloads = new Map();
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    if (waiting) this.#addStored(waiting);
     return part;
+  }
+
+  #encode(input: unknown, index: number): string {
+    if (this.#refs.length > 0) this.#refs = [];
+    try {
+      return encodeValue(input, this.#encoding);
+    } catch (error) {
+      throw unwritable(error, index);
+    }
   }
 
   #addChecked(result: SchemaResult<unknown>, json: string, index: number): void {
     if (result.issues) throw refusal(result.issues, index);
     // Slots do not apply a command's schema, so send the parsed value, which includes defaults.
-    const line = this.#isCommand ? stringify(result.value ?? null, index).json : json;
-    this.#addLine(line, [], index);
+    this.#addValue(this.#isCommand ? this.#encode(result.value ?? null, index) : json, index);
   }
 
-  #addLine(json: string, refs: readonly OutputRef[], index: number): void {
-    let line = json;
-    if (refs.length > 0) {
-      line = referenceLine(json, refs, index);
-      for (const { job } of refs) this.jobs.add(job);
-    } else if (isLong(json)) line = this.#store(json, index);
+  #addReferring(json: string, index: number): void {
+    this.#addLine(referenceLine(json, this.#refs, index));
+    for (const { job } of this.#refs) this.jobs.add(job);
+  }
+
+  #addValue(tagged: string, index: number): void {
+    const json = this.#isCommand ? forCommand(tagged) : tagged;
+    if (isLong(json)) this.#addStored(toStored(json, index));
+    else this.#addLine(json);
+  }
+
+  #addStored(input: StoredInput): void {
+    // `full` leaves room for an ordinary line, but not for a long list of files.
+    if (isLong(input.line)) {
+      this.#pack();
+      if (this.#bytes + Buffer.byteLength(input.line) >= limits.partBytesMax) {
+        this.#waiting = input;
+        return;
+      }
+    }
+    this.#payloads.set(input.hash, input.bytes);
+    this.#addLine(input.line);
+    if (isLong(input.line)) this.#pack();
+  }
+
+  #addLine(line: string): void {
     this.#lines.push(line);
     this.#tasks++;
     this.#chars += line.length + 1;
     if (this.#lines.length >= packLines || this.#chars >= packChars) this.#pack();
-  }
-
-  #store(json: string, index: number): string {
-    const bytes = Buffer.from(json);
-    if (bytes.length > limits.payloadBytesMax) {
-      throw new SkeinError("too_large", `Input ${index} has ${bytes.length} bytes as JSON.`, {
-        hint: `At most ${limits.payloadBytesMax} bytes; split it over several tasks.`,
-      });
-    }
-    const hash = createHash("sha256").update(bytes).digest("hex");
-    this.#payloads.set(hash, bytes);
-    const reference: ReferenceLine = { stored: { hash, size: bytes.length } };
-    return `@${JSON.stringify(reference)}`;
   }
 
   #pack(): void {
@@ -139,25 +181,32 @@ export class PartBuilder {
   }
 }
 
-function stringify(input: unknown, index: number) {
-  let why = silentlyLost(input);
-  try {
-    if (why !== undefined) throw new TypeError(why);
-    const { json, refs } = stringifyWithRefs(input);
-    if (json !== undefined) return { json, refs };
-    why = `it is ${typeof input === "function" ? "a function" : String(input)}`;
-  } catch (error) {
-    why = error instanceof Error ? (error.message.split("\n")[0] ?? "") : String(error);
-  }
-  throw new SkeinError("bad_input", `Input ${index} cannot be serialised: ${why}.`, {
-    hint: "Inputs travel as JSON: send plain objects, arrays, strings, finite numbers, booleans, null.",
+function unwritable(cause: unknown, index: number): SkeinError {
+  if (isTooLong(cause)) return tooLarge(index, `more than ${limits.payloadBytesMax}`);
+  const why = cause instanceof Error ? (cause.message.split("\n")[0] ?? "") : String(cause);
+  return new SkeinError("bad_input", `Input ${index} cannot be serialised: ${why}.`, {
+    cause,
+    hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays, errors and stored files.",
   });
 }
 
-/** Detects values that JSON would silently change. Nested values are left to the schema. */
-function silentlyLost(input: unknown): string | undefined {
-  if (typeof input === "number") return Number.isFinite(input) ? undefined : `it is ${input}`;
-  return input instanceof Map || input instanceof Set ? "it is a Map or a Set" : undefined;
+/** A command reads plain JSON, and older workers do not convert. Only files and escapes need a new worker. */
+function forCommand(json: string): string {
+  const plain = toPlain(json, fileTag);
+  return mayHaveTags(plain) ? json : plain;
+}
+
+function toStored(json: string, index: number): StoredInput {
+  const bytes = Buffer.from(json);
+  if (bytes.length > limits.payloadBytesMax) throw tooLarge(index, String(bytes.length));
+  const hash = createHash("sha256").update(bytes).digest("hex");
+  return { line: storedLine(bytes, hash, `Input ${index}`), hash, bytes };
+}
+
+function tooLarge(index: number, size: string): SkeinError {
+  return new SkeinError("too_large", `Input ${index} has ${size} bytes as JSON.`, {
+    hint: `At most ${limits.payloadBytesMax} bytes; split it over several tasks, or store it with put().`,
+  });
 }
 
 function refusal(issues: readonly SchemaIssue[], index: number): SkeinError {

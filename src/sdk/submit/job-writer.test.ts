@@ -32,7 +32,7 @@ async function idle() {
     await new Promise(() => {});
   }
   const feeding = {
-    builder: new PartBuilder({ kind: "command" }),
+    builder: new PartBuilder({ kind: "command" }, (file) => file),
     writer,
     signal: undefined,
     keyed: false,

@@ -1,6 +1,7 @@
 // Builds the command line of a task from its job's command and its own input.
 
 import { commandArguments, commandLine } from "../../../protocol/command-line.ts";
+import { shownInput } from "../../../protocol/data/decode.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -16,7 +17,9 @@ export function taskCommandOf(code: Code, line: Uint8Array): Shown {
   if (code.kind !== "command") return {};
   // Only the worker can fill in an input that is stored or refers to results.
   const isKnown = line.length > 0 && !isReferenceLine(line);
-  const argv = isKnown ? commandArguments(code, Buffer.from(line).toString().trimEnd()) : code.argv;
+  const argv = isKnown
+    ? commandArguments(code, shownInput(Buffer.from(line).toString().trimEnd()))
+    : code.argv;
   return { command: commandLine(argv) };
 }
 

@@ -1,5 +1,7 @@
 // Adds a preview of each task's input to a list, because people look for "the task for order 4711".
 
+import { shownInput } from "../../../protocol/data/decode.ts";
+import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { isReferenceLine, splitLines } from "../../../protocol/lines.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Archive } from "../../archive/archive.ts";
@@ -53,6 +55,7 @@ function runsOf(tasks: readonly number[]): Run[] {
 function textOf(line: Uint8Array): string | undefined {
   if (isReferenceLine(line)) return undefined;
   // A character has at most four bytes. A truncated character is dropped.
-  const text = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
+  const start = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
+  const text = mayHaveTags(start) ? shownInput(Buffer.from(line).toString()) : start;
   return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
 }

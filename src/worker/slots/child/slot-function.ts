@@ -2,6 +2,8 @@
 // attempt whose `run` is synchronous creates no promise.
 
 import { validateJson } from "../../../lib/validate-json.ts";
+import { codecMark } from "../../../protocol/data/codec.ts";
+import { isTooLong, type FileRef } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
 import { SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
@@ -28,6 +30,7 @@ export class FunctionPerformer implements AttemptPerformer {
   readonly #file: string;
   readonly #runner: Runner;
   readonly #prepared: Map<string, Prepared>;
+  readonly #makeFile = (file: FileRef): unknown => file;
   #ready: Prepared | undefined;
 
   /** `prepared` outlives the job: setup runs once per slot and bundle, for each task of it. */
@@ -76,8 +79,10 @@ export class FunctionPerformer implements AttemptPerformer {
   #run(ready: Prepared, attempt: RunnerAttempt): void {
     let input: unknown;
     try {
-      input = JSON.parse(attempt.input);
+      const codec = ready.task[codecMark];
+      input = codec ? codec.decode(attempt.input, this.#makeFile) : JSON.parse(attempt.input);
     } catch (error) {
+      if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not JSON: ${(error as Error).message}`);
     }
     try {
@@ -123,7 +128,8 @@ export class FunctionPerformer implements AttemptPerformer {
     const runner = this.#runner;
     let text: string | undefined;
     try {
-      text = result === undefined ? "null" : serialise(result);
+      const codec = this.#ready?.task[codecMark];
+      text = codec ? codec.encode(result ?? null) : serialise(result ?? null);
     } catch (error) {
       return this.#refuseResult(attempt, error);
     }
@@ -142,18 +148,23 @@ export class FunctionPerformer implements AttemptPerformer {
   }
 
   #refuseResult(attempt: RunnerAttempt, error: unknown): void {
-    // V8 throws this error for strings above 512 MiB.
-    if (error instanceof RangeError && error.message === "Invalid string length") {
-      return endTooLarge(this.#runner, attempt, "more than 512 MiB");
-    }
+    if (isTooLong(error)) return endTooLarge(this.#runner, attempt, "more than 512 MiB");
     const why = error instanceof Error ? (error.message.split("\n", 1)[0] ?? "") : String(error);
-    const message = `the result cannot be written as JSON: ${why}. Return plain values`;
+    // Most refusals of a codec have a second sentence, which says what to do.
+    const advises = isBadValue(error) && why.includes(". ");
+    const message = advises
+      ? why
+      : `the result cannot be written as JSON: ${why}. Return plain values`;
     const text = errorJson({ name: "BadResult", message });
     this.#runner.end(attempt, endReasons.badResult.code, text);
   }
 }
 
 export type PreparedTasks = Map<string, Prepared>;
+
+function isBadValue(error: unknown): error is Error {
+  return error instanceof Error && error.name === "BadValue";
+}
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {
   return (

@@ -2,6 +2,7 @@
 // Symbol.for("skein.task"), so that a bundle with its own copy of the SDK is recognised as well.
 
 import { pathToFileURL } from "node:url";
+import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -13,6 +14,8 @@ const slotMark = Symbol.for("skein.slot");
 
 export interface SlotMark {
   loading: boolean;
+  /** Tells a definition that this slot calls its codec. */
+  readonly codecs: true;
 }
 
 /** A schema of any library that follows https://standardschema.dev. */
@@ -32,6 +35,7 @@ export interface InputIssue {
 export interface TaskDefinition {
   readonly name: string;
   readonly input?: InputSchema;
+  readonly [codecMark]?: ValueCodec;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
 }
@@ -47,7 +51,7 @@ export class ModuleProblem extends Error {
   }
 }
 
-const mark: SlotMark = { loading: false };
+const mark: SlotMark = { loading: false, codecs: true };
 (globalThis as Record<symbol, unknown>)[slotMark] = mark;
 
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {

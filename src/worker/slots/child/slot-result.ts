@@ -34,7 +34,7 @@ export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
-/** Converts a result to JSON. Throws a TypeError for a value that JSON would silently lose. */
+/** Writes the result of a task that has no codec, as the version that built it expects. */
 export function serialise(result: unknown): string {
   if (result instanceof Map || result instanceof Set) {
     throw new TypeError(`it is a ${result.constructor.name}, which JSON would make empty`);

@@ -1,0 +1,88 @@
+// The types of values that travel: what a result becomes, and what an input may contain. They mirror
+// protocol/data/encode.ts.
+
+import type { StoredFile } from "../../files/stored-file.ts";
+
+/** The objects that arrive as they are and contain no other values. */
+export type Opaque = ArrayBuffer | ArrayBufferView | StoredFile;
+
+type Unchanged = string | number | bigint | boolean | null | Opaque;
+type Method = (...args: never) => unknown;
+/** The objects that are refused, as far as their types tell. */
+type Refused = PromiseLike<unknown> | RegExp | { readonly [Symbol.toStringTag]: string };
+
+/**
+ * The type in which a result arrives. Maps, Sets, bigints, typed arrays, errors and files keep their types.
+ * The rest is as in JSON: a Date becomes text, an object loses its methods, and undefined becomes null.
+ */
+export type Json<T> = unknown extends T
+  ? T
+  : T extends Unchanged
+    ? T
+    : // A function without a result gives void.
+      T extends undefined | void
+      ? null
+      : T extends { toJSON(...args: never): infer Said }
+        ? Json<Said>
+        : T extends ReadonlyMap<infer Key, infer Value>
+          ? Map<Json<Key>, Json<Value>>
+          : T extends ReadonlySet<infer Item>
+            ? Set<Json<Item>>
+            : T extends readonly unknown[]
+              ? { [Key in keyof T]: Json<T[Key]> }
+              : T extends PromiseLike<unknown> | RegExp
+                ? never
+                : T extends object
+                  ? { [Key in keyof T]: Field<T[Key]> }
+                  : never;
+
+/** JSON omits fields that are undefined or functions. */
+type Field<T> = T extends undefined | Method ? undefined : Json<T>;
+
+/** No value has this type. The compiler's message shows the reason. */
+export interface CannotBeSent<Why extends string> {
+  readonly cannotBeSent: Why;
+}
+
+/** What may be sent to a function that takes `T`: the values that are still a `T` when they arrive. */
+export type Sendable<T> = [T] extends [Surviving<T>] ? T : Surviving<T>;
+
+/** Accepts anything, unless `T` depends on a type parameter, so that `Sendable` cannot be decided. */
+export type WhenDecided<T> = [T] extends [Surviving<T>]
+  ? unknown
+  : [T] extends [infer _Deferred]
+    ? unknown
+    : never;
+
+/** `Depth` ends the check of a recursive type. `Whole` is the union of which `T` is a member. */
+type Surviving<T, Depth extends 0[] = [], Whole = T> = unknown extends T
+  ? T
+  : Depth["length"] extends 8
+    ? T
+    : T extends Unchanged | undefined | void
+      ? T
+      : T extends { toJSON(...args: never): infer Said }
+        ? [Said] extends [Whole]
+          ? T
+          : T extends Date
+            ? CannotBeSent<"A Date arrives as text. Let the task take a string.">
+            : CannotBeSent<"This arrives as what its toJSON() returns. Let the task take that.">
+        : SurviveInside<T, [...Depth, 0]>;
+
+type SurviveInside<T, Depth extends 0[]> =
+  T extends ReadonlyMap<infer Key, infer Value>
+    ? ReadonlyMap<Surviving<Key, Depth>, Surviving<Value, Depth>>
+    : T extends ReadonlySet<infer Item>
+      ? ReadonlySet<Surviving<Item, Depth>>
+      : T extends Method | symbol
+        ? CannotBeSent<"Functions, methods and symbols do not arrive. Let the task take only data.">
+        : T extends Refused
+          ? CannotBeSent<"This object would arrive empty. Let the task take its data.">
+          : T extends readonly unknown[]
+            ? Items<T, Depth>
+            : { [Key in keyof T]: Key extends symbol ? T[Key] : Surviving<T[Key], Depth> };
+
+/** A mapped type keeps a tuple's shape, but it would visit the methods of an interface that extends Array. */
+type Items<T extends readonly unknown[], Depth extends 0[]> = number extends T["length"]
+  ? T & readonly Surviving<T[number], Depth>[]
+  : { [Key in keyof T]: Key extends `${number}` ? Surviving<T[Key], Depth> : T[Key] };
