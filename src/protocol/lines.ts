@@ -64,7 +64,7 @@ const noFiles: readonly FileRef[] = [];
  */
 export function filesIn(bytes: Uint8Array): readonly FileRef[] {
   let files: Map<string, FileRef> | undefined;
-  for (let i = bytes.indexOf(dollar); i >= 0; i = bytes.indexOf(dollar, i + 1)) {
+  for (let i = bytes.indexOf(dollar); i >= 0; i = nextDollar(bytes, i + 1)) {
     // Inside a string these quotes would be escaped, so a match is a key and its value.
     if (bytes[i - 1] !== quote) continue;
     const from = skip(bytes, skip(bytes, skip(bytes, i, '$skein"'), ":"), '"File"');
@@ -72,6 +72,13 @@ export function filesIn(bytes: Uint8Array): readonly FileRef[] {
     if (file && !files?.has(file.hash)) (files ??= new Map()).set(file.hash, file);
   }
   return files ? [...files.values()] : noFiles;
+}
+
+/** In text that is full of them, a loop is faster than a native search for each. */
+function nextDollar(bytes: Uint8Array, from: number): number {
+  const end = Math.min(from + 32, bytes.length);
+  for (let i = from; i < end; i++) if (bytes[i] === dollar) return i;
+  return bytes.indexOf(dollar, end);
 }
 
 /** Returns the offset after any blanks and `text`, or -1 if something else stands there. */

@@ -1,10 +1,11 @@
 // Splits input lines into parts of at most 256 KiB, at line ends (K1). Lines are counted and measured, but
-// never parsed.
+// never parsed. Each part names the files in its lines, so that they stay as long as the job needs them.
 
 import { crc32 } from "node:zlib";
 import type { PartInput } from "../../../core/commands/submit.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
 
 const newline = 10;
 const carriageReturn = 13;
@@ -21,7 +22,7 @@ export function toParts(lines: Uint8Array, payloads: readonly string[]): PartInp
   const whole = withLineEnd(lines);
   return cutLines(whole).map(({ from, to, count }, i) => {
     const bytes = whole.subarray(from, to);
-    return { bytes, count, sum: crc32(bytes), payloads: i === 0 ? payloads : [] };
+    return { bytes, count, sum: crc32(bytes), payloads: withFiles(i === 0 ? payloads : [], bytes) };
   });
 }
 
@@ -34,7 +35,19 @@ export function toPart(lines: Uint8Array, payloads: readonly string[]): PartInpu
       hint: "Cut the inputs into smaller parts, at line ends.",
     });
   }
-  return { bytes: whole, count: cuts[0]?.count ?? 0, sum: crc32(whole), payloads };
+  return {
+    bytes: whole,
+    count: cuts[0]?.count ?? 0,
+    sum: crc32(whole),
+    payloads: withFiles(payloads, whole),
+  };
+}
+
+/** Adds the hashes of the files in these lines. */
+export function withFiles(payloads: readonly string[], lines: Uint8Array): readonly string[] {
+  const files = filesIn(lines);
+  if (files.length === 0) return payloads;
+  return [...new Set([...payloads, ...files.map(({ hash }) => hash)])];
 }
 
 function withLineEnd(lines: Uint8Array): Uint8Array {
@@ -82,10 +95,15 @@ function checkLine(bytes: Uint8Array, start: number, end: number, task: number):
   if (end === start || (end === start + 1 && bytes[start] === carriageReturn)) {
     throw new SkeinError("bad_line", `Line ${task + 1} of the inputs is empty.`);
   }
-  if (end - start > limits.inlineBytesMax) {
+  if (end - start > limits.inlineBytesMax && !listsFiles(bytes.subarray(start, end))) {
     const message = `Input ${task} has ${end - start} bytes, more than ${limits.inlineBytesMax}.`;
     throw new SkeinError("too_large", message, {
       hint: `Store it with PUT /v1/payloads/{hash} and send @{"stored":{"hash":…,"size":…}}.`,
     });
   }
+}
+
+/** The line of a stored input may fill a whole part with the list of its files. */
+function listsFiles(line: Uint8Array): boolean {
+  return isReferenceLine(line) && line.length < limits.partBytesMax && filesIn(line).length > 0;
 }

@@ -27,8 +27,8 @@ export async function handlePart(
       "payloads: expected comma-separated hashes of 64 hex digits",
     );
   }
-  await securePayloads(master, payloads);
   const input = toPart(bytes, payloads);
+  await securePayloads(master, input.payloads, bytes);
   const job = await findOwnJob(context, call);
   try {
     const request = { kind: "part", job, part: params.part, input, asker: call.bearer } as const;

@@ -17,6 +17,7 @@ import { ask, look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
+import { withFiles } from "./input-lines.ts";
 import { checkArchived, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 import { piecesOf } from "./submit-body.ts";
@@ -206,7 +207,10 @@ async function failedTasks(archive: Archive, job: number): Promise<Uint32Array> 
 
 function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
   const bytes = new Uint8Array(Buffer.concat(lines));
-  const payloads = [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces];
+  const payloads = withFiles(
+    [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces],
+    bytes,
+  );
   return { bytes, count: lines.length, sum: crc32(bytes), payloads };
 }
 

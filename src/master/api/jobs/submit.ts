@@ -9,6 +9,7 @@ import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { filesIn } from "../../../protocol/lines.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
@@ -18,7 +19,7 @@ import type { Master } from "../../parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey, type KeySource } from "./idempotency-key.ts";
-import { toParts } from "./input-lines.ts";
+import { toParts, withFiles } from "./input-lines.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { readSubmit } from "./submit-body.ts";
@@ -38,9 +39,10 @@ export async function handleSubmit(context: ApiContext, call: SubmitCall): Promi
   const { head, lines } = readSubmit(bytes, isLines, bearer.name);
   const { spec } = head;
   const { code } = spec;
-  const named = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
+  const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
+  const named = withFiles(listed, lines);
   // Skip the await if the payloads are already known to be replicated.
-  if (!master.copies.areSecure(named)) await securePayloads(master, named);
+  if (!master.copies.areSecure(named)) await securePayloads(master, named, lines);
   const { after, archived } =
     spec.after.length === 0 ? nothingAfter : await resolveAfter(context, spec.after);
   const scope = spec.namespace;
@@ -89,12 +91,20 @@ export function checkCapacity({ loop, usage }: Master): void {
 export async function securePayloads(
   { payloads, copies }: Master,
   hashes: readonly string[],
+  lines?: Uint8Array,
 ): Promise<void> {
   // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
   await copies.secure(hashes, { patienceMs: limits.suspectAfterMs });
   const missing = hashes.filter((hash) => !payloads.has(hash));
   if (missing.length === 0) return;
   const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
+  const lacks = new Set(missing);
+  const file = lines && filesIn(lines).find(({ hash }) => lacks.has(hash));
+  if (file) {
+    const message = `${file.name} is no longer stored. Nothing had used it for an hour.`;
+    const hint = "Put it again, or keep it under a name.";
+    throw new SkeinError("payload_missing", message, { fields, hint });
+  }
   const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";
   throw new SkeinError("payload_missing", `Payload ${missing[0]}${others} is not stored.`, {
     fields,
