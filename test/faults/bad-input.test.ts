@@ -85,8 +85,8 @@ test("a module that throws on the worker only fails its tasks, with the reason",
 test("inputs that cannot be serialised are named, and their job is cancelled", async () => {
   const self: unknown[] = [];
   self.push(self);
-  const lost = [Number.NaN, new Map([[1, 2]])];
-  for (const bad of [self, () => 1, 10n, undefined, Symbol("s"), ...lost]) {
+  const lost = [/x/, new WeakMap(), { page: Promise.resolve() }];
+  for (const bad of [self, () => 1, undefined, Symbol("s"), ...lost]) {
     const mapped = skein.map(echo, [1, bad]);
     await expect(mapped).rejects.toMatchObject({ code: "bad_input" });
     await expect(mapped).rejects.toThrow(/Input 1 cannot be serialised/);

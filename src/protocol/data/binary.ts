@@ -31,8 +31,9 @@ export function fromBase64(type: string, text: string): unknown {
   const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
   const buffer = new ArrayBuffer(Math.floor(((text.length - padding) * 3) / 4));
   const bytes = Buffer.from(buffer);
+  const fits = padding > 0 ? text.length % 4 === 0 : text.length % 4 !== 1;
   // Node skips characters that are not base64, and then writes too few bytes.
-  if (bytes.write(text, "base64") !== bytes.length || (text.length - padding) % 4 === 1) {
+  if (!fits || bytes.write(text, "base64") !== bytes.length) {
     throw new BadValue(`the bytes of the ${type} are not valid base64`);
   }
   if (type === "Buffer") return bytes;

@@ -1,0 +1,93 @@
+// Type tests, checked by the compiler (tsc -p tsconfig.test.json) rather than at run time.
+
+import { expect, expectTypeOf, it } from "vitest";
+import { z } from "zod";
+import { defineTask } from "../index.ts";
+import type { CommandResult, Json, Ref, Sendable, Skein, StoredFile, Task } from "../index.ts";
+
+interface Rich {
+  counts: Map<string, bigint>;
+  seen: Set<number>;
+  samples: Float32Array;
+  bytes: Buffer;
+  file: StoredFile;
+}
+type AnyJson = string | number | null | AnyJson[] | { [key: string]: AnyJson };
+type Sum = number | ["+", Sum, Sum];
+interface Tree {
+  readonly id: string & { readonly brand: "id" };
+  readonly children?: readonly Tree[];
+}
+interface Row extends Array<number> {
+  readonly label?: string;
+}
+declare class Point {
+  x: number;
+  norm(): number;
+}
+
+async function valuesThatSurvive(skein: Skein, rich: Rich, count: Ref<bigint>) {
+  const same = defineTask({ name: "t", run: (input: Rich) => input });
+  expectTypeOf(await skein.run(same, rich)).toEqualTypeOf<Rich>();
+  await skein.map(same, (await skein.map(same, [rich, Promise.resolve(rich)])).outputs);
+  await skein.run(same, { ...rich, counts: new Map([["a", count]]) });
+  // @ts-expect-error a promise of something else
+  await skein.map(same, [Promise.resolve(1)]);
+  // @ts-expect-error only a whole input may be a promise
+  await skein.map(same, [{ ...rich, file: Promise.resolve(rich.file) }]);
+  // @ts-expect-error another typed array
+  await skein.run(same, { ...rich, samples: new Float64Array() });
+
+  expectTypeOf<Json<Map<string, Set<Date>>>>().toEqualTypeOf<Map<string, Set<string>>>();
+  expectTypeOf<Json<TypeError>>().toExtend<Error>();
+  expectTypeOf<Json<Point>>().toEqualTypeOf<{ x: number; norm: undefined }>();
+  expectTypeOf<Json<{ page: Promise<string> }>["page"]>().toBeNever();
+}
+
+async function valuesThatDoNot(skein: Skein, point: Point) {
+  interface Input {
+    at?: Date;
+    days?: Map<string, Date[]>;
+    pair?: [number, RegExp];
+    point?: Point;
+    done?: () => void;
+    either?: Date | string;
+  }
+  const task = defineTask({ name: "t", run: (input: Input, ctx) => [input.at, ctx.task] });
+  await skein.run(task, { either: new Date() });
+  // @ts-expect-error the task would get text
+  await skein.run(task, { at: new Date() });
+  // @ts-expect-error the task would get text
+  await skein.run(task, { days: new Map([["a", [new Date()]]]) });
+  // @ts-expect-error a RegExp would be empty
+  await skein.run(task, { pair: [1, /a/] });
+  // @ts-expect-error the method would be missing
+  await skein.map(task, [{ point }]);
+  // @ts-expect-error the function would be missing
+  await skein.submit(task, { done: () => {} });
+
+  await skein.run(defineTask({ name: "t", run: ({ x }: { x: number }) => x }), point);
+  const coerced = defineTask({ name: "t", input: z.coerce.date(), run: (at) => at.getTime() });
+  await skein.run(coerced, new Date());
+}
+
+async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
+  const generic: Task<Item, number> = defineTask({ name: "t", run: (_: Item) => 1 });
+  await skein.map(generic, [item]);
+  const nested = defineTask({ name: "t", run: (_: { all: Item[] }, ctx) => ctx.task });
+  await skein.run(nested, { all: [item] });
+  await skein.run(defineTask({ name: "t", run: () => 1 }), undefined);
+  await skein.run(defineTask<number, number>({ name: "t", run: (n) => n }), 1);
+  const declared: Task<{ n: number }, number> = defineTask({ name: "t", run: ({ n }) => n });
+  await skein.run(declared, { n: 1 });
+  const prepared = defineTask({ name: "t", setup: () => 2, run: (n: number, ctx) => n * ctx.setup });
+  expectTypeOf(prepared).toEqualTypeOf<Task<number, number>>();
+
+  type All = [AnyJson, Sum, Tree, Row, Error, CommandResult, object, Record<string, unknown>, void];
+  expectTypeOf<All>().toExtend<Sendable<All>>();
+  await skein.run(defineTask({ name: "t", run: (_: AnyJson) => 1 }), { a: [1] });
+}
+
+it("the compiler accepts the values that survive the way, and only those", () => {
+  expect([valuesThatSurvive, valuesThatDoNot, programsOfTheFirstVersion]).toHaveLength(3);
+});

@@ -1,0 +1,149 @@
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { defineCommand, type Skein } from "../../../src/sdk/index.ts";
+import { installFirstVersion, type FirstVersion } from "../../released/first-version.ts";
+import { cli, ProcessCluster } from "../process-cluster.ts";
+import { forgetful, look, samples, total, useFiles } from "./value-tasks.ts";
+
+let first: FirstVersion;
+let cluster: ProcessCluster;
+let skein: Skein;
+
+beforeAll(async () => {
+  first = installFirstVersion();
+  let main = cli;
+  cluster = await ProcessCluster.start({ workers: 0, cli: () => main });
+  cluster.startWorker("new", ["--label", "age=new"]);
+  main = first.cli;
+  cluster.startWorker("old", ["--label", "age=old"]);
+  await cluster.workersActive(2);
+  skein = await cluster.connect();
+});
+
+afterAll(async () => {
+  await skein?.close();
+  await cluster?.[Symbol.asyncDispose]();
+  first?.[Symbol.dispose]();
+});
+
+const on = (age: string) => ({ needs: { labels: { required: { age } } } });
+const cat = defineCommand({ name: "cat", argv: ["cat"], stdin: "input" });
+
+async function node(...args: string[]): Promise<string> {
+  const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
+  return (await promisify(execFile)(process.execPath, args, { env, cwd: first.project })).stdout;
+}
+
+describe.each(["new", "old"])("on the %s worker", (age) => {
+  test("inputs and results keep their types", async () => {
+    const value = [new Set([1n]), NaN, Buffer.from("a"), { $skein: "Set", of: [] }];
+    const saw = "[ Set(1) { 1n }, NaN, <Buffer 61>, { '$skein': 'Set', of: [] } ]";
+    expect(await skein.run(look, value, on(age))).toStrictEqual({ value, saw });
+  });
+
+  test("a large result reaches the program and the next task", async () => {
+    const job = await skein.map(samples, [30_000], on(age));
+    const [result] = await job.results();
+    expect(result?.get(1n)?.at(-1)).toBe(30_000);
+    const { value } = await skein.run(look, [{ $skein: 0 }, { $skein: job.outputs }], on(age));
+    expect(value).toEqual([{ $skein: 0 }, { $skein: [result] }]);
+  });
+
+  test("a schema validates real values, also those that a reference brings", async () => {
+    const { output } = await skein.submit(total, new Map([["a", 2n ** 64n]]), on(age));
+    expect(await skein.run(total, new Map([["b", output]]), on(age))).toBe(2n ** 64n);
+    expect(await skein.run(total, undefined, on(age))).toBe(0n);
+    await expect(skein.run(total, output as never, on(age))).rejects.toThrow(/bad_input.*bigint/);
+  });
+
+  test("a result that would be lost is refused with its place, and not tried again", async () => {
+    await expect(skein.run(forgetful, null, on(age))).rejects.toThrow(
+      /\(bad_result\) in attempt 1: .*at \.page: it is a Promise\. Await it/,
+    );
+  });
+
+  test("a command reads plain JSON", async () => {
+    const { stdout } = await skein.run(cat, [new Map([[1n, Buffer.from("a")]])], on(age));
+    expect(stdout).toBe('[[["1","YQ=="]]]\n');
+  });
+});
+
+test("a command reads the results of other jobs, and a user's own key, as plain JSON", async () => {
+  const { output } = await skein.submit(samples, 1);
+  const { stdout } = await skein.run(cat, [output, { $skein: 0 }], on("new"));
+  expect(stdout).toBe('[[["1","AACAPw=="]],{"$skein":0}]\n');
+});
+
+test("a stored input brings its 200 files, and an old worker asks to be updated", async () => {
+  const files = await Promise.all(Array.from({ length: 200 }, (_, i) => skein.put(`file ${i}`)));
+  expect(await skein.run(useFiles, files, on("new"))).toBe("file 199");
+  for (const input of [files, []]) {
+    await expect(skein.run(useFiles, input, on("old"))).rejects.toThrow(/runs 0\.1\.0.*update it/);
+  }
+});
+
+test("the CLI reads and prints plain JSON, and only the HTTP API shows tags", async () => {
+  const job = await skein.map(look, [new Set([1n])]);
+  await job.wait();
+  expect(await node(cli, "results", job.id)).toBe('{"value":["1"],"saw":"Set(1) { 1n }"}\n');
+  const view: unknown = JSON.parse(await node(cli, "task", "get", job.id, "--json"));
+  expect(view).toMatchObject({ input: ["1"], result: { value: ["1"] } });
+  expect(await skein.client.task(job.id, 0)).toMatchObject({ input: { $skein: "Set" } });
+
+  const module = `import { defineTask } from "skein";
+    export const wrap = defineTask({ name: "wrap", run: (input) => new Set([input, 2n]) });`;
+  const file = join(cluster.dir, "wrap.mjs");
+  writeFileSync(file, module);
+  writeFileSync(join(first.project, "in.ndjson"), '{"$skein":0}\n{"$skein":"Set","of":[]}\n');
+  expect(await node(cli, "map", file, "--input", "in.ndjson")).toBe(
+    '[{"$skein":0},"2"]\n[{"$skein":"Set","of":[]},"2"]\n',
+  );
+});
+
+test("a client of the HTTP API writes tags itself", async () => {
+  const { id } = await skein.submit(look, 1);
+  const { code } = (await skein.client.job(id)).spec;
+  const submit = async (input: unknown) => {
+    const head = { spec: { task: "look", code, ...on("new") } };
+    const job = await skein.client.submit({ head, lines: `${JSON.stringify(input)}\n` });
+    return skein.job(job.id).results();
+  };
+  expect(await submit([{ $skein: "BigInt", of: "7" }, { $skein: 0 }])).toMatchObject([
+    { saw: "[ 7n, { '$skein': 0 } ]" },
+  ]);
+  await expect(submit({ a: { $skein: "Buffer", of: "!!!!" } })).rejects.toThrow(
+    /bad_input.*at \.a: the bytes of the Buffer are not valid base64/,
+  );
+  const gone = { $skein: "File", hash: "0".repeat(64), size: 1, name: "genome.fa" };
+  await expect(submit(gone)).rejects.toMatchObject({
+    code: "payload_missing",
+    message: expect.stringContaining("genome.fa is no longer stored."),
+  });
+});
+
+test("a program of 0.1.0 gets from a new worker what it got before", async () => {
+  const module = `import { defineTask } from "skein";
+    export const old = defineTask({ name: "old", ...${JSON.stringify(on("new"))},
+      run: (input) => [input, new Map([[1, 2]]), NaN, Uint8Array.of(7), /a/] });`;
+  const program = `import { connect } from "skein";
+    import { old } from "./old.js";
+    const skein = await connect();
+    console.log(JSON.stringify(await skein.run(old, { $skein: "Set", of: [] })));
+    await skein.close();`;
+  writeFileSync(join(first.project, "old.js"), module);
+  writeFileSync(join(first.project, "main.js"), program);
+  expect(await node("main.js")).toBe('[{"$skein":"Set","of":[]},{},null,{"0":7},{}]\n');
+});
+
+test("a key of 0.1.0 still finds its job if the module has names that the codec has too", async () => {
+  const module = `import { defineTask } from "skein";
+    const read = (tag) => tag + 1;
+    export const mark = defineTask({ name: "mark", run: (codec) => read(codec) });`;
+  writeFileSync(join(first.project, "keyed.js"), module);
+  const args = ["map", "keyed.js", "--input", "1..2", "--key", "nightly", "--detach"];
+  const job = await node(first.cli, ...args);
+  expect(await node(cli, ...args)).toBe(job);
+});
