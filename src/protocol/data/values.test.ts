@@ -122,7 +122,7 @@ describe("what would be lost", () => {
   const circle = { all: [] as unknown[] };
   circle.all.push(circle, circle);
 
-  it.each([
+  it.each<[string, unknown]>([
     ["at .page: it is a Promise. Await it", { page: Promise.resolve() }],
     ['at [1]["a b"]: it is a RegExp', [0, { "a b": /x/ }]],
     ['at .tags.get("x")[0]: it is a RegExp', { tags: new Map([["x", new Set([/x/])]]) }],
@@ -189,7 +189,8 @@ describe("JSON that no encoder wrote", () => {
   it("never hides a file from the search, however it is damaged", () => {
     const holds = fc.property(values, fc.nat(), fc.nat(3), (value, place, length) => {
       const whole = encodeValue([value, makeFile(ref)]);
-      const json = whole.slice(0, place % whole.length) + whole.slice((place % whole.length) + length);
+      const json =
+        whole.slice(0, place % whole.length) + whole.slice((place % whole.length) + length);
       const searched = found(json).map(({ hash }) => hash);
       const decoded: string[] = [];
       try {

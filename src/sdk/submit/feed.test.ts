@@ -50,7 +50,8 @@ it("a generator of promises is read one at a time, and closed after a rejection"
   const seen: unknown[] = [];
   function* endless() {
     try {
-      for (;;) yield seen.push("next") < 3 ? Promise.resolve(1) : Promise.reject(new Error("third"));
+      for (;;)
+        yield seen.push("next") < 3 ? Promise.resolve(1) : Promise.reject(new Error("third"));
     } finally {
       seen.push("closed");
     }

@@ -14,7 +14,10 @@ const files = (length: number, name = "a".repeat(200)) =>
     makeFile({ hash: `${i}`.padStart(64, "0"), size: 2 ** 52, encoding: "bytes", name }),
   );
 
-async function partsOf(inputs: unknown[], task: Partial<ConstructorParameters<typeof PartBuilder>[0]> = {}) {
+async function partsOf(
+  inputs: unknown[],
+  task: Partial<ConstructorParameters<typeof PartBuilder>[0]> = {},
+) {
   const builder = new PartBuilder({ kind: "function", ...task }, makeFile);
   const parts: InputPart[] = [];
   for (const input of inputs) {
@@ -31,7 +34,9 @@ it("stored inputs list their files, in order and in parts that keep their limit"
   for (const { body, tasks, payloads } of parts) {
     expect(body.length).toBeLessThanOrEqual(limits.partBytesMax);
     expect(countLines(body)).toBe(tasks);
-    expect([...payloads.keys()]).toEqual(body.toString().match(/(?<="stored":\{"hash":")\w+/g) ?? []);
+    expect([...payloads.keys()]).toEqual(
+      body.toString().match(/(?<="stored":\{"hash":")\w+/g) ?? [],
+    );
   }
   const lines = parts.flatMap(({ body }) => body.toString().trimEnd().split("\n"));
   expect(lines.map((line) => filesIn(Buffer.from(line)).length)).toEqual(counts);

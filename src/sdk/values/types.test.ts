@@ -80,7 +80,11 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   await skein.run(defineTask<number, number>({ name: "t", run: (n) => n }), 1);
   const declared: Task<{ n: number }, number> = defineTask({ name: "t", run: ({ n }) => n });
   await skein.run(declared, { n: 1 });
-  const prepared = defineTask({ name: "t", setup: () => 2, run: (n: number, ctx) => n * ctx.setup });
+  const prepared = defineTask({
+    name: "t",
+    setup: () => 2,
+    run: (n: number, ctx) => n * ctx.setup,
+  });
   expectTypeOf(prepared).toEqualTypeOf<Task<number, number>>();
 
   type All = [AnyJson, Sum, Tree, Row, Error, CommandResult, object, Record<string, unknown>, void];

@@ -2,7 +2,7 @@
 
 import { inspect } from "node:util";
 import { z } from "zod";
-import { defineTask, type StoredFile } from "../../../src/sdk/index.ts";
+import { defineTask, type StoredFile } from "skein";
 
 /** Returns what it saw too, because tags that nobody reads would also come back unchanged. */
 export const look = defineTask({

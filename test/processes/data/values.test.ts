@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { defineCommand, type Skein } from "../../../src/sdk/index.ts";
+import { defineCommand, type Skein } from "skein";
+import { bundleFile } from "../../../src/sdk/bundling/bundle.ts";
 import { installFirstVersion, type FirstVersion } from "../../released/first-version.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
 import { forgetful, look, samples, total, useFiles } from "./value-tasks.ts";
@@ -104,10 +105,11 @@ test("the CLI reads and prints plain JSON, and only the HTTP API shows tags", as
 });
 
 test("a client of the HTTP API writes tags itself", async () => {
-  const { id } = await skein.submit(look, 1);
-  const { code } = (await skein.client.job(id)).spec;
+  const { hash, bytes } = await bundleFile(join(import.meta.dirname, "value-tasks.ts"));
+  await skein.client.putPayload(hash, bytes);
+  const code = { kind: "function", bundle: hash } as const;
   const submit = async (input: unknown) => {
-    const head = { spec: { task: "look", code, ...on("new") } };
+    const head = { spec: { task: "look", code, needs: { required: { age: "new" } } } };
     const job = await skein.client.submit({ head, lines: `${JSON.stringify(input)}\n` });
     return skein.job(job.id).results();
   };
