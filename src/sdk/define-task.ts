@@ -3,12 +3,12 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
-import type { CommandResult, CommandFile, StdinPiece } from "../protocol/model.ts";
+import type { CommandFile, StdinPiece } from "../protocol/model.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { Duration, Size } from "./units.ts";
 import { withCodec } from "./values/task-codec.ts";
-import type { Json, Sendable, WhenDecided } from "./values/types.ts";
+import type { CommandResult, Json, Sendable, WhenDecided } from "./values/types.ts";
 
 /** Marks a task definition; slots look for it. */
 const taskMark: unique symbol = Symbol.for("skein.task");

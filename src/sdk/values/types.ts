@@ -2,6 +2,13 @@
 // protocol/data/encode.ts.
 
 import type { StoredFile } from "../../files/stored-file.ts";
+import type { CommandResult as CommandJson, StoredPayload } from "../../protocol/model.ts";
+
+/** The result of a successful command. */
+export interface CommandResult extends CommandJson {
+  /** The files that the command left in `$SKEIN_OUT`, by name. */
+  readonly outputs: Readonly<Record<string, StoredFile & StoredPayload>>;
+}
 
 /** The objects that arrive as they are and contain no other values. */
 export type Opaque = ArrayBuffer | ArrayBufferView | StoredFile;
