@@ -66,10 +66,16 @@ function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
   return typeof (value as Fields | null | undefined)?.toJSON === "function";
 }
 
+/** The class that passed `isRecord` last. Long arrays usually hold objects of one class. */
+let recordClass: unknown = Object;
+
 /** Whether an object of a class is written as its fields. */
 function isRecord(value: object): boolean {
+  if (value.constructor === recordClass) return true;
   if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
-  return Object.prototype.toString.call(value) === "[object Object]";
+  if (Object.prototype.toString.call(value) !== "[object Object]") return false;
+  recordClass = value.constructor;
+  return true;
 }
 
 /** A stream of Node has public fields, but they are not its data. */
