@@ -59,7 +59,7 @@ export class Skein implements AsyncDisposable {
    */
   async submit<Input, Output>(
     task: Task<Input, Output>,
-    input: WithRefs<NoInfer<Input>>,
+    input: NoInfer<WithRefs<Input>>,
     options: SubmitOptions = {},
   ): Promise<TaskHandle<Output>> {
     const job = await this.#one(task, input, options);
@@ -73,7 +73,7 @@ export class Skein implements AsyncDisposable {
    */
   async run<Input, Output>(
     task: Task<Input, Output>,
-    input: WithRefs<NoInfer<Input>>,
+    input: NoInfer<WithRefs<Input>>,
     options: SubmitOptions = {},
   ): Promise<Output> {
     const { signal } = options;
@@ -104,7 +104,7 @@ export class Skein implements AsyncDisposable {
    */
   async map<Input, Output>(
     task: Task<Input, Output>,
-    inputs: MapInputs<NoInfer<Input>>,
+    inputs: NoInfer<MapInputs<Input>>,
     options: MapOptions<Output> = {},
   ): Promise<JobHandle<Output>> {
     const rejected = watchPromises(inputs);

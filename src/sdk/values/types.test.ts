@@ -87,6 +87,14 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   });
   expectTypeOf(prepared).toEqualTypeOf<Task<number, number>>();
 
+  type Order = { kind: "a"; size: 1 | 2 } | { kind: "b"; pair: [string, number] };
+  const ordered = defineTask({ name: "t", run: (order: Order) => order.kind });
+  await skein.run(ordered, { kind: "b", pair: ["x", 1] });
+  await skein.map(ordered, [{ kind: "a", size: 1 }]);
+  await skein.map(ordered, [1].map((n) => ({ kind: "b" as const, pair: ["x", n] as const })));
+  // @ts-expect-error a field that is misspelt
+  await skein.map(declared, [{ n: 1, m: 2 }]);
+
   type All = [AnyJson, Sum, Tree, Row, Error, CommandResult, object, Record<string, unknown>, void];
   expectTypeOf<All>().toExtend<Sendable<All>>();
   await skein.run(defineTask({ name: "t", run: (_: AnyJson) => 1 }), { a: [1] });

@@ -40,8 +40,11 @@ export type Json<T> = unknown extends T
               : T extends PromiseLike<unknown> | RegExp
                 ? never
                 : T extends object
-                  ? { [Key in keyof T]: Field<T[Key]> }
+                  ? { [Key in keyof T]: Field<T[Key]> } & StillError<T>
                   : never;
+
+/** An object that only has a name and a message is not taken for an error. */
+type StillError<T> = T extends Error ? (keyof Error extends keyof T ? Error : unknown) : unknown;
 
 /** JSON omits fields that are undefined or functions. */
 type Field<T> = T extends undefined | Method ? undefined : Json<T>;
@@ -54,12 +57,11 @@ export interface CannotBeSent<Why extends string> {
 /** What may be sent to a function that takes `T`: the values that are still a `T` when they arrive. */
 export type Sendable<T> = [T] extends [Surviving<T>] ? T : Surviving<T>;
 
-/** Accepts anything, unless `T` depends on a type parameter, so that `Sendable` cannot be decided. */
-export type WhenDecided<T> = [T] extends [Surviving<T>]
-  ? unknown
-  : [T] extends [infer _Deferred]
-    ? unknown
-    : never;
+/**
+ * Accepts anything, unless `T` depends on a type parameter, so that `Sendable` cannot be decided. The compiler
+ * assigns nothing to an undecided conditional type that has an `infer`.
+ */
+export type WhenDecided<T> = [T, 0] extends [Surviving<T>, infer _] ? unknown : unknown;
 
 /** `Depth` ends the check of a recursive type. `Whole` is the union of which `T` is a member. */
 type Surviving<T, Depth extends 0[] = [], Whole = T> = unknown extends T
