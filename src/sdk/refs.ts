@@ -23,15 +23,20 @@ export interface OutputsRef<out Output> extends Ref<Output[]> {
 /** `T` with references allowed at any depth. */
 export type WithRefs<T> = T | Ref<T> | RefsInside<T>;
 
-type RefsInside<T> = T extends Opaque
+/** `Depth` counts arrays within arrays, which the compiler would expand forever in a recursive type. */
+type RefsInside<T, Depth extends 0[] = []> = T extends Opaque
   ? never
   : T extends ReadonlyMap<infer Key, infer Value>
     ? ReadonlyMap<Key, WithRefs<Value>>
     : T extends ReadonlySet<infer Item>
       ? ReadonlySet<WithRefs<Item>>
-      : T extends object
-        ? { readonly [Key in keyof T]: WithRefs<T[Key]> }
-        : never;
+      : T extends readonly unknown[]
+        ? Depth["length"] extends 8
+          ? never
+          : { readonly [Key in keyof T]: T[Key] | Ref<T[Key]> | RefsInside<T[Key], [...Depth, 0]> }
+        : T extends object
+          ? { readonly [Key in keyof T]: WithRefs<T[Key]> }
+          : never;
 
 class Reference<Value> implements Ref<Value> {
   declare readonly [refersTo]: Value;

@@ -91,13 +91,17 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   const ordered = defineTask({ name: "t", run: (order: Order) => order.kind });
   await skein.run(ordered, { kind: "b", pair: ["x", 1] });
   await skein.map(ordered, [{ kind: "a", size: 1 }]);
-  await skein.map(ordered, [1].map((n) => ({ kind: "b" as const, pair: ["x", n] as const })));
+  await skein.map(
+    ordered,
+    [1].map((n) => ({ kind: "b" as const, pair: ["x", n] as const })),
+  );
   // @ts-expect-error a field that is misspelt
   await skein.map(declared, [{ n: 1, m: 2 }]);
 
   type All = [AnyJson, Sum, Tree, Row, Error, CommandResult, object, Record<string, unknown>, void];
   expectTypeOf<All>().toExtend<Sendable<All>>();
-  await skein.run(defineTask({ name: "t", run: (_: AnyJson) => 1 }), { a: [1] });
+  await skein.run(defineTask({ name: "t", run: (json: AnyJson) => json }), { a: [1] });
+  await skein.run(defineTask({ name: "t", run: (_: Sum) => 1 }), ["+", 1, ["+", 2, 3]]);
 }
 
 it("the compiler accepts the values that survive the way, and only those", () => {

@@ -36,12 +36,21 @@ export type Json<T> = unknown extends T
           : T extends ReadonlySet<infer Item>
             ? Set<Json<Item>>
             : T extends readonly unknown[]
-              ? { [Key in keyof T]: Json<T[Key]> }
+              ? JsonItems<T>
               : T extends PromiseLike<unknown> | RegExp
                 ? never
                 : T extends object
                   ? { [Key in keyof T]: Field<T[Key]> } & StillError<T>
                   : never;
+
+/** The compiler expands `X[]` lazily, which a recursive type needs. Only a mapped type keeps a tuple. */
+type JsonItems<T extends readonly unknown[]> = "0" extends keyof T
+  ? { [Key in keyof T]: Json<T[Key]> }
+  : T[number][] extends T
+    ? T extends unknown[]
+      ? Json<T[number]>[]
+      : readonly Json<T[number]>[]
+    : { [Key in keyof T]: Json<T[Key]> };
 
 /** An object that only has a name and a message is not taken for an error. */
 type StillError<T> = T extends Error ? (keyof Error extends keyof T ? Error : unknown) : unknown;
