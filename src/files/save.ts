@@ -39,7 +39,8 @@ export async function saveFile(bytes: Bytes, path: string, isFolder: boolean): P
     await merge(draft, target, isFolder, async () => {});
     await merge(draft, target, isFolder, rename);
   } catch (error) {
-    if (error instanceof TarError) throw new SkeinError("invalid", error.message, { hint: error.hint });
+    if (error instanceof TarError)
+      throw new SkeinError("invalid", error.message, { hint: error.hint });
     // The user knows the destination, not the draft.
     if (error instanceof Error && "syscall" in error) Object.assign(error, { path });
     throw error;

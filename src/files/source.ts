@@ -63,7 +63,12 @@ function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
     // A stream of node:fs has a path too, but may cover only a part of its file.
     if (isStream(given)) {
       holdErrors(given);
-      return { ...plain, name: basename(path) || plain.name, isRepeatable: false, read: () => given };
+      return {
+        ...plain,
+        name: basename(path) || plain.name,
+        isRepeatable: false,
+        read: () => given,
+      };
     }
     if (path !== "") return findAt(path, options);
   }
@@ -107,7 +112,14 @@ async function findAt(given: string, { without = [] }: SourceOptions): Promise<F
   if (!stats.isFile())
     return { name, encoding: "bytes", isRepeatable: false, read: () => createReadStream(path) };
   const read = () => readUnchanged(path, stats, given);
-  return { name, encoding: "bytes", size: Number(stats.size), file: path, isRepeatable: true, read };
+  return {
+    name,
+    encoding: "bytes",
+    size: Number(stats.size),
+    file: path,
+    isRepeatable: true,
+    read,
+  };
 }
 
 async function* readUnchanged(path: string, before: BigIntStats, shown: string) {
@@ -115,7 +127,9 @@ async function* readUnchanged(path: string, before: BigIntStats, shown: string) 
   try {
     // Files in /proc have the size 0 whatever they contain.
     for (let left = Number(before.size) || Infinity; left > 0;) {
-      const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafeSlow(Math.min(left, chunkBytes)));
+      const { buffer, bytesRead } = await handle.read(
+        Buffer.allocUnsafeSlow(Math.min(left, chunkBytes)),
+      );
       if (bytesRead === 0) break;
       left -= bytesRead;
       yield buffer.subarray(0, bytesRead);
@@ -141,11 +155,13 @@ async function* checked(read: () => Chunks, name: string) {
       const bytes = bytesOf(chunk);
       if (!bytes) throw new TypeError(`it gave a value of type ${typeof chunk} instead of bytes`);
       size += bytes.length;
-      for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
+      for (let at = 0; at < bytes.length; at += chunkBytes)
+        yield bytes.subarray(at, at + chunkBytes);
     }
   } catch (cause) {
     if (cause instanceof SkeinError) throw cause;
-    if (cause instanceof TarError) throw new SkeinError("invalid", cause.message, { hint: cause.hint });
+    if (cause instanceof TarError)
+      throw new SkeinError("invalid", cause.message, { hint: cause.hint });
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
       cause,

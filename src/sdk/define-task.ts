@@ -64,6 +64,8 @@ export interface TaskPolicy {
   readonly onFailure?: "continue" | "stop" | undefined;
   /** Only the latest attempt's outcome counts. */
   readonly fenced?: boolean | undefined;
+  /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
+  readonly scratch?: boolean | undefined;
 }
 
 export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {

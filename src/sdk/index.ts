@@ -40,6 +40,8 @@ export type {
 } from "./job-handle.ts";
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
+export type { KeepOptions } from "./data/names.ts";
+export type { PutOptions, PutProgress } from "./data/put.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export type { FileSlice } from "../files/stored-file.ts";
 export type { PutSource } from "../files/source.ts";

@@ -2,6 +2,7 @@
 // latency of a call.
 
 import { setMaxListeners } from "node:events";
+import type { Readable } from "node:stream";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
@@ -41,7 +42,7 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
       all.push(pool);
       return pool;
     };
-    return async ({ method, url, headers, body, signal, silenceMs }) => {
+    return async ({ method, url, headers, body, stream, signal, silenceMs }) => {
       // The caller does not retry a SkeinError from the transport.
       if (closing.signal.aborted)
         throw new SkeinError("unreachable", "The connection to the cluster was closed.");
@@ -50,7 +51,8 @@ export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> 
         method,
         path: url.slice(slash),
         headers,
-        body: body ?? null,
+        // undici takes any async iterable, although its types do not say so.
+        body: body ?? (stream as Readable | undefined) ?? null,
         headersTimeout: silenceMs,
         bodyTimeout: silenceMs,
       };

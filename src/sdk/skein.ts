@@ -1,15 +1,21 @@
 // The SDK's main class, with `submit`, `run`, and `map`. It owns its connections and any laptop cluster.
 
+import { EventEmitter } from "node:events";
 import type { CallOptions, Client, JobSpecInput } from "../client/index.ts";
+import type { PutSource } from "../files/source.ts";
+import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { RecordReader } from "../protocol/outcome-stream.ts";
 import { bundleTask } from "./bundling/bundle.ts";
+import { filesOf } from "./data/files.ts";
+import type { KeepOptions } from "./data/names.ts";
+import type { PutOptions } from "./data/put.ts";
 import type { Task } from "./define-task.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
-import { toSpec, type SubmitOptions } from "./spec.ts";
+import { checkNames, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
@@ -158,6 +164,43 @@ export class Skein implements AsyncDisposable {
   /** Returns a handle for a job that any process submitted earlier. */
   job<Output = unknown>(id: string): JobHandle<Output> {
     return new JobHandle(this.client, id);
+  }
+
+  /**
+   * Stores a file, a folder, text, bytes or a stream of any size, for use in inputs. It stays for an hour,
+   * and after that for as long as a job or a name uses it.
+   *
+   * @example
+   * const genome = await skein.put({ path: "genome.fa" });
+   * await skein.run(index, { genome });
+   * @throws SkeinError `no_room`, `invalid` if the source cannot be read, `conflict` if it changes
+   */
+  async put(source: PutSource, options: PutOptions = {}): Promise<StoredFile> {
+    // A stream that fails before it is read would end the process. Reading it reports the error.
+    if (source instanceof EventEmitter) source.on("error", () => {});
+    checkNames("", options, ["name", "without", "signal", "onProgress"]);
+    const { put } = await import("./data/put.ts");
+    return filesOf(this.client)(await put(this.client, source, options));
+  }
+
+  /**
+   * Keeps a value and its files under a name, where other programs and tasks find it. It replaces the value
+   * that had this name.
+   *
+   * @example
+   * await skein.keep("genome", await skein.put({ path: "genome.fa" }), { for: "90d" });
+   */
+  async keep(name: string, value: unknown, options: KeepOptions = {}): Promise<void> {
+    await (await import("./data/names.ts")).keep(this.client, name, value, options);
+  }
+
+  /** Returns the value that is kept under a name, or undefined. Its type is not checked. */
+  async kept<Value = unknown>(
+    name: string,
+    { signal }: Pick<KeepOptions, "signal"> = {},
+  ): Promise<Value | undefined> {
+    const { kept } = await import("./data/names.ts");
+    return (await kept(this.client, name, signal)) as Value | undefined;
   }
 
   /** Downloads a stored payload, such as a command's named output. */

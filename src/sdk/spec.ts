@@ -70,6 +70,8 @@ export function toSpec(
   if (concurrency !== undefined) spec.concurrency = concurrency;
   if (onFailure !== undefined) spec.onFailure = onFailure;
   if (fenced !== undefined) spec.fenced = fenced;
+  // Older masters would reject the field.
+  if (options.scratch ?? policy.scratch) spec.scratch = true;
   return spec;
 }
 
@@ -95,6 +97,7 @@ const policyNames: readonly string[] = [
   "concurrency",
   "onFailure",
   "fenced",
+  "scratch",
 ] satisfies (keyof TaskPolicy)[];
 const submitNames: readonly string[] = [
   ...policyNames,
@@ -110,7 +113,7 @@ function merged<T extends object>(definition: T | undefined, options: T | undefi
 }
 
 /** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
-function checkNames(where: string, given: object, names: readonly string[]): void {
+export function checkNames(where: string, given: object, names: readonly string[]): void {
   const wrong = Object.keys(given).find((name) => !names.includes(name));
   if (wrong === undefined) return;
   const known = names.map((name) => `${where}${name}`).join(", ");

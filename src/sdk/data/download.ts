@@ -56,7 +56,10 @@ async function* resuming(client: Client, file: FileRef, { from, to }: Range, sig
   for (let at = from, emptyTries = 0; at < to; emptyTries++) {
     if (emptyTries === emptyTriesMax) {
       const message = `The download of ${file.name} keeps breaking off at byte ${at} of ${file.size}.`;
-      throw new SkeinError("unreachable", message, { cause, hint: "Check `skein status`, and try again." });
+      throw new SkeinError("unreachable", message, {
+        cause,
+        hint: "Check `skein status`, and try again.",
+      });
     }
     if (emptyTries > 0) await pause(retryDelayMs(emptyTries - 1), signal);
     // Without a range, the master can check the hash too, and report a damaged copy.

@@ -6,7 +6,10 @@ import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import type { DownloadOptions } from "./download.ts";
 
-export function filesOf(client: Client, options: DownloadOptions = {}): (ref: FileRef) => StoredFile {
+export function filesOf(
+  client: Client,
+  options: DownloadOptions = {},
+): (ref: FileRef) => StoredFile {
   const access: FileAccess = {
     async *read(ref, from, to) {
       yield* (await import("./download.ts")).download(client, ref, { from, to }, options);

@@ -41,7 +41,11 @@ const askFirstBytes = 2 ** 30;
 export function put(client: Client, given: PutSource, options: PutOptions = {}): Promise<FileRef> {
   const store = async () => {
     const source = await openSource(given, options);
-    const { hash, size } = await (source.isRepeatable ? putTwice : putOnce)(client, source, options);
+    const { hash, size } = await (source.isRepeatable ? putTwice : putOnce)(
+      client,
+      source,
+      options,
+    );
     return { hash, size, encoding: source.encoding, name: source.name };
   };
   // One producer may feed many streams, so a stream that waited for its turn could block the others forever.
@@ -51,7 +55,8 @@ export function put(client: Client, given: PutSource, options: PutOptions = {}):
 async function putTwice(client: Client, source: Source, options: PutOptions): Promise<Stored> {
   const { signal, onProgress } = options;
   const { name } = source;
-  if (source.size !== undefined && source.size >= askFirstBytes) await checkRoom(client, source.size, signal);
+  if (source.size !== undefined && source.size >= askFirstBytes)
+    await checkRoom(client, source.size, signal);
   const hash = createHash("sha256");
   let size = 0;
   for await (const chunk of source.read()) {
@@ -70,9 +75,13 @@ async function putTwice(client: Client, source: Source, options: PutOptions): Pr
     }
     if (bytes !== size) throw sourceChanged(name);
   }
-  return client.upload({ open, hash: hash.digest("hex"), size }, { signal }).catch((error: unknown) => {
-    throw error instanceof SkeinError && error.code === "payload_differs" ? sourceChanged(name) : error;
-  });
+  return client
+    .upload({ open, hash: hash.digest("hex"), size }, { signal })
+    .catch((error: unknown) => {
+      throw error instanceof SkeinError && error.code === "payload_differs"
+        ? sourceChanged(name)
+        : error;
+    });
 }
 
 /** A file that is stored already needs no room. That is possible only if a worker stores so many bytes. */
@@ -136,12 +145,17 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
       yield chunk;
     }
   }
-  const hint = "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
-  const stored = await client.upload({ open, once: true }, { signal: options.signal }).catch((cause: unknown) => {
-    if (bytes === 0 || !(cause instanceof SkeinError) || !cause.kind.retryable) throw cause;
-    const message = `The upload of ${name} broke off after ${bytes} bytes: ${cause.message}`;
-    throw new SkeinError(cause.code, message, { cause, hint });
-  });
+  const hint =
+    "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
+  const stored = await client
+    .upload({ open, once: true }, { signal: options.signal })
+    .catch((cause: unknown) => {
+      if (bytes === 0 || !(cause instanceof SkeinError) || !cause.kind.retryable) throw cause;
+      const message = `The upload of ${name} broke off after ${bytes} bytes: ${cause.message}`;
+      throw new SkeinError(cause.code, message, { cause, hint });
+    });
   if (stored.hash === hash.digest("hex")) return stored;
-  throw new SkeinError("payload_differs", `${name} was damaged on its way to the cluster.`, { hint });
+  throw new SkeinError("payload_differs", `${name} was damaged on its way to the cluster.`, {
+    hint,
+  });
 }

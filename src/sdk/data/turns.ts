@@ -17,7 +17,11 @@ export class Turns {
   }
 
   /** Runs `work` when it is its turn. Turns come in the order of the calls. */
-  async run<T>(client: object, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+  async run<T>(
+    client: object,
+    signal: AbortSignal | undefined,
+    work: () => Promise<T>,
+  ): Promise<T> {
     signal?.throwIfAborted();
     const queue = this.#queues.get(client) ?? { running: 0, waiting: new Set() };
     this.#queues.set(client, queue);

@@ -127,11 +127,15 @@ export class JobWriter {
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const job = await this.#submitted(() =>
-      this.#uploads.sendWith(payloads, signal, () =>
-        this.#client.submit(
-          { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
-          { signal, cancelOnAbort: true, traceparent, waitMs },
-        ),
+      this.#uploads.sendWith(
+        payloads,
+        signal,
+        () =>
+          this.#client.submit(
+            { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
+            { signal, cancelOnAbort: true, traceparent, waitMs },
+          ),
+        bundle,
       ),
     );
     if (this.#wasThere(job) && job.state === "cancelled") throw this.#cancelled(job);
@@ -156,7 +160,12 @@ export class JobWriter {
         { ...this.#call(), cancelOnAbort: true, traceparent },
       );
     const job = await this.#submitted(() =>
-      this.#uploads.sendWith(bundle, options.signal, () => whenThereIsRoom(options.signal, open)),
+      this.#uploads.sendWith(
+        bundle,
+        options.signal,
+        () => whenThereIsRoom(options.signal, open),
+        bundle,
+      ),
     );
     // A job whose dependency failed is cancelled from the start and accepts no inputs.
     if (job.state === "cancelled") throw this.#cancelled(job);

@@ -19,11 +19,12 @@ export class Uploads {
     this.#client = client;
   }
 
-  /** Calls `send`. On `payload_missing`, uploads the payloads and calls it once more. */
+  /** Calls `send`. On `payload_missing`, uploads the payloads and calls it once more. Masters keep `bundle`. */
   async sendWith<T>(
     payloads: Payloads,
     signal: AbortSignal | undefined,
     send: () => Promise<T>,
+    bundle?: Payloads,
   ): Promise<T> {
     try {
       return await send();
@@ -31,31 +32,36 @@ export class Uploads {
       const missing = error instanceof SkeinError && error.code === "payload_missing";
       if (!missing || payloads.size === 0) throw error;
     }
-    await this.put(payloads, signal);
+    await this.put(payloads, signal, bundle);
     return send();
   }
 
   /** Uploads all, a few at a time. */
-  async put(payloads: Payloads, signal: AbortSignal | undefined): Promise<void> {
+  async put(payloads: Payloads, signal: AbortSignal | undefined, bundle?: Payloads): Promise<void> {
     const left = payloads.entries();
     const one = async () => {
-      for (const [hash, bytes] of left) await this.#putOne(hash, bytes, signal);
+      for (const [hash, bytes] of left)
+        await this.#putOne(hash, bytes, { signal, bundle: bundle?.has(hash) });
     };
     const lanes = Math.min(uploadsMax, payloads.size);
     await Promise.all(Array.from({ length: lanes }, one));
   }
 
-  #putOne(hash: string, bytes: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
+  #putOne(
+    hash: string,
+    bytes: Uint8Array,
+    options: Parameters<Client["putPayload"]>[2],
+  ): Promise<void> {
     const known = this.#underWay.get(hash);
     // If the other caller aborts its upload, start our own.
     if (known) {
       return known.catch((error: unknown) => {
         if (error instanceof SkeinError) throw error;
-        return this.#putOne(hash, bytes, signal);
+        return this.#putOne(hash, bytes, options);
       });
     }
     const upload = this.#client
-      .putPayload(hash, bytes, { signal })
+      .putPayload(hash, bytes, options)
       .finally(() => this.#underWay.delete(hash));
     this.#underWay.set(hash, upload);
     return upload;

@@ -1,0 +1,96 @@
+// Keeps values under names, and reads them back. A kept value travels as a line, like the input of a task.
+
+import { createHash } from "node:crypto";
+import type { Client } from "../../client/index.ts";
+import { decodeValue } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
+import { storedLine } from "../../protocol/data/stored-line.ts";
+import { isTooLong } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { dataNameProblem } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { StoredPayload } from "../../protocol/model.ts";
+import { checkNames } from "../spec.ts";
+import { parseDuration, type Duration } from "../units.ts";
+import { filesOf } from "./files.ts";
+import { put } from "./put.ts";
+
+export interface KeepOptions {
+  /** How long the value is kept. By default, it stays until it is removed. */
+  readonly for?: Duration | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export async function keep(
+  client: Client,
+  name: string,
+  value: unknown,
+  options: KeepOptions,
+): Promise<void> {
+  checkNames("", options, ["for", "signal"]);
+  const problem = dataNameProblem(name);
+  if (problem !== undefined)
+    throw new SkeinError("invalid", problem, { hint: "Choose another name." });
+  const { signal } = options;
+  const forMs = options.for === undefined ? undefined : keepingMs(options.for, "for");
+  const what = `The value of ${name}`;
+  const bytes = encoded(value, what);
+  let line: Uint8Array | string = bytes;
+  if (bytes.length > limits.inlineBytesMax) {
+    // Making the line first refuses too many files before the upload.
+    line = storedLine(bytes, createHash("sha256").update(bytes).digest("hex"), what);
+    await put(client, bytes, { signal });
+  }
+  await client.keep(name, line, { forMs, signal });
+}
+
+export function keepingMs(time: Duration, what: string): number {
+  const ms = parseDuration(time, what);
+  if (ms > 0) return ms;
+  throw new SkeinError("invalid", `${what}: a value must be kept for longer than 0 s.`, {
+    hint: "Give a time such as 90d. Without one, the value stays until it is removed.",
+  });
+}
+
+function encoded(value: unknown, what: string): Uint8Array {
+  try {
+    const bytes = Buffer.from(encodeValue(value));
+    if (bytes.length <= limits.payloadBytesMax) return bytes;
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    const hint = "A kept value can contain whatever the result of a task can.";
+    if (!isTooLong(cause))
+      throw new SkeinError("invalid", `${what} cannot be kept: ${why}.`, { cause, hint });
+  }
+  throw new SkeinError(
+    "too_large",
+    `${what} has more than ${limits.payloadBytesMax} bytes as JSON.`,
+    {
+      hint: "Store its large parts as files with put().",
+    },
+  );
+}
+
+export async function kept(client: Client, name: string, signal?: AbortSignal): Promise<unknown> {
+  const json = await keptJson(client, name, signal);
+  return json === undefined ? undefined : decodeValue(json, filesOf(client));
+}
+
+/** Returns a kept value as JSON with tags. */
+export async function keptJson(
+  client: Client,
+  name: string,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const line = await client.kept(name, { signal });
+  if (!line?.startsWith("@")) return line;
+  const { stored }: { stored: StoredPayload } = JSON.parse(line.slice(1));
+  try {
+    return await filesOf(client, { signal })({ ...stored, encoding: "json", name }).text();
+  } catch (error) {
+    // The name may have got a new value in the meantime, which freed the old one.
+    const isGone = error instanceof SkeinError && error.code === "not_found";
+    if (!isGone || (await client.kept(name, { signal })) === line) throw error;
+    return keptJson(client, name, signal);
+  }
+}
