@@ -7,7 +7,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { build, transform } from "esbuild";
 
-const commands = ["run", "status", "job", "task", "logs", "results", "why", "queue", "events"];
+const commands = ["run", "status", "job", "task", "logs", "results", "why", "queue", "events", "data"];
 
 const root = join(import.meta.dirname, "..");
 const cli = join(root, "dist/cli");

@@ -100,6 +100,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/results.ts")).defineResults,
     },
     {
+      name: "data",
+      summary: "put, get, list, remove files and kept values",
+      load: async () => (await import("./commands/data.ts")).defineData,
+    },
+    {
       name: "why",
       summary: "explain why a task is waiting or has failed",
       load: async () => (await import("./commands/why.ts")).defineWhy,

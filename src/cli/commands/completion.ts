@@ -8,7 +8,7 @@ import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
 import { filesMark, scripts, shells, type Shell } from "../completion/scripts.ts";
 import { findCluster } from "../connection/connection.ts";
-import { plural, shortId } from "../text/format.ts";
+import { bytes, plural, shortId } from "../text/format.ts";
 import { described, showOptions } from "../invocation/options.ts";
 import { httpTransportBy } from "../connection/http-transport.ts";
 
@@ -76,8 +76,10 @@ async function namesOf(
     const client = createClient({ masters, token, retryMs: 0, transport: httpTransportBy(dialer) });
     // SKEIN_COMPLETE_MS is for tests on busy machines. It is not a supported setting.
     const late = AbortSignal.timeout(Number(env["SKEIN_COMPLETE_MS"]) || askMs);
-    const all = await asked[kind](client, AbortSignal.any([end, late]));
-    return all.filter(({ value }) => value.startsWith(typed.toLowerCase()));
+    const all = await asked[kind](client, AbortSignal.any([end, late]), typed);
+    return all.filter(
+      ({ value }) => value.startsWith(typed) || value.startsWith(typed.toLowerCase()),
+    );
   } catch {
     return [];
   }
@@ -86,7 +88,7 @@ async function namesOf(
 const asked: Readonly<
   Record<
     Exclude<Kind, "clusters">,
-    (client: Client, signal: AbortSignal) => Promise<readonly Candidate[]>
+    (client: Client, signal: AbortSignal, typed: string) => Promise<readonly Candidate[]>
   >
 > = {
   jobs: async (client, signal) => {
@@ -100,6 +102,15 @@ const asked: Readonly<
       text: `${state}, on ${hostname}`,
     }));
   },
+  names: async (client, signal, prefix) => {
+    const { items } = await client.names({ limit: itemsMax, prefix }, { signal });
+    // Other people choose these names, and bash inserts a candidate without quoting it.
+    return items
+      .filter(({ name }) => /^[\p{L}\p{N}_.][\p{L}\p{M}\p{N}_.,+@:=-]*$/u.test(name))
+      .map(({ name, kind, size }) => ({ value: name, text: `${kind}, ${bytes(size)}` }));
+  },
+  namesAndJobs: async (...call) =>
+    (await Promise.all([asked.names(...call), asked.jobs(...call)])).flat(),
   tokens: async (client, signal) => {
     const { items } = await client.tokens({}, { signal });
     const roles = new Map(items.map(({ name, role }) => [name, role]));

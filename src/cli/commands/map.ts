@@ -7,7 +7,7 @@ import type { Task } from "../../sdk/define-task.ts";
 import { loadTasks } from "../../sdk/bundling/load-tasks.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
@@ -75,7 +75,9 @@ export function defineMap(map: Command, cli: Cli): void {
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
     const skein = new Skein(await cli.client(options), async () => {});
-    await new MapRun(cli, skein, options, shows).run(task, inputs).catch(olderMaster);
+    const files = await commandFiles(cli, skein.client, options, { shared: true });
+    const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
+    await new MapRun(cli, skein, options, shows).run(sent, inputs).catch(olderMaster);
   });
 }
 
@@ -91,6 +93,11 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
   }
   if (file !== undefined) {
     const task = await loadTask(file);
+    if (!task.command && (options.in ?? options.dir) !== undefined) {
+      const hint =
+        "Inputs come from --input. A task reads a file of `skein data put` with ctx.kept.";
+      throw usageError("--in and --dir send files to a command, not to a TypeScript task.", hint);
+    }
     return { task, inputs: await inputsOf(options, false, cli), shows: "results" };
   }
   const [program, ...args] = command;

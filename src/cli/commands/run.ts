@@ -3,18 +3,18 @@
 import { constants } from "node:os";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
-import type { TaskError } from "../../protocol/model.ts";
+import type { CommandResult, TaskError } from "../../protocol/model.ts";
 import type { TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { Quit } from "../text/errors.ts";
+import { Quit, usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
-import { duration, shortId } from "../text/format.ts";
+import { duration, plural, shortId } from "../text/format.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
@@ -25,6 +25,7 @@ import { warnIfStuck } from "../submit/warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
+type Succeeded = Pick<CommandResult, "outputs"> & { readonly job: string };
 
 interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly detach?: boolean;
@@ -33,7 +34,8 @@ interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
 
 const about = `Run a command on the cluster, stream its output, and exit with its exit code.
 
-It runs in a new, empty folder on a worker, so use absolute paths or --cwd.
+It runs in a new, empty folder on a worker. Send files with --in or --dir.
+On a worker that shares your disk, absolute paths and --cwd work too.
 Piped stdin is sent to the command, and each attempt reads it from the start.`;
 
 export function defineRun(run: Command, cli: Cli): void {
@@ -41,6 +43,8 @@ export function defineRun(run: Command, cli: Cli): void {
     "skein run -- echo hi",
     "skein run --cwd . --attempts 3 --timeout 10m -- sh -c 'make && make check'",
     "skein run --needs cpu=2,memory=4GiB -- ffmpeg -i $PWD/in.mov $PWD/out.mp4",
+    "skein run --in a.mov --out . -- sh -c 'ffmpeg -i a.mov $SKEIN_OUT/a.mp4'",
+    "skein run --dir . -- npm test",
     "tar c photos | skein run -- sh -c 'tar x && ls photos'",
     "skein run --detach --cwd . -- ./nightly.sh",
   ]);
@@ -50,12 +54,21 @@ export function defineRun(run: Command, cli: Cli): void {
     .argument("<command...>", "the program and its arguments; no shell is involved")
     .option("-d, --detach", "do not wait: print the job's id")
     .option("--stdin", "always send stdin, however long it takes to arrive")
-    .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops");
+    .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops")
+    .option("--out <dir>", "save the files that the command leaves in $SKEIN_OUT");
   clusterOptions(
     jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
   ).action(async (argv: readonly string[], options: RunOptions) => {
+    const { out, detach } = options;
+    if (out !== undefined && detach) {
+      const hint = "Leave out --out, and save the files later: skein data get JOB FOLDER";
+      throw usageError("--out waits for the command, and --detach does not.", hint);
+    }
     const skein = new Skein(await cli.client(options), async () => {});
-    await runCommand(skein, argv, options, cli);
+    const result = await runCommand(skein, argv, options, cli);
+    if (!result) return;
+    if (out === undefined) return mentionOutputs(result, cli);
+    await (await import("../data/command-files.ts")).saveOutputs(cli, skein.client, result, out);
   });
 }
 
@@ -64,7 +77,8 @@ async function runCommand(
   argv: readonly string[],
   options: RunOptions,
   cli: Cli,
-): Promise<void> {
+): Promise<Succeeded | undefined> {
+  const files = await commandFiles(cli, skein.client, options, { shared: false });
   const stop = new AbortController();
   const leave = new AbortController();
   using _interrupts = onInterrupts(
@@ -76,12 +90,13 @@ async function runCommand(
   const starting = AbortSignal.any([stop.signal, cli.io.signal]);
   const { stdin } = options;
   const pieces = await sendStdin(cli, skein.client, { stdin, signal: starting });
-  const task = commandTask([program, ...args], options, { pieces });
+  const task = commandTask([program, ...args], options, { pieces, files });
   const submitted = { ...toSubmitOptions(options), signal: starting };
   const handle = await skein.submit(task, undefined, submitted).catch(olderMaster);
   if (options.detach) {
     detached(handle.id, options, cli);
-    return warnIfStuck(skein.client, handle.id, cli);
+    await warnIfStuck(skein.client, handle.id, cli);
+    return undefined;
   }
   stop.signal.addEventListener("abort", () => {
     cli.say(`\nCancelling job ${shortId(handle.id)}. Press Ctrl-C again to exit without waiting.`);
@@ -89,11 +104,19 @@ async function runCommand(
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
   try {
     await followTask(skein.client, { job: handle.id, task: 0 }, cli, signal);
-    await conclude(skein.client, handle, cli, signal, stop.signal.aborted);
+    const outcome = await handle.outcome({ signal });
+    await conclude(skein.client, { handle, outcome }, cli, signal, stop.signal.aborted);
+    return outcome.state === "succeeded" ? { ...outcome.value, job: handle.id } : undefined;
   } finally {
     // Let a pending cancellation reach the cluster before this process exits.
     if (!leave.signal.aborted) await skein.close();
   }
+}
+
+function mentionOutputs({ job, outputs = {} }: Succeeded, cli: Cli): void {
+  const { length } = Object.keys(outputs);
+  if (length === 0 || !cli.io.stderr.isTTY) return;
+  cli.sayNext(`It left ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);
 }
 
 function detached(id: string, options: RunOptions, cli: Cli): void {
@@ -109,12 +132,11 @@ function detached(id: string, options: RunOptions, cli: Cli): void {
 /** Reports the command's outcome and adopts its exit code. */
 async function conclude(
   client: Client,
-  handle: TaskHandle<unknown>,
+  { handle, outcome }: { readonly handle: TaskHandle<unknown>; readonly outcome: Outcome<unknown> },
   cli: Cli,
   signal: AbortSignal,
   interrupted: boolean,
 ): Promise<void> {
-  const outcome = await handle.outcome({ signal });
   // A script needs no success message, because it has the exit code.
   if (outcome.state === "succeeded" && !cli.io.stderr.isTTY) return;
   const [view, { attempts }] = await Promise.all([

@@ -8,7 +8,7 @@ export interface Candidate {
 }
 
 /** Names that only the cluster knows, and those of the joined clusters. */
-export type Kind = "jobs" | "workers" | "queues" | "tokens" | "clusters";
+export type Kind = "jobs" | "workers" | "queues" | "tokens" | "names" | "namesAndJobs" | "clusters";
 
 export interface Candidates {
   readonly items: readonly Candidate[];
@@ -113,6 +113,8 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
   const name = argument.name();
   const kind = name.startsWith("job") ? "jobs" : kinds.get(name);
   if (kind) return { items, kind };
+  if (command.parent?.name() === "data" && name !== "path")
+    return { items, kind: name === "name" ? "names" : "namesAndJobs" };
   if (command.name() === "end") return { items, kind: "tokens" };
   if (["name", "address", "token"].includes(name)) return { items };
   if (name !== "topic") return { items, files: true };

@@ -30,7 +30,9 @@ export function httpTransportBy(dialer: Dialer): Transport {
       ...(signal && { signal }),
     });
     const answer = answerTo(call, request);
-    call.end(body);
+    if (request.stream)
+      sendStream(call, request.stream).catch((error: Error) => call.destroy(error));
+    else call.end(body);
     return answer;
   };
 }
@@ -51,6 +53,26 @@ function answerTo(
     call.on("error", reject);
     call.once("response", (response) => resolve(asAnswer(response)));
   });
+}
+
+/** A master that refuses an upload responds early. The rest is then not sent. */
+async function sendStream(call: ClientRequest, stream: AsyncIterable<Uint8Array>): Promise<void> {
+  let isOver = false;
+  let wake = () => {};
+  const stop = () => {
+    isOver = true;
+    wake();
+  };
+  call.on("drain", () => wake()).once("close", stop);
+  call.once("response", (response) => {
+    stop();
+    response.once("end", () => call.writableEnded || call.destroy());
+  });
+  for await (const chunk of stream) {
+    if (!isOver && !call.write(chunk)) await new Promise<void>((resolve) => (wake = resolve));
+    if (isOver) return;
+  }
+  call.end();
 }
 
 function asAnswer(response: IncomingMessage): TransportResponse {

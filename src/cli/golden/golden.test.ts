@@ -16,6 +16,7 @@ import { fakeCluster, fakeIo, wordsOf } from "../fakes.fixture.ts";
 import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
+import { dataRoutes, square } from "./data.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
 import type { Case, Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
@@ -43,7 +44,7 @@ let home = "";
 
 beforeAll(async () => {
   const fake = closer.use(
-    await fakeCluster({ ...tokenRoutes, ...worldRoutes(() => places.fake.url) }),
+    await fakeCluster({ ...tokenRoutes, ...dataRoutes, ...worldRoutes(() => places.fake.url) }),
   );
   places.fake.url = fake.url;
   const dir = await realpath(await mkdtemp(join(tmpdir(), "skein-golden-")));
@@ -53,8 +54,7 @@ beforeAll(async () => {
   );
   home = join(dir, "home");
   await mkdir(home);
-  const square = "export const square = defineTask({ name: 'square', run: async (n) => n * n });\n";
-  await writeFile(join(home, "square.ts"), `import { defineTask } from "skein";\n${square}`);
+  await writeFile(join(home, "square.ts"), square);
   const { url, token } = places.real;
   const env = { SKEIN_URL: url, SKEIN_TOKEN: token };
   await runCli(["backup", join(home, "night.backup")], fakeIo({ env }));

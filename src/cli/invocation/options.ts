@@ -44,6 +44,21 @@ export function dryRunOption(command: Command): Command {
   return command.option("-n, --dry-run", "show what would be done, without doing it");
 }
 
+export function excludeOption(command: Command): Command {
+  const parse = (text: string, before?: readonly string[]) => {
+    const name = text.replace(/\/$/, "");
+    if (/^[^/*]+$/.test(name)) return collected(name, before);
+    throw new InvalidArgumentError(
+      "It must be a name such as node_modules, not a path or a pattern.",
+    );
+  };
+  return command.option(
+    "--exclude <name>",
+    "leave this name out of folders; may be repeated",
+    parse,
+  );
+}
+
 /** Sets a command's description, with examples that appear before the list of options. */
 export function described(command: Command, text: string, examples: readonly string[]): Command {
   const [summary = ""] = text.split("\n");

@@ -1,21 +1,28 @@
-// The options that `run` and `map` accept for a command: --cwd, --env and --name.
+// The options that `run` and `map` accept for a command: its files, --cwd, --env and --name.
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import type { Client } from "../../client/index.ts";
 import { programName } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandCode, CommandResult } from "../../protocol/model.ts";
 import { defineCommand, type Task } from "../../sdk/define-task.ts";
-import { variable } from "../invocation/options.ts";
+import type { FileFlags } from "../data/command-files.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { collected, excludeOption, variable } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
 
-export interface CommandFlags {
+export interface CommandFlags extends FileFlags {
   readonly name?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
 }
 
 export function commandFlags(command: Command): Command {
-  return command
+  command
+    .option("--in <path>", "send a file or folder along; may be repeated", collected)
+    .option("--dir <dir>", "run in a copy of this folder, without its .git");
+  return excludeOption(command)
     .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")
     .option(
       "--env <name=value>",
@@ -25,21 +32,49 @@ export function commandFlags(command: Command): Command {
     .option("--name <name>", "task name (default: the program's name)");
 }
 
+/** Uploads the files of --in and --dir. Most commands have none, and do not load the code for it. */
+export async function commandFiles(
+  cli: Cli,
+  client: Client,
+  flags: CommandFlags,
+  { shared }: { readonly shared: boolean },
+): Promise<CommandCode["files"]> {
+  const sends = flags.in !== undefined || flags.dir !== undefined;
+  if (sends && flags.cwd !== undefined) {
+    throw usageError(
+      "--cwd cannot be combined with --in or --dir, whose files go to a new folder.",
+      "To run in a copy of a folder, use --dir instead of --cwd.",
+    );
+  }
+  if (!sends && flags.out === undefined) return undefined;
+  const files = await (
+    await import("../data/command-files.ts")
+  ).sendFiles(cli, client, flags, shared);
+  return sends ? files : undefined;
+}
+
 /** Resolves --cwd locally. The path is valid on workers that share this machine or its disk. */
 export function commandTask(
   argv: readonly [string, ...string[]],
   { name, env, cwd }: CommandFlags,
-  { fill, pieces }: Pick<CommandCode, "fill" | "pieces"> = {},
+  { fill, pieces, files }: Pick<CommandCode, "fill" | "pieces" | "files"> = {},
 ): Task<unknown, CommandResult> {
   const folder = cwd === undefined ? undefined : resolve(cwd);
   const task = defineCommand({ name: name ?? programName(argv[0]), argv, env, fill, cwd: folder });
-  return task.command ? { ...task, command: { ...task.command, pieces } } : task;
+  return task.command ? { ...task, command: { ...task.command, pieces, files } } : task;
 }
 
 /** Replaces an older master's schema error about a newer field with a clear message. Rethrows other errors. */
 export function olderMaster(error: unknown): never {
-  const [, key = ""] = /Unrecognized key: "(fill|cwd|pieces)"/.exec(String(error)) ?? [];
-  const what = { fill: "placeholders such as {.}", cwd: "--cwd", pieces: "a command's stdin" }[key];
+  const [, key = ""] =
+    /Unrecognized key: "(fill|cwd|pieces|files|scratch)"/.exec(String(error)) ?? [];
+  const what = {
+    fill: "placeholders such as {.}",
+    cwd: "--cwd",
+    pieces: "a command's stdin",
+    files: "--in and --dir",
+    scratch: "--scratch",
+  }[key];
   if (what === undefined) throw error;
   throw new SkeinError(
     "invalid",

@@ -20,6 +20,7 @@ export interface JobOptions {
   readonly silence?: string;
   readonly queuedTimeout?: string;
   readonly delay?: string;
+  readonly scratch?: boolean;
   readonly after?: readonly string[];
 }
 
@@ -48,6 +49,7 @@ export function jobOptions(command: Command): Command {
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
     .addOption(option("--delay <time>", "start no sooner than this"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
+    .addOption(option("--scratch", "store one copy of large results instead of two"))
     .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
     .addOption(
       option("--key <text>", "idempotency key: reusing it within 24 h returns the same job"),
@@ -61,6 +63,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     priority,
     key,
     delay,
+    scratch: options.scratch,
     labels: options.label,
     after: options.after?.map(jobArgument),
     needs: needsOf(options),

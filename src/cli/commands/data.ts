@@ -1,0 +1,188 @@
+// skein data put|get|list|rm.
+
+import { basename, resolve } from "node:path";
+import type { Command } from "commander";
+import type { Client } from "../../client/index.ts";
+import { fileTag } from "../../protocol/data/values.ts";
+import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
+import { keepingMs } from "../../sdk/data/names.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { getData } from "../data/get.ts";
+import { namePage, namesTable } from "../data/list.ts";
+import { Transfer } from "../data/transfer.ts";
+import { forEach } from "../invocation/bulk.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { fromLeader } from "../invocation/from-leader.ts";
+import { printPage, sayPart, take } from "../invocation/lists.ts";
+import { clusterOptions, described, dryRunOption, excludeOption } from "../invocation/options.ts";
+import { jobArgument, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+import { bytes, duration, shortId } from "../text/format.ts";
+import { hasEnded } from "../text/job-text.ts";
+
+export function defineData(data: Command, cli: Cli): void {
+  described(showOptions(data), "Keep files in the cluster under a name, and get them back.", [
+    "skein data put genome.fa",
+    "skein data get genome.fa",
+    "skein data list",
+    "skein data rm genome.fa",
+  ]);
+  definePut(data.command("put"), cli);
+  defineGet(data.command("get"), cli);
+  defineList(data.command("list"), cli);
+  defineRemove(data.command("rm"), cli);
+}
+
+interface PutOptions extends ClusterOptions {
+  readonly name?: string;
+  readonly for?: number;
+  readonly exclude?: readonly string[];
+}
+
+function definePut(put: Command, cli: Cli): void {
+  described(
+    put,
+    "Store a file or folder, and keep it under a name.\nIt replaces what had that name before.",
+    [
+      "skein data put genome.fa",
+      "skein data put photos --name holiday --for 90d",
+      "pg_dump shop | skein data put - --name shop.sql",
+    ],
+  );
+  put
+    .argument("<path>", "a file or folder; - for stdin")
+    .option("--name <name>", "the name to keep it under (default: its own)")
+    .option("--for <time>", "how long to keep it (default: until it is removed)", (text) =>
+      keepingMs(text, "--for"),
+    );
+  clusterOptions(jsonOption(excludeOption(put))).action(
+    async (path: string, options: PutOptions) => {
+      const name = nameFor(path, options, cli);
+      const client = await cli.client(options);
+      using transfer = new Transfer(cli, client);
+      const file = await (path === "-"
+        ? transfer.put(cli.io.stdin, { name })
+        : transfer.put({ path }, { without: options.exclude }));
+      const forMs = options.for;
+      const kept = await client.keep(name, JSON.stringify(fileTag(file)), {
+        forMs,
+        signal: transfer.signal,
+      });
+      if (options.json) return cli.json({ ...kept, hash: file.hash });
+      const lasts = forMs === undefined ? "until it is removed" : `for ${duration(forMs)}`;
+      cli.say(`${cli.err.symbols.ok} ${name} (${bytes(file.size)}) is kept ${lasts}.`);
+    },
+  );
+}
+
+function nameFor(path: string, options: PutOptions, cli: Cli): string {
+  if (path === "") throw usageError("The path is empty.", "Name a file or a folder.");
+  if (path === "-" && options.name === undefined)
+    throw usageError("Data from stdin has no name.", "Give it one with --name.");
+  if (path === "-" && cli.io.stdin.isTTY)
+    throw usageError('"-" reads stdin, and stdin is a terminal.', "Pipe the data into it.");
+  const name = options.name ?? basename(resolve(path));
+  const problem = dataNameProblem(name);
+  if (problem !== undefined) throw usageError(problem, "Choose another name with --name.");
+  return name;
+}
+
+const aboutGet = `Save a kept value, or the result of a task, with its files.
+
+A file or folder is saved as PATH. If a value contains files, they are saved in the folder PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.`;
+
+function defineGet(get: Command, cli: Cli): void {
+  described(get, aboutGet, [
+    "skein data get genome.fa",
+    "skein data get shop.sql - | psql shop",
+    "skein data get 4f2a/17 out",
+  ]);
+  get
+    .argument("<name|job/task>", "a name from `skein data list`, or a task")
+    .argument("[path]", "where to save it; - for stdout (default: NAME, or JOB-TASK)");
+  clusterOptions(jsonOption(get)).action(
+    (what: string, path: string | undefined, options: ClusterOptions) =>
+      getData([what, path], options, cli),
+  );
+}
+
+interface ListOptions extends ClusterOptions {
+  readonly limit: number;
+}
+
+function defineList(list: Command, cli: Cli): void {
+  described(list, "List the names, or show the copies and jobs of one name.", [
+    "skein data list",
+    "skein data list genome.fa",
+  ]);
+  list.argument("[name]").option("--limit <n>", "show at most this many", wholeNumber(1), 1_000);
+  clusterOptions(jsonOption(list)).action(
+    async (name: string | undefined, options: ListOptions) => {
+      const client = await cli.client(options);
+      if (name !== undefined) {
+        const view = await fromLeader(cli, (call) => client.nameInfo(name, call));
+        return options.json ? cli.json(view) : void cli.print(namePage(view, cli));
+      }
+      const { limit } = options;
+      const page = await take(limit, (query) =>
+        fromLeader(cli, (call) => client.names(query, call)),
+      );
+      if (options.json) return printPage(cli, page, "names", limit);
+      if (page.total === 0)
+        return cli.sayNext("Nothing is kept.", ["keep a file", "skein data put PATH"]);
+      cli.print(namesTable(page.items, cli));
+      sayPart(cli, page, "names", limit);
+    },
+  );
+}
+
+interface RemoveOptions extends ClusterOptions {
+  readonly dryRun?: boolean;
+}
+
+function defineRemove(remove: Command, cli: Cli): void {
+  const about =
+    "Remove a name, or free the stored inputs and results of a job that has ended.\n" +
+    "A file stays as long as another name or job uses it.";
+  described(remove, about, ["skein data rm genome.fa", "skein data rm 4f2a 77aa"]);
+  remove.argument("<name|job...>", "names from `skein data list`, or ids of jobs");
+  clusterOptions(jsonOption(dryRunOption(remove))).action(
+    async (words: readonly string[], options: RemoveOptions) => {
+      const client = await cli.client(options);
+      const { dryRun = false } = options;
+      const items = await forEach(words, cli, async (word) => {
+        const change = parseTaskName(word) ? freeJob : removeName;
+        const { item, text } = await change(client, word, dryRun, cli.io.signal);
+        if (!options.json) cli.say(dryRun ? text : `${cli.err.symbols.ok} ${text}`);
+        return item;
+      });
+      if (options.json) cli.json({ dryRun, items });
+    },
+  );
+}
+
+async function removeName(client: Client, name: string, dryRun: boolean, signal: AbortSignal) {
+  if (dryRun) {
+    const { size } = await client.nameInfo(name, { signal });
+    return { item: { name }, text: `Would remove ${name} (${bytes(size)}).` };
+  }
+  await client.removeName(name, { signal });
+  return { item: { name }, text: `${name} was removed.` };
+}
+
+async function freeJob(client: Client, word: string, dryRun: boolean, signal: AbortSignal) {
+  const id = jobArgument(word);
+  if (dryRun) {
+    const job = await client.job(id, { signal });
+    const text = hasEnded(job)
+      ? `Would free the stored inputs and results of job ${shortId(job.id)}.`
+      : `Would free nothing: job ${shortId(job.id)} has not ended.`;
+    return { item: { job: job.id }, text };
+  }
+  const item = await client.freeResults(id, { signal });
+  const text =
+    item.payloads === 0
+      ? `Job ${shortId(item.job)} has no stored inputs or results.`
+      : `The stored inputs and results of job ${shortId(item.job)} (${bytes(item.bytes)}) were freed.`;
+  return { item, text };
+}

@@ -1,0 +1,68 @@
+// Renders `skein data list`: the table of names, and the page of one name.
+
+import type { NameDetailView, NameView } from "../../protocol/data/data-views.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { ago, bytes, duration, plural, shortId } from "../text/format.ts";
+import { fieldList, table } from "../text/render.ts";
+import { oneLine } from "./transfer.ts";
+
+type Payload = NameDetailView["payloads"][number];
+
+export function namesTable(names: readonly NameView[], cli: Cli): string {
+  const now = cli.io.now();
+  return table<NameView>(
+    [
+      { title: "NAME", cell: ({ name }) => name, shrinks: true },
+      { title: "KIND", cell: kindOf },
+      { title: "SIZE", cell: ({ size }) => bytes(size), align: "right" },
+      { title: "BY", cell: ({ by }) => by, shrinks: true },
+      { title: "KEPT", cell: ({ kept }) => ago(kept, now), spare: true },
+      { title: "EXPIRES", cell: (view) => expiryOf(view, now) },
+    ],
+    names,
+    cli.out,
+  );
+}
+
+export function namePage(view: NameDetailView, cli: Cli): string {
+  const now = cli.io.now();
+  const fields = fieldList(
+    [
+      ["name", view.name, "verbatim"],
+      ["kind", kindOf(view)],
+      ["size", bytes(view.size)],
+      ["kept", `${ago(view.kept, now)} by ${view.by}`],
+      ["expires", expiryOf(view, now)],
+      ["used by", view.jobs.map(shortId).join(", ") || "no job"],
+    ],
+    cli.out,
+  );
+  if (view.payloads.length === 0) return fields;
+  const files = table<Payload>(
+    [
+      { title: "FILE", cell: ({ name }) => oneLine(name ?? "(the value)"), shrinks: true },
+      { title: "SIZE", cell: ({ size }) => (size === null ? "" : bytes(size)), align: "right" },
+      { title: "COPIES", cell: (payload) => copiesOf(payload, cli), prose: true },
+    ],
+    view.payloads,
+    cli.out,
+  );
+  return `${fields}\n${files}`;
+}
+
+function kindOf({ kind, files }: NameView): string {
+  return kind === "value" && files > 0 ? `value, ${plural(files, "file")}` : kind;
+}
+
+function expiryOf({ until }: NameView, now: number): string {
+  return until === null ? "never" : `in ${duration(Date.parse(until) - now)}`;
+}
+
+function copiesOf({ workers, masters, away }: Payload, { out }: Cli): string {
+  const places = [
+    ...workers,
+    ...masters.map((id) => `master ${id}`),
+    ...away.map((id) => `${id} ${out.yellow("(away)")}`),
+  ];
+  return places.join(", ") || out.red("none");
+}

@@ -1,0 +1,85 @@
+// Runs uploads and downloads for a command: it shows their progress, and lets Ctrl-C clean up after them.
+
+import type { Client } from "../../client/index.ts";
+import type { PutSource } from "../../files/source.ts";
+import type { StoredFile } from "../../files/stored-file.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import { filesOf } from "../../sdk/data/files.ts";
+import { put, type PutOptions, type PutProgress } from "../../sdk/data/put.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { Quit } from "../text/errors.ts";
+import { bytes, duration } from "../text/format.ts";
+import { truncate } from "../text/render.ts";
+
+const redrawMs = 100;
+const terminatedExit = 143;
+
+export class Transfer implements Disposable {
+  readonly signal: AbortSignal;
+  readonly #cli: Cli;
+  readonly #client: Client;
+  readonly #stops: readonly (() => void)[];
+  #step = { title: "", began: 0, drawn: -Infinity };
+
+  constructor(cli: Cli, client: Client) {
+    const stop = new AbortController();
+    this.#cli = cli;
+    this.#client = client;
+    this.signal = AbortSignal.any([stop.signal, cli.io.signal]);
+    this.#stops = [
+      cli.io.onInterrupt(() => stop.abort(new Quit(exitCodes.interrupted))),
+      cli.io.onTerminate(() => stop.abort(new Quit(terminatedExit))),
+    ];
+    // A second signal ends the process, even if a write is stuck.
+    stop.signal.addEventListener("abort", () => this[Symbol.dispose]());
+  }
+
+  async put(
+    source: PutSource,
+    options: Pick<PutOptions, "name" | "without"> = {},
+  ): Promise<FileRef> {
+    const onProgress = ({ name, step, bytes: done, size }: PutProgress) => {
+      if (step === "hashing") this.#show("Reading", name, done, size);
+      else if (done !== size) this.#show("Sending", name, done, size);
+      else this.#cli.progress(`Waiting for the cluster to store ${oneLine(name)}`);
+    };
+    const file = await put(this.#client, source, { ...options, signal: this.signal, onProgress });
+    this.#cli.progress("");
+    return file;
+  }
+
+  file(ref: FileRef): StoredFile {
+    const onProgress = ({ name, size }: FileRef, done: number) =>
+      done === size ? this.#cli.progress("") : this.#show("Fetching", name, done, size);
+    return filesOf(this.#client, { signal: this.signal, onProgress })(ref);
+  }
+
+  [Symbol.dispose](): void {
+    this.#cli.progress("");
+    for (const stop of this.#stops) stop();
+  }
+
+  #show(verb: string, name: string, done: number, size: number | undefined): void {
+    const cli = this.#cli;
+    if (!cli.canShowProgress) return;
+    const now = cli.io.now();
+    const title = `${verb} ${truncate(oneLine(name), 24, cli.err)}`;
+    if (title !== this.#step.title) this.#step = { title, began: now, drawn: -Infinity };
+    if (now - this.#step.drawn < redrawMs) return;
+    this.#step.drawn = now;
+    const parts = [size ? `${bytes(done)} of ${bytes(size)}` : bytes(done)];
+    const spentMs = now - this.#step.began;
+    // The first second only fills buffers, so its speed means nothing.
+    if (spentMs >= 1_000) {
+      parts.push(`${bytes((done / spentMs) * 1_000)}/s`);
+      if (size) parts.push(`${duration(((size - done) / done) * spentMs)} left`);
+    }
+    cli.progress(`${title}: ${parts.join(", ")}`);
+  }
+}
+
+/** The name of a file may contain newlines and escape sequences. */
+export function oneLine(name: string): string {
+  return name.replaceAll(/[\p{Cc}\p{Bidi_Control}]/gu, "?");
+}
