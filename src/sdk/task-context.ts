@@ -1,5 +1,7 @@
 // The types of the context that a task's code receives. Slots (src/worker) implement them.
 
+import type { PutSource, SourceOptions } from "../files/source.ts";
+import type { StoredFile } from "../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../lib/log.ts";
 
 /** Writes lines to the attempt's log: debug, info, warn, error. */
@@ -11,6 +13,12 @@ export interface SetupContext {
   readonly signal: AbortSignal;
   readonly log: TaskLog;
   readonly worker: string;
+  /**
+   * Returns the value that is kept under a name, or undefined. Each call asks the cluster, so read what all
+   * tasks need in `setup`. A `path()` from `setup` is valid as long as the slot, and one from `run` as long as
+   * the attempt.
+   */
+  readonly kept: <Value = unknown>(name: string) => Promise<Value | undefined>;
 }
 
 /** Given to `run` with each input. */
@@ -19,6 +27,11 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 100, with an optional status. It also resets the silence timeout. */
   progress(percent: number, message?: string): void;
+  /**
+   * Stores a copy of a file, a folder, text, bytes or a stream, and resolves once it is on this worker's disk.
+   * The file outlasts the attempt only if the result contains it.
+   */
+  readonly put: (source: PutSource, options?: SourceOptions) => Promise<StoredFile>;
   /** The job's id. */
   readonly job: string;
   /** Labels of the job. */

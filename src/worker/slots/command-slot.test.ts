@@ -14,7 +14,9 @@ const shell = (script: string, more: Partial<TrialOptions["command"] & object> =
 /** The files that attempts left in the slot's folder. */
 function folders(trial: Trial): string[] {
   const [slot = ""] = readdirSync(join(trial.dataDir, "slots"));
-  return readdirSync(join(trial.dataDir, "slots", slot)).filter((name) => name.startsWith("a"));
+  return readdirSync(join(trial.dataDir, "slots", slot)).filter((name) =>
+    /^(a|output-)/.test(name),
+  );
 }
 
 describe("a command", () => {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
+import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 import { checkSandbox } from "./parent/sandbox.ts";
 import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
@@ -37,6 +38,25 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     const { payloads } = await trial.one(7);
     expect(payloads.map((hash) => String(trial.payloads.get(hash)))).toEqual(["7\n"]);
     expect(await trial.output(0, "stderr")).toBe("oh\n");
+  });
+
+  test("a function reads and puts stored files, and cannot change its input", async () => {
+    const store = new FakeStore();
+    const executor = { sandbox: { hidden: [] } };
+    await using trial = filesTrial(store, { ...evaluating(), executor });
+    const code = `const copy = await ctx.put({ path: await file.path() });
+      return [await copy.text(), await fs.promises.chmod(await file.path(), 0o644).catch((e) => e.code)]`;
+    const { value } = await trial.one({ code, file: store.file("a", "text") });
+    expect(value).toEqual(["text", "EROFS"]);
+  });
+
+  test("a command finds small files, large files and folders in its working folder", async () => {
+    const store = new FakeStore();
+    const executor = { sandbox: { hidden: [] } };
+    await using trial = filesTrial(store, { ...shell("cat a set/b; wc -c < big"), executor });
+    const set = store.folder("set", { path: "b", text: "b " });
+    const input = [store.file("a", "a "), set, store.file("big", Buffer.alloc(17e6))];
+    expect((await trial.one(input)).value.stdout).toBe("a b 17000000\n");
   });
 
   test("hidden paths cannot be read, even if they are named by a link or made late", async () => {

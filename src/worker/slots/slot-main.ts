@@ -16,6 +16,7 @@ import { killSlot } from "./child/kill-slot.ts";
 import { MemoryRoom } from "./child/memory-room.ts";
 import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
+import { Unanswered } from "./child/slot-files.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
 import { SlotOutbox } from "./child/slot-outbox.ts";
 import { captureOutput, createPrint } from "./child/slot-print.ts";
@@ -47,7 +48,7 @@ const outbox = new SlotOutbox(socket, rows);
 const runner = new Runner(outbox, rows, {
   wake: () => thread.postMessage("look"),
   performerOf,
-  between: replaceIfFull,
+  between: replaceIfUnfit,
 });
 // If the task sets no memory limit, use V8's heap limit for the whole process.
 const memoryMiB = Number(process.argv[3] ?? getHeapStatistics().heap_size_limit / mib);
@@ -80,6 +81,8 @@ function take(message: ToSlot): void {
       return runner.drop(message.count);
     case "abort":
       return runner.abort(message);
+    case "answer":
+      return runner.files.answered(message);
     case "stop":
       return leave("stopped");
     default:
@@ -99,6 +102,8 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
 
 /** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
+  // The attempt that asked has its outcome from the worker, and the next one is not to blame.
+  if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;
@@ -112,8 +117,10 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   leave(message);
 }
 
-function replaceIfFull(): void {
-  if (room.isUsedUp()) leave("what earlier tasks left in its memory is too much for the next one");
+function replaceIfUnfit(): void {
+  if (runner.isSpoiled) leave("a task could not read a file, and its module may remember that");
+  else if (room.isUsedUp())
+    leave("what earlier tasks left in its memory is too much for the next one");
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */

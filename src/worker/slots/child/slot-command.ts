@@ -4,10 +4,11 @@
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { closeSync, existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { commandArguments } from "../../../protocol/command-line.ts";
+import { mayHaveTags } from "../../../protocol/data/values.ts";
 import {
   type CommandResult,
   type EndReason,
@@ -19,17 +20,19 @@ import { keptEnvironment } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, killStrays, listPids } from "../shared/process-tree.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../shared/real-pipes.ts";
 import { removeTree } from "../shared/remove-tree.ts";
+import { phase } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
+import { handOver, type Output, outputFiles } from "./command-outputs.ts";
+import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
-import { endWithText, slotFolder } from "./slot-result.ts";
+import { endWithText } from "./slot-result.ts";
 import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
 import { traceAttempt } from "./slot-trace.ts";
 
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
-const outputsMax = 10_000;
 /** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
 const signalMs = 20;
 
@@ -60,15 +63,42 @@ export class CommandPerformer implements AttemptPerformer {
   perform(attempt: RunnerAttempt): void {
     const folder = join(slotFolder, `a${attempt.seq}`);
     attempt.trace = traceAttempt(this.#job, attempt);
-    const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
     try {
       for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
-      writeFileSync(inputFile(folder), `${attempt.input}\n`);
     } catch (error) {
-      // A full disk is the worker's problem. The command may succeed elsewhere or later.
-      return this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
+      return this.#cannotWrite(error);
     }
-    run.start(this.#job, this.#code);
+    if (this.#code.files || mayHaveTags(attempt.input)) void this.#startWithFiles(attempt, folder);
+    else this.#start(attempt, folder, attempt.input);
+  }
+
+  /** The time that the files take does not count as run time. */
+  async #startWithFiles(attempt: RunnerAttempt, folder: string): Promise<void> {
+    const runner = this.#runner;
+    runner.enter(phase.files);
+    const { placeFiles } = await import("./command-inputs.ts");
+    const { files = [] } = this.#code;
+    const placed = await placeFiles(runner.files, join(folder, "work"), files, attempt.input);
+    if (runner.endsUnstarted(attempt)) return removeFolder(folder);
+    runner.begin(attempt);
+    if (placed.kind === "placed") return this.#start(attempt, folder, placed.input);
+    removeFolder(folder);
+    runner.end(attempt, placed.reason.code, errorJson(placed.error));
+  }
+
+  #start(attempt: RunnerAttempt, folder: string, input: string): void {
+    try {
+      writeFileSync(inputFile(folder), `${input}\n`);
+    } catch (error) {
+      return this.#cannotWrite(error);
+    }
+    const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
+    run.start(this.#job, this.#code, input);
+  }
+
+  /** A full disk is the worker's problem. The command may succeed elsewhere or later. */
+  #cannotWrite(error: unknown): void {
+    this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
   }
 }
 
@@ -84,6 +114,7 @@ class CommandRun {
   #percent = 0;
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
+  #hasFiles = false;
   #ended = false;
 
   constructor(
@@ -97,9 +128,10 @@ class CommandRun {
     this.#options = options;
   }
 
-  start(job: SlotJob, code: Command): void {
-    const [program = "", ...args] = commandArguments(code, this.#attempt.input);
+  start(job: SlotJob, code: Command, plainInput: string): void {
+    const [program = "", ...args] = commandArguments(code, plainInput);
     this.#cwd = code.cwd;
+    this.#hasFiles = code.files !== undefined;
     // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
     const input = code.stdin === "input" ? inputFile(this.#folder) : undefined;
     const file = code.stdinFile ?? input;
@@ -180,19 +212,36 @@ class CommandRun {
 
   #succeed(): void {
     const stdout = this.#stdout.toString();
-    let files: { name: string; file: string }[];
+    let files: Output[];
     try {
       files = outputFiles(join(this.#folder, "out"));
     } catch (error) {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
+    if (files.length > 0) return void this.#endWithOutputs(stdout, files);
     this.#ended = true;
-    if (files.length > 0) {
-      return this.#runner.endWithOutputs(this.#attempt, { stdout, folder: this.#folder, files });
-    }
-    this.#removeFolder();
+    removeFolder(this.#folder);
     const result: CommandResult = { exitCode: 0, stdout, outputs: {} };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
+  }
+
+  async #endWithOutputs(stdout: string, left: Output[]): Promise<void> {
+    const runner = this.#runner;
+    const attempt = this.#attempt;
+    const micros = (performance.now() - attempt.startedAt) * 1_000;
+    const outputs = { stdout, micros, folder: this.#folder, files: left };
+    // The command is gone, and its pid may be reused.
+    attempt.onAbort = undefined;
+    if (runner.files.isOffered) {
+      runner.enter(phase.files);
+      try {
+        outputs.files = handOver(left, attempt.seq);
+      } catch (error) {
+        return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
+      }
+      await removeTree(this.#folder).catch(() => {});
+    }
+    runner.endWithOutputs(attempt, outputs);
   }
 
   #cannotStart(program: string, error: NodeJS.ErrnoException): void {
@@ -208,40 +257,27 @@ class CommandRun {
       this.#ended = true;
       return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
     }
-    const { message, exitCode } = startFailure(program, error, this.#cwd);
+    const work = this.#hasFiles ? join(this.#folder, "work") : undefined;
+    const { message, exitCode } = startFailure(program, error, this.#cwd ?? work);
     this.fail(endReasons.load, message, { exitCode });
   }
 
   fail(reason: EndReason, message: string, more: object = {}): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#removeFolder();
+    removeFolder(this.#folder);
     const text = errorJson({ name: "CommandFailed", message, ...more });
     this.#runner.end(this.#attempt, reason.code, text);
   }
+}
 
-  #removeFolder(): void {
-    // Anything left over is removed with the slot's folder.
-    removeTree(this.#folder).catch(() => {});
-  }
+function removeFolder(folder: string): void {
+  // Anything left over is removed with the slot's folder.
+  removeTree(folder).catch(() => {});
 }
 
 function inputFile(folder: string): string {
   return join(folder, "input.json");
-}
-
-/** Regular files only: a link could name anything on the machine. */
-function outputFiles(folder: string): { name: string; file: string }[] {
-  const files = readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name))
-    .map((file) => ({ name: relative(folder, file), file }));
-  if (files.length > outputsMax) {
-    throw new RangeError(
-      `it left ${files.length} files in $SKEIN_OUT, at most ${outputsMax} are taken: pack them`,
-    );
-  }
-  return files.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

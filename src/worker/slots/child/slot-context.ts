@@ -1,6 +1,8 @@
 // The `ctx` argument of a task's `run` and `setup`. Every attempt gets one, so costly members such as the
 // AbortController are created lazily.
 
+import type { PutSource, SourceOptions } from "../../../files/source.ts";
+import type { StoredFile } from "../../../files/stored-file.ts";
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import type { RunnerAttempt, Runner } from "./slot-runner.ts";
@@ -59,13 +61,24 @@ export class SlotTaskContext {
   progress(percent: number, message?: string): void {
     if (this.#runner.running === this.#attempt) sendProgress(this.#runner, percent, message);
   }
+
+  // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
+  get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
+    return (source, options) => this.#runner.files.put(source, options);
+  }
+
+  get kept(): (name: string) => Promise<unknown> {
+    return (name) => this.#runner.files.kept(name);
+  }
 }
 
 /** The context of `setup`. Its result outlives the first attempt, so the signal is the slot's. */
 export class SlotSetupContext {
   readonly worker: string;
+  readonly kept: (name: string) => Promise<unknown>;
 
-  constructor(job: SlotJob) {
+  constructor(job: SlotJob, runner: Runner) {
+    this.kept = (name) => runner.files.kept(name);
     this.worker = job.worker;
   }
 

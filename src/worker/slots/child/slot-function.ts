@@ -3,7 +3,7 @@
 
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
-import { isTooLong, type FileRef } from "../../../protocol/data/values.ts";
+import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
 import { SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
@@ -30,7 +30,6 @@ export class FunctionPerformer implements AttemptPerformer {
   readonly #file: string;
   readonly #runner: Runner;
   readonly #prepared: Map<string, Prepared>;
-  readonly #makeFile = (file: FileRef): unknown => file;
   #ready: Prepared | undefined;
 
   /** `prepared` outlives the job: setup runs once per slot and bundle, for each task of it. */
@@ -65,7 +64,7 @@ export class FunctionPerformer implements AttemptPerformer {
     }
     runner.enter(phase.setup);
     try {
-      const setup = await task.setup?.(new SlotSetupContext(this.#job));
+      const setup = await task.setup?.(new SlotSetupContext(this.#job, runner));
       this.#ready = { task, setup };
     } catch (error) {
       return this.#fail(attempt, error);
@@ -80,7 +79,9 @@ export class FunctionPerformer implements AttemptPerformer {
     let input: unknown;
     try {
       const codec = ready.task[codecMark];
-      input = codec ? codec.decode(attempt.input, this.#makeFile) : JSON.parse(attempt.input);
+      input = codec
+        ? codec.decode(attempt.input, this.#runner.files.makeFile)
+        : JSON.parse(attempt.input);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not JSON: ${(error as Error).message}`);

@@ -3,21 +3,48 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { limits } from "../../../protocol/limits.ts";
+import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import { resultFilesMax } from "../shared/file-questions.ts";
+import { slotFolder } from "./own-folder.ts";
 import type { RunnerAttempt, Runner } from "./slot-runner.ts";
 import { errorJson, toTaskError } from "../shared/task-errors.ts";
-import { pipeBytesMax } from "../shared/wire.ts";
+import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
 
-/** A slot is started in its own folder; user code may change directory later. */
-export const slotFolder = process.cwd();
+/** No File tag is shorter, so most results need no search. */
+const fileTagChars = 100;
 
 /** Ends an attempt with a result that is JSON already. */
 export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string): void {
-  if (text.length * 3 <= limits.inlineBytesMax) return runner.end(attempt, 0, text);
+  if (text.length >= fileTagChars && text.includes('$skein":"File"')) {
+    return endWithFiles(runner, attempt, text);
+  }
+  const fits =
+    text.length * 3 <= limits.inlineBytesMax ||
+    (text.length <= limits.inlineBytesMax && Buffer.byteLength(text) <= limits.inlineBytesMax);
+  if (fits) runner.end(attempt, 0, text);
+  else endWithValue(runner, attempt, text, {});
+}
+
+/** The text is searched, because a task of an older program passes on files without knowing it. */
+function endWithFiles(runner: Runner, attempt: RunnerAttempt, text: string): void {
+  const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
+  if (names.length <= resultFilesMax) return endWithValue(runner, attempt, text, { names });
+  const message = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: put their folder instead`;
+  runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
+}
+
+function endWithValue(
+  runner: Runner,
+  attempt: RunnerAttempt,
+  text: string,
+  files: Pick<SlotValue, "names">,
+): void {
   const size = Buffer.byteLength(text);
-  if (size <= limits.inlineBytesMax) return runner.end(attempt, 0, text);
   if (size > limits.payloadBytesMax) return endTooLarge(runner, attempt, `${size} bytes`);
-  if (size <= pipeBytesMax) return runner.endWithValue(attempt, { bytes: Buffer.from(text) });
+  if (size <= pipeBytesMax) {
+    return runner.endWithValue(attempt, { value: { bytes: Buffer.from(text) }, ...files });
+  }
   const file = join(slotFolder, `result-${attempt.seq}`);
   try {
     writeFileSync(file, text);
@@ -25,7 +52,7 @@ export function endWithText(runner: Runner, attempt: RunnerAttempt, text: string
     const problem = new Error(`the result could not be written to ${file}`, { cause: error });
     return runner.end(attempt, endReasons.error.code, errorJson(toTaskError(problem)));
   }
-  runner.endWithValue(attempt, { file });
+  runner.endWithValue(attempt, { value: { file }, ...files });
 }
 
 export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string): void {

@@ -8,11 +8,12 @@
 // The global `performance` is a getter, which would be called for every attempt.
 import { performance } from "node:perf_hooks";
 import { endReasons } from "../../../protocol/model.ts";
+import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
-import type { SlotAbort, SlotGive, SlotJob } from "../shared/wire.ts";
+import type { SlotAbort, SlotGive, SlotJob, SlotOutputs, SlotValue } from "../shared/wire.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -49,6 +50,7 @@ export interface RunnerOptions {
 
 export class Runner {
   readonly outbox: SlotOutbox;
+  readonly files: SlotFiles = new SlotFiles(this);
   readonly #cells: Int32Array;
   readonly #wake: () => void;
   readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
@@ -65,6 +67,8 @@ export class Runner {
   #runScheduled = false;
   #flushScheduled = false;
   #closed = false;
+  #runsCommands = false;
+  #isSpoiled = false;
 
   constructor(outbox: SlotOutbox, rows: RowBuffer, options: RunnerOptions) {
     this.outbox = outbox;
@@ -83,7 +87,26 @@ export class Runner {
     return this.#running;
   }
 
+  get isInSetup(): boolean {
+    return Atomics.load(this.#cells, cell.phase) === phase.setup;
+  }
+
+  get isSpoiled(): boolean {
+    return this.#isSpoiled;
+  }
+
+  /**
+   * Has the process replaced before the next attempt. A module may have cached a rejected promise, or a
+   * `setup` may have gone on without its data.
+   */
+  spoil(): void {
+    this.#isSpoiled = !this.#runsCommands;
+    this.#betweenAt = 0;
+  }
+
   serve(job: SlotJob): void {
+    this.files.isOffered = job.answers === true;
+    this.#runsCommands = job.code.kind === "command";
     this.#performer = this.#performerOf(job, this);
   }
 
@@ -123,6 +146,7 @@ export class Runner {
       if (running.abort) return;
       running.abort = message;
       running.onAbort?.(message);
+      this.files.aborted(message);
       return;
     }
     const at = this.#queue.findIndex(
@@ -167,23 +191,18 @@ export class Runner {
     this.#ended(now, code);
   }
 
-  endWithValue(attempt: RunnerAttempt, value: { bytes: Uint8Array } | { file: string }): void {
+  endWithValue(attempt: RunnerAttempt, result: Pick<SlotValue, "value" | "names">): void {
     if (this.#running !== attempt) return;
     const now = performance.now();
     const micros = (now - attempt.startedAt) * 1_000;
-    this.outbox.send({ kind: "value", seq: attempt.seq, micros, value });
+    this.outbox.send({ kind: "value", seq: attempt.seq, micros, ...result });
     this.#ended(now, endReasons.succeeded.code);
   }
 
-  endWithOutputs(
-    attempt: RunnerAttempt,
-    outputs: { stdout: string; folder: string; files: { name: string; file: string }[] },
-  ): void {
+  endWithOutputs(attempt: RunnerAttempt, outputs: Omit<SlotOutputs, "kind" | "seq">): void {
     if (this.#running !== attempt) return;
-    const now = performance.now();
-    const micros = (now - attempt.startedAt) * 1_000;
-    this.outbox.send({ kind: "outputs", seq: attempt.seq, micros, ...outputs });
-    this.#ended(now, endReasons.succeeded.code);
+    this.outbox.send({ kind: "outputs", seq: attempt.seq, ...outputs });
+    this.#ended(performance.now(), endReasons.succeeded.code);
   }
 
   /** Stops starting attempts. The worker drops the remaining ones after this process exits. */

@@ -21,6 +21,8 @@ export interface Verdict {
   readonly graceMs: number;
   /** Whether it also overrides a late success. This is true for timeouts and false for cancels. */
   readonly overSuccess: boolean;
+  /** For `no_input`: the file that could not be had. */
+  readonly hash?: string;
 }
 
 /** Stopping a systemd service signals all its processes. An attempt that fails then may run elsewhere. */

@@ -22,6 +22,8 @@ export class AttemptTimers {
   #phase: number = phase.run;
   #since = 0;
   #movedAt = 0;
+  #waiter: SentAttempt | undefined;
+  #waitsSince = 0;
   #cancel: CancelTimer | undefined;
 
   constructor(options: TimersOptions) {
@@ -41,6 +43,19 @@ export class AttemptTimers {
   /** Something was printed, or progress was reported. */
   moved(): void {
     this.#movedAt = this.#options.clock.now();
+  }
+
+  /** An attempt that waits for data is not silent, and its `setup` is not slow. Its run timeout goes on. */
+  waiting(entry: SentAttempt, isWaiting: boolean): void {
+    if (!isWaiting && this.#waiter !== entry) return;
+    const now = this.#options.clock.now();
+    this.#waiter = isWaiting ? entry : undefined;
+    if (isWaiting) this.#waitsSince = now;
+    if (isWaiting || this.#entry !== entry) return;
+    this.#movedAt = Math.max(this.#movedAt, this.#since);
+    this.#movedAt += now - Math.max(this.#movedAt, this.#waitsSince);
+    if (this.#phase === phase.setup) this.#since += now - Math.max(this.#since, this.#waitsSince);
+    this.#arm();
   }
 
   ended(entry: SentAttempt): void {
@@ -72,7 +87,10 @@ export class AttemptTimers {
 
   /** The earliest deadline. */
   #due(job: JobDescriptor): { at: number; verdict: Verdict } | undefined {
-    const { runMs, silenceMs } = job.timeouts;
+    const waits = this.#waiter === this.#entry;
+    if (this.#phase === phase.files || (waits && this.#phase === phase.setup)) return undefined;
+    const { runMs } = job.timeouts;
+    const silenceMs = waits ? 0 : job.timeouts.silenceMs;
     const due = (at: number, reason: { code: number }, text: string) => ({
       at,
       verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: true },

@@ -3,10 +3,10 @@
 import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
+import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
-  type CommandResult,
   endReason,
   endReasons,
   type StoredPayload,
@@ -14,12 +14,15 @@ import {
 } from "../../../protocol/model.ts";
 import { encodeStored, type OutcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
+import type { TaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
+import { eachLimited } from "../shared/each-limited.ts";
 import type { Row } from "../shared/rows.ts";
 import { errorBytes, toTaskError } from "../shared/task-errors.ts";
 import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
-import { removeFiles } from "./slot-folder.ts";
+import { checkedFile } from "./file-answers.ts";
+import { removeSlotFile, withSlotFile } from "./slot-folder.ts";
 import type { ForgetResults, StoreResult } from "./slot-support.ts";
 
 const storeTriesMax = 5;
@@ -45,15 +48,21 @@ export function errorItem(
 
 export function verdictItem(
   entry: SentAttempt,
-  { code, reason }: Verdict,
+  { code, reason, hash }: Verdict,
   micros = 0,
 ): OutcomeItem {
-  return errorItem(entry, code, { name: endReason(code).name, message: reason }, micros);
+  const error = {
+    name: endReason(code).name,
+    message: reason,
+    ...(hash !== undefined && { hash }),
+  };
+  return errorItem(entry, code, error, micros);
 }
 
 /** A verdict overrides the process's outcome, except that a success beats a late cancel. */
 export function rowItem(entry: SentAttempt, row: Row): OutcomeItem {
   const { verdict } = entry;
+  if (verdict?.hash !== undefined) return verdictItem(entry, verdict, row.micros);
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
     return outcomeItem(entry, row.code, row.micros, row.value);
   }
@@ -77,6 +86,9 @@ function readError(value: Uint8Array): Partial<TaskError> {
 }
 
 export interface StoreContext {
+  /** The slot's folder. */
+  readonly folder: string;
+  readonly files: () => TaskFiles;
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly log: Log;
@@ -87,20 +99,24 @@ export interface StoreContext {
   readonly isForced: () => boolean;
 }
 
-/** Stores a large result. Never rejects: a storage failure becomes a failed outcome. */
+/** Stores a large result, and secures the files that a result names. Never rejects: a failure becomes a failed outcome. */
 export async function storedItem(
   entry: SentAttempt,
   said: SlotValue,
   context: StoreContext,
 ): Promise<OutcomeItem> {
-  const { value, micros } = said;
+  const { value, micros, names = [] } = said;
+  let payloads: string[] = [];
   try {
-    const stored = await store(value, "json", context);
-    return outcomeItem(entry, storedBit, micros, encodeStored(stored));
+    if (names.length === 0) return await valueItem(entry, value, micros, context);
+    const files = names.map(checkedFile);
+    await context.files().secure(files, context.wishes);
+    payloads = files.map(({ hash }) => hash);
+    return { ...(await valueItem(entry, value, micros, context)), payloads };
   } catch (error) {
+    if (payloads.length > 0) context.forgetResults(payloads);
+    await removeResult(said, context.folder);
     return notStored(entry, error, micros, context);
-  } finally {
-    await removeResult(said, context.log);
   }
 }
 
@@ -113,31 +129,55 @@ export async function outputsItem(
   const { files, stdout, micros } = said;
   const payloads: string[] = [];
   try {
-    const outputs: Record<string, StoredPayload> = Object.create(null) as typeof outputs;
-    for (const { name, file } of files) {
-      const output = await store({ file }, "bytes", context);
-      outputs[name] = output;
-      payloads.push(output.hash);
-    }
-    const result: CommandResult = { exitCode: 0, stdout, outputs };
+    const outputs: [name: string, file: FileRef][] = [];
+    await eachLimited(files, async ({ name, file }, i) => {
+      const output = await storeFile(file, "bytes", context);
+      outputs[i] = [name, fileTag({ ...output, name })];
+      payloads[i] = output.hash;
+    });
+    const result = { exitCode: 0, stdout, outputs: Object.fromEntries(outputs) };
     const bytes = Buffer.from(JSON.stringify(result));
-    if (bytes.length <= limits.inlineBytesMax) {
-      return { ...outcomeItem(entry, 0, micros, bytes), payloads };
-    }
-    const stored = await store({ bytes }, "json", context);
-    return { ...outcomeItem(entry, storedBit, micros, encodeStored(stored)), payloads };
+    return { ...(await valueItem(entry, { bytes }, micros, context)), payloads };
   } catch (error) {
-    context.forgetResults(payloads);
+    // The list has holes where a file was not stored.
+    context.forgetResults(Object.values(payloads));
+    await removeResult(said, context.folder);
     return notStored(entry, error, micros, context);
-  } finally {
-    await removeResult(said, context.log);
   }
 }
 
-/** Removes the files that came with a result, once it is stored or not wanted. Never rejects. */
-export async function removeResult(said: SlotValue | SlotOutputs, log: Log): Promise<void> {
-  if (said.kind === "outputs") await removeFiles(said.folder, log);
-  else if ("file" in said.value) await removeFiles(said.value.file, log);
+/** Removes the files of a result that is not stored. Never rejects. */
+export async function removeResult(said: SlotValue | SlotOutputs, folder: string): Promise<void> {
+  try {
+    for (const part of said.kind === "outputs" ? said.files : [said.value]) {
+      if ("file" in part) await removeSlotFile(folder, part.file);
+    }
+  } catch {
+    // A task wrote this message itself, and it names no files.
+  }
+}
+
+async function valueItem(
+  entry: SentAttempt,
+  value: SlotValue["value"],
+  micros: number,
+  context: StoreContext,
+): Promise<OutcomeItem> {
+  if ("bytes" in value && value.bytes.length <= limits.inlineBytesMax) {
+    return outcomeItem(entry, 0, micros, value.bytes);
+  }
+  const stored = await ("file" in value
+    ? storeFile(value.file, "json", context)
+    : store(value, "json", context));
+  return outcomeItem(entry, storedBit, micros, encodeStored(stored));
+}
+
+function storeFile(
+  named: string,
+  encoding: "json" | "bytes",
+  context: StoreContext,
+): Promise<StoredPayload> {
+  return withSlotFile(context.folder, named, (file) => store({ file }, encoding, context));
 }
 
 async function store(

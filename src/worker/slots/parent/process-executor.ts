@@ -12,6 +12,8 @@ import type { Executor, Slot, SlotHandlers } from "../executor.ts";
 import { AttemptLogs } from "../../logs/attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.ts";
 import { ConservativeClock, removeOldLogs } from "../../logs/log-retention.ts";
+import type { OpenTaskFiles } from "../../payloads/task-files.ts";
+import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
@@ -37,6 +39,7 @@ export interface ExecutorOptions {
   readonly storeResult: StoreResult;
   readonly forgetResults?: ForgetResults;
   readonly onUnstored?: OnUnstored;
+  readonly openFiles?: OpenTaskFiles;
   readonly log: Log;
   readonly clock?: Clock;
   readonly sandbox?: SandboxOptions | undefined;
@@ -54,6 +57,8 @@ export interface SlotExecutor extends Executor {
   readonly logs: AttemptLogs;
   /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
   killLeftovers(): number;
+  /** Frees the room of unpacked folders and copied inputs that no task uses now. */
+  removeIdleInputs(): Promise<void>;
   /**
    * Streams a log to `onPart`, awaiting each call, and returns a cancel function. `waits` returns whether an
    * attempt is still waiting for a slot.
@@ -96,6 +101,8 @@ class ProcessExecutor implements SlotExecutor {
       forgetResults,
       onUnstored,
       sandbox,
+      openFiles: options.openFiles ?? noFiles,
+      inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),
       pipes: new RealPipes((error) => log.warn(noPipes, { error })),
@@ -132,6 +139,10 @@ class ProcessExecutor implements SlotExecutor {
     }
   }
 
+  removeIdleInputs(): Promise<void> {
+    return this.#support.inputs.removeIdle();
+  }
+
   killLeftovers(): number {
     return killLeftovers(this.#options.dataDir, this.#options.log);
   }
@@ -157,6 +168,7 @@ class ProcessExecutor implements SlotExecutor {
     for (const slot of this.#slots) slot.stop(true);
     if (this.#slots.size > 0) await empty;
     this.#support.pipes.close();
+    await this.#support.inputs.close();
     await this.#support.logs.flushed();
   }
 
@@ -218,6 +230,10 @@ class ProcessExecutor implements SlotExecutor {
       this.#options.log.warn("old logs could not be removed; trying again in an hour", { error });
     }
   }
+}
+
+function noFiles(): never {
+  throw new Error("this executor was created without access to stored files");
 }
 
 function deadSlot(id: number, handlers: SlotHandlers, reason: string): Slot {

@@ -20,6 +20,7 @@ import type { FromSlot, SlotCode } from "../shared/wire.ts";
 import { AttemptQueue, type SentAttempt, interrupted } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
+import { FileAnswers } from "./file-answers.ts";
 import { removeResult, rowItem, verdictItem } from "./outcome-items.ts";
 import { ResultUploads } from "./result-uploads.ts";
 import { sandboxCommand } from "./sandbox.ts";
@@ -50,6 +51,7 @@ export class ProcessSlot implements Slot {
   readonly #started: StartedNotices;
   readonly #stderr = new OutputTail(stderrBytes);
   readonly #uploads: ResultUploads;
+  readonly #files: FileAnswers;
   readonly #heapMiB: number | undefined;
   readonly #recycleFrom: number;
   #job: JobDescriptor;
@@ -78,7 +80,15 @@ export class ProcessSlot implements Slot {
     this.#started = new StartedNotices(support.clock, ({ given }) =>
       handlers.onStarted(given.task, given.attempt),
     );
+    this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
+    this.#files = new FileAnswers(this.#folder, support, {
+      send: (answer) => this.#child.send(answer),
+      abort: (entry, verdict) => this.#killer.abort(entry, verdict),
+      onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, isWaiting),
+    });
     this.#uploads = new ResultUploads(support, {
+      folder: this.#folder,
+      files: this.#files,
       isForced: () => this.#forced,
       onDone: (item) => {
         handlers.onOutcomes([item]);
@@ -87,7 +97,6 @@ export class ProcessSlot implements Slot {
     });
     const memoryMiB = memoryLimitMiB(job);
     this.#heapMiB = job.code.kind === "function" ? memoryMiB : undefined;
-    this.#folder = makeSlotFolder(support.dataDir, id, this.#cookie);
     this.#child = new SlotChild(
       {
         folder: this.#folder,
@@ -153,6 +162,7 @@ export class ProcessSlot implements Slot {
       labels,
       finalErrors,
       worker,
+      answers: true,
       ...trace,
     });
   }
@@ -218,12 +228,18 @@ export class ProcessSlot implements Slot {
       case "rows":
         for (const row of decodeRows(message.bytes)) {
           const entry = this.#end(row.seq, row.micros);
-          if (entry) this.#items.push(rowItem(entry, row));
+          if (!entry) continue;
+          this.#items.push(rowItem(entry, row));
+          this.#files.ended(entry);
         }
         return;
       case "value":
       case "outputs":
         return this.#onStored(message);
+      case "question":
+        return void this.#files.answer(this.#queue.find(message.seq), message);
+      case "read":
+        return this.#files.read(message.path);
       case "log":
         return this.#print(this.#queue.find(message.seq), message.stream, message.bytes);
       case "progress":
@@ -287,7 +303,8 @@ export class ProcessSlot implements Slot {
     const { verdict } = entry;
     if (verdict?.overSuccess) {
       this.#items.push(verdictItem(entry, verdict, message.micros));
-      void removeResult(message, this.#support.log);
+      void removeResult(message, this.#folder);
+      this.#files.ended(entry);
       return;
     }
     this.#uploads.begin(entry, message);
@@ -406,6 +423,7 @@ export class ProcessSlot implements Slot {
       this.#support.logs.ended(job.id, given.task, given.attempt);
     }
     await Promise.all([killStraysGently(this.#cookie), this.#uploads.settled()]);
+    this.#files.close();
     await removeFiles(this.#folder, this.#support.log);
     const stderr = this.#stderr.toString().trim().slice(-500);
     const why = this.#leaving ?? `its process ${exitText(exit)}`;

@@ -5,11 +5,15 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
+import type { FileAnswers } from "./file-answers.ts";
 import { outputsItem, storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
 
 export interface UploadHandlers {
+  /** The slot's folder. */
+  readonly folder: string;
+  readonly files: FileAnswers;
   /** The slot is stopped by force. */
   readonly isForced: () => boolean;
   readonly onDone: (item: OutcomeItem) => void;
@@ -43,6 +47,7 @@ export class ResultUploads {
 
   begin(entry: SentAttempt, said: SlotValue | SlotOutputs): void {
     const { onUnstored } = this.#support;
+    const { folder, files } = this.#handlers;
     const { task, attempt } = entry.given;
     const at = { job: entry.job.number, task, attempt };
     const ending = new AbortController();
@@ -51,6 +56,8 @@ export class ResultUploads {
     this.#all.add(stored);
     const context = {
       ...this.#support,
+      folder,
+      files: () => files.filesOf(entry),
       isForced: this.#handlers.isForced,
       cancelled: () => stored.code,
       wishes: {
@@ -66,6 +73,7 @@ export class ResultUploads {
       said.kind === "value" ? storedItem(entry, said, context) : outputsItem(entry, said, context);
     stored.done = item.then((ended) => {
       this.#all.delete(stored);
+      files.ended(entry);
       if (stored.waits) onUnstored(at, undefined);
       this.#handlers.onDone(ended);
     });

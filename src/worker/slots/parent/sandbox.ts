@@ -14,6 +14,7 @@ import { fileURLToPath } from "node:url";
 import { statFields } from "../../../lib/proc.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { listPids } from "../shared/process-tree.ts";
+import { inputsFolder } from "./slot-folder.ts";
 
 export interface SandboxOptions {
   /** Directories and files that tasks must not see. The worker's own folder is always hidden. */
@@ -30,11 +31,11 @@ const notFoundCode = 127;
 
 /** Returns the command that runs its arguments in a slot's sandbox. `dataDir` and `folder` are real paths. */
 export function sandboxCommand(sandbox: SandboxOptions, dataDir: string, folder: string): string[] {
-  const code = codeFolders.map((name) => join(dataDir, name));
-  for (const path of code) mkdirSync(path, { recursive: true });
+  const readOnly = [...codeFolders.map((name) => join(dataDir, name)), inputsFolder(dataDir)];
+  for (const path of readOnly) mkdirSync(path, { recursive: true });
   return [
     ...bubblewrap([...sandbox.hidden, dataDir]),
-    ...code.flatMap((path) => ["--ro-bind", path, path]),
+    ...readOnly.flatMap((path) => ["--ro-bind", path, path]),
     ...["--bind", folder, folder, "--chdir", folder, "--"],
   ];
 }

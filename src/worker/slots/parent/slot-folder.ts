@@ -2,9 +2,16 @@
 // next worker kill the slot's processes if this worker dies (W7).
 //
 //   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …, "boot": …}
+//   <dataDir>/slots/inputs/                    stored files that slots read (local-inputs.ts)
+//   <dataDir>/slots/taken-<uuid>               a file that a slot has handed over
+//
+// A task can change anything in its slot's folder at any moment. So while the slot lives, the worker follows
+// no path below that folder: in a sandbox, a link there could lead it to the files that the task must not see.
 
+import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { lstat, rename, unlink } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import type { Log } from "../../../lib/log.ts";
 import { bootId, startTime } from "../../../lib/proc.ts";
 import { killGroup, killStrays } from "../shared/process-tree.ts";
@@ -20,6 +27,7 @@ interface GroupRecord {
 
 const recordName = "group.json";
 const folderPattern = /^\d+-[0-9a-f]{16}$/;
+const sharedPattern = /^(?:inputs|taken-.*)$/;
 const notRemoved =
   "files that a task left could not be removed; the next start of this worker tries again";
 
@@ -27,6 +35,43 @@ export function makeSlotFolder(dataDir: string, id: number, cookie: string): str
   const folder = join(dataDir, "slots", `${id}-${cookie}`);
   mkdirSync(folder, { recursive: true });
   return folder;
+}
+
+export function inputsFolder(dataDir: string): string {
+  return join(dataDir, "slots", "inputs");
+}
+
+/** Moves a file that a slot has named out of the task's reach, calls `use`, and removes the file. */
+export async function withSlotFile<T>(
+  folder: string,
+  named: string,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  const path = join(dirname(folder), `taken-${randomUUID()}`);
+  try {
+    await rename(directlyIn(folder, named), path);
+    if (!(await lstat(path)).isFile()) throw new Error(`${named} is not a regular file`);
+    return await use(path);
+  } finally {
+    // A folder stays until the worker's next start, because the task may still be working inside it.
+    await unlink(path).catch(() => {});
+  }
+}
+
+/** Removes a file that a slot has named. Never rejects. */
+export async function removeSlotFile(folder: string, named: string): Promise<void> {
+  try {
+    await unlink(directlyIn(folder, named));
+  } catch {
+    // The file was taken already, or it goes with the slot's folder.
+  }
+}
+
+/** Only the last part counts, because the slot may know its folder by another path. */
+function directlyIn(folder: string, named: string): string {
+  const name = basename(named);
+  if (/^(?:result|output|put)-/.test(name)) return join(folder, name);
+  throw new Error(`${named} is not a file of the slot`);
 }
 
 export function recordGroup(folder: string, group: number, cookie: string): void {
@@ -48,7 +93,9 @@ export function killLeftovers(dataDir: string, log: Log): number {
   const parent = join(dataDir, "slots");
   let names: string[];
   try {
-    names = readdirSync(parent).filter((name) => folderPattern.test(name));
+    names = readdirSync(parent).filter(
+      (name) => folderPattern.test(name) || sharedPattern.test(name),
+    );
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return 0;
     throw error;
@@ -56,7 +103,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
   let killed = 0;
   for (const name of names) {
     const folder = join(parent, name);
-    if (killRecorded(folder)) {
+    if (folderPattern.test(name) && killRecorded(folder)) {
       killed++;
       log.warn("killed processes that the last worker in this directory left", { folder });
     }

@@ -5,9 +5,11 @@ import type { Log } from "../../../lib/log.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
+import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
 import type { RealPipes } from "../shared/real-pipes.ts";
 import type { SlotCode } from "../shared/wire.ts";
+import type { LocalInputs } from "./local-inputs.ts";
 import type { MemoryWatch } from "./memory-watch.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 
@@ -43,6 +45,8 @@ export interface SlotSupport {
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
   readonly onUnstored: OnUnstored;
+  readonly openFiles: OpenTaskFiles;
+  readonly inputs: LocalInputs;
   /**
    * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is
    * unavailable, which is not the task's fault.

@@ -25,7 +25,8 @@ export const cell = {
   group: 5,
 } as const;
 
-export const phase = { run: 0, load: 1, setup: 2 } as const;
+/** During `files`, a command's files are moved into or out of its folder. */
+export const phase = { run: 0, load: 1, setup: 2, files: 3 } as const;
 
 export const cellBytes = 64;
 const rowBytesMax = 192 * 1024;

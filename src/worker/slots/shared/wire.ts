@@ -3,6 +3,7 @@
 // Inputs and outcomes are sent as blocks of bytes (W11).
 
 import type { CommandCode, Labels } from "../../../protocol/model.ts";
+import type { SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
 
@@ -24,6 +25,8 @@ export interface SlotJob {
   readonly worker: string;
   /** W3C trace context of the job's submit, if it had one. */
   readonly traceparent?: string;
+  /** The worker answers questions about files. One that has kept running through an upgrade may not. */
+  readonly answers?: true;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -58,7 +61,7 @@ export interface SlotStop {
   readonly kind: "stop";
 }
 
-export type ToSlot = SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop;
+export type ToSlot = SlotJob | SlotGive | SlotDrop | SlotAbort | SlotStop | SlotAnswer;
 
 // ── slot to worker ───────────────────────────────────────────────────────────────────────
 
@@ -86,20 +89,22 @@ export interface SlotRows {
   readonly bytes: Uint8Array;
 }
 
-/** A result to store as a payload. Above 64 KiB it is in a file. */
+/** A result that is too large for a row, or that names stored files. Above 64 KiB it is in a file. */
 export interface SlotValue {
   readonly kind: "value";
   readonly seq: number;
   readonly micros: number;
   readonly value: { readonly bytes: Uint8Array } | { readonly file: string };
+  readonly names?: readonly { readonly hash: string; readonly size: number }[];
 }
 
-/** A command has succeeded and left files. The worker stores them and removes `folder`. */
+/** A command has succeeded and left files. They lie directly in the slot's folder, and the worker takes them. */
 export interface SlotOutputs {
   readonly kind: "outputs";
   readonly seq: number;
   readonly micros: number;
   readonly stdout: string;
+  /** A worker without `answers` finds the files below this folder instead, and removes it. */
   readonly folder: string;
   readonly files: readonly { readonly name: string; readonly file: string }[];
 }
@@ -149,6 +154,8 @@ export type FromSlot =
   | SlotRows
   | SlotValue
   | SlotOutputs
+  | SlotQuestion
+  | SlotRead
   | SlotLog
   | SlotProgress
   | SlotDropped

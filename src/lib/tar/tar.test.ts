@@ -1,0 +1,214 @@
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import fc from "fast-check";
+import { afterAll, describe, expect, test } from "vitest";
+import { archiveOf, type TestEntry } from "./archive.fixture.ts";
+import { entryType, TarError } from "./format.ts";
+import { packFolder } from "./pack.ts";
+import { TarReader } from "./reader.ts";
+import { unpackFolder } from "./unpack.ts";
+
+const top = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skein-tar-")));
+afterAll(() => fs.rmSync(top, { recursive: true }));
+
+/** Paths and their contents. "-> x" is a link, "/" is a folder, and a script is executable. */
+type Tree = Record<string, string>;
+
+function folderOf(tree: Tree = {}): string {
+  const folder = fs.mkdtempSync(join(top, "f"));
+  for (const [name, text] of Object.entries(tree)) {
+    const path = join(folder, name);
+    fs.mkdirSync(text === "/" ? path : dirname(path), { recursive: true });
+    if (text.startsWith("-> ")) fs.symlinkSync(text.slice(3), path);
+    else if (text !== "/") fs.writeFileSync(path, text, { mode: text[0] === "#" ? 0o700 : 0o600 });
+  }
+  return folder;
+}
+
+function treeOf(folder: string, name = ""): Tree {
+  const path = join(folder, name);
+  const found = fs.lstatSync(path);
+  if (found.isSymbolicLink()) return { [name]: `-> ${fs.readlinkSync(path)}` };
+  if (found.isFile()) {
+    const text = fs.readFileSync(path, "utf8");
+    return { [name]: (found.mode & 0o100) > 0 === (text[0] === "#") ? text : "a wrong mode" };
+  }
+  const below = fs.readdirSync(path).map((child) => treeOf(folder, join(name, child)));
+  return below.length > 0 ? Object.assign({}, ...below) : { [name]: "/" };
+}
+
+async function* chunksOf(bytes: Buffer, size = 700): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+}
+
+const pack = (folder: string) => buffer(packFolder(folder));
+
+/** Also checks that nothing appears beside the folder. */
+async function unpack(archive: Buffer): Promise<Tree> {
+  const around = folderOf();
+  try {
+    await unpackFolder(chunksOf(archive), join(around, "in"));
+    return treeOf(join(around, "in"));
+  } finally {
+    expect(fs.readdirSync(around)).toEqual(["in"]);
+  }
+}
+
+const long = `${"d".repeat(120)}/${"n".repeat(255)}`;
+const project: Tree = {
+  empty: "/",
+  "node_modules/.bin/tool": "-> ../tool/cli.js",
+  "node_modules/tool/cli.js": "#!/bin/sh",
+  "node_modules/self": "-> ..",
+  dangling: "-> nowhere",
+  [long]: "long",
+  far: `-> ${long}`,
+  "数据 a=b\nc": "odd",
+  ...Object.fromEntries([0, 511, 512, 513, 262_144, 262_145].map((n) => [`s${n}`, "x".repeat(n)])),
+};
+
+describe("a packed folder", () => {
+  test("keeps contents, long names, executable bits, empty folders and inner links", async () => {
+    expect(await unpack(await pack(folderOf(project)))).toEqual(project);
+  });
+
+  test("has the same bytes whatever the order, times and permissions of its files", async () => {
+    const other = folderOf(Object.fromEntries(Object.entries(project).reverse()));
+    fs.utimesSync(join(other, "s511"), 5, 5);
+    fs.chmodSync(join(other, "s512"), 0o666);
+    expect((await pack(other)).equals(await pack(folderOf(project)))).toBe(true);
+  });
+
+  test("is read by the system's tar, and the other way round", async () => {
+    const folder = folderOf();
+    const input = await pack(folderOf(project));
+    execFileSync("tar", ["-xf", "-", "-C", folder], { input, stdio: "pipe" });
+    expect(treeOf(folder)).toEqual(project);
+    expect(await unpack(execFileSync("tar", ["-cf", "-", "-C", folder, "."]))).toEqual(project);
+  });
+
+  test("leaves out what the caller skips", async () => {
+    const folder = folderOf({ ".git/out": "-> /", a: "1" });
+    const archive = await buffer(packFolder(folder, { skip: (path) => path === ".git" }));
+    expect(await unpack(archive)).toEqual({ a: "1" });
+  });
+
+  test("has a relative link for an absolute one that points inside", async () => {
+    const folder = folderOf({ a: "1", b: "/" });
+    fs.symlinkSync(join(folder, "a"), join(folder, "b/link"));
+    expect(await unpack(await pack(folder))).toEqual({ a: "1", "b/link": "-> ../a" });
+  });
+
+  test.each([top, "..", "../nowhere", "self/.."])(
+    "cannot have a link that leaves (%#)",
+    async (to) => {
+      const packing = pack(folderOf({ self: "-> .", out: `-> ${to}` }));
+      await expect(packing).rejects.toThrow(`/out" is a link to "${to}", which is outside`);
+    },
+  );
+
+  test("cannot have a pipe, which would never end", async () => {
+    const folder = folderOf();
+    execFileSync("mkfifo", [join(folder, "pipe")]);
+    await expect(pack(folder)).rejects.toThrow('/pipe" is a pipe or a device');
+  });
+
+  test.each<[string, string, (path: string) => void]>([
+    ["grows", "a", (path) => fs.appendFileSync(path, "more")],
+    ["shrinks", "a", (path) => fs.truncateSync(path, 10)],
+    ["is overwritten", "a", (path) => fs.writeFileSync(path, "y", { flag: "r+" })],
+    ["vanishes", "b", (path) => fs.rmSync(path)],
+  ])("is refused if a file %s while it is read", async (_, name, change) => {
+    const folder = folderOf({ a: "x".repeat(1e6), b: "" });
+    fs.utimesSync(join(folder, "a"), 5, 5);
+    const chunks = packFolder(folder);
+    await chunks.next();
+    change(join(folder, name));
+    await expect(buffer(chunks)).rejects.toThrow(`/${name}" changed while it was read`);
+  });
+
+  test.each([2 ** 33 - 1, 2 ** 33, 2 ** 40])("can have a file of %d bytes", async (size) => {
+    const zeros = Buffer.alloc(2 ** 26);
+    async function* archive() {
+      yield archiveOf({ path: "huge", size }).subarray(0, -1_024);
+      for (let at = 0; at < size; at += zeros.length) yield zeros;
+      yield archiveOf({ path: "next" });
+    }
+    const reader = new TarReader(archive());
+    expect([await reader.next(), await reader.next()]).toMatchObject([{ size }, { path: "next" }]);
+  });
+
+  test("can have a path of any length", async () => {
+    const paths = Array.from({ length: 1_100 }, (_, n) => `é${"x".repeat(n)}`);
+    const reader = new TarReader(chunksOf(archiveOf(...paths.map((path) => ({ path })))));
+    for (const path of paths) expect((await reader.next())?.path).toBe(path);
+  });
+});
+
+describe("an archive is refused", () => {
+  const self = { path: "self", target: "." };
+  test.each<[string, TestEntry[]]>([
+    ['"../x" is outside the folder', [{ path: "../x" }]],
+    ['"a/../../x" is outside the folder', [{ path: "a/../../x" }]],
+    ['/x" is outside the folder', [{ path: join(top, "x") }]],
+    ['"l" is a link to "/', [{ path: "l", target: top }]],
+    ['"a/l" is a link to "../.."', [{ path: "a/l", target: "../.." }]],
+    ['"././l" is a link to ".."', [{ path: "././l", target: ".." }]],
+    ['"l" is a link to "self/.."', [self, { path: "l", target: "self/.." }]],
+    ['"self/l" collides', [self, { path: "self/l", target: ".." }]],
+    ['"l" collides', [{ path: "l", target: "x" }, { path: "l" }]],
+    ['"a" collides', [{ path: "a" }, { path: "./a" }]],
+    ['"h" is a hard link', [{ path: "h", type: entryType.hardLink, target: "../x" }]],
+    ['"dev" is not a file', [{ path: "dev", type: "3" }]],
+    ['nnn" has a name of more than 255 bytes', [{ path: "n".repeat(300) }]],
+    ['"a\\u0000b" has no valid name', [{ path: "a\0b" }]],
+    ['"." has no valid name', [{ path: "." }]],
+    ["header at byte 0 cannot be read", [{ path: "p", type: entryType.pax, size: 2 ** 32 }]],
+  ])("with: %s", async (message, entries) => {
+    await expect(unpack(archiveOf(...entries))).rejects.toThrow(message);
+  });
+
+  const good = archiveOf({ path: "a", text: "1" }, { path: long, text: "2" });
+
+  test.each([0, 100, 512, 513, 1_024, 1_600, 3_072])("if it ends after %d bytes", async (size) => {
+    await expect(unpack(good.subarray(0, size))).rejects.toThrow(`ends early, after ${size} bytes`);
+  });
+
+  test("if a header is damaged or zeroed", async () => {
+    await expect(unpack(Buffer.from(good).fill(1, 1_030, 1_031))).rejects.toThrow(
+      'no valid header at byte 1024. Its last entry is "a".',
+    );
+    await expect(unpack(Buffer.from(good).fill(0, 1_024, 1_536))).rejects.toThrow("after its end");
+  });
+
+  test("if its source fails after the last entry, as for a wrong hash", async () => {
+    async function* source() {
+      yield good;
+      throw new Error("wrong hash");
+    }
+    await expect(unpackFolder(source(), folderOf())).rejects.toThrow("wrong hash");
+  });
+
+  test("or stays in its folder, whatever its entries and its damage", async () => {
+    const parts = fc.array(fc.constantFrom("a", "b", "a", ".", ".."), {
+      minLength: 1,
+      maxLength: 3,
+    });
+    const path = parts.map((all) => all.join("/"));
+    const entries = fc.array(fc.record({ path, target: path }, { requiredKeys: ["path"] }));
+    const property = fc.asyncProperty(
+      entries,
+      fc.nat(4_000),
+      fc.nat(255),
+      async (all, at, byte) => {
+        const archive = archiveOf({ path: long }, ...all);
+        archive[at] = byte;
+        await unpack(archive).catch((error: unknown) => expect(error).toBeInstanceOf(TarError));
+      },
+    );
+    await fc.assert(property, { seed: 1, numRuns: 200 });
+  });
+});

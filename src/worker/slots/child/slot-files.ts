@@ -1,0 +1,140 @@
+// A slot's side of stored files: it asks the worker, and gives `StoredFile`, `ctx.put` and `ctx.kept` their
+// answers. A question belongs to the attempt that runs when it is asked, so a file that `setup` returned
+// works in every later attempt.
+
+import type { PutSource, SourceOptions } from "../../../files/source.ts";
+import { type FileAccess, StoredFile } from "../../../files/stored-file.ts";
+import { decodeValue } from "../../../protocol/data/decode.ts";
+import type { FileRef } from "../../../protocol/data/values.ts";
+import type { Answers, Question, Refusal, SlotAnswer } from "../shared/file-questions.ts";
+import type { FromSlot, SlotAbort } from "../shared/wire.ts";
+import type { Asker } from "./file-io.ts";
+
+/** What the slot's main loop provides. */
+export interface FilesHost {
+  readonly outbox: { send(message: FromSlot): void };
+  readonly running: { readonly seq: number; readonly abort: SlotAbort | undefined } | undefined;
+  readonly isInSetup: boolean;
+  /** Called when a question has failed for a reason that later attempts do not share. */
+  spoil(): void;
+}
+
+/** A question failed because its attempt is being ended, or has ended. */
+export class Unanswered extends Error {
+  override readonly name = "AbortError";
+  readonly seq: number;
+
+  constructor(seq: number, message: string) {
+    super(message);
+    this.seq = seq;
+  }
+}
+
+interface Pending {
+  readonly seq: number;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
+export class SlotFiles implements FileAccess, Asker {
+  /** False if the package was upgraded under a worker that still runs, and that knows no questions. */
+  isOffered = false;
+  readonly #host: FilesHost;
+  readonly #pending = new Map<number, Pending>();
+  #lastId = 0;
+
+  constructor(host: FilesHost) {
+    this.#host = host;
+  }
+
+  readonly makeFile = (ref: FileRef): StoredFile => new StoredFile(ref, this);
+
+  async *read(ref: FileRef, from: number, to: number): AsyncGenerator<Uint8Array> {
+    const asker = this.#ofThisAttempt();
+    yield* (await import("./file-io.ts")).readStored(asker, fieldsOf(ref), from, to);
+  }
+
+  async save(bytes: AsyncIterable<Uint8Array>, path: string, isFolder: boolean): Promise<void> {
+    await (await import("../../../files/save.ts")).saveFile(bytes, path, isFolder);
+  }
+
+  path(ref: FileRef): Promise<string> {
+    const until = this.#host.isInSetup ? "slot" : "attempt";
+    return this.ask({ kind: "path", file: fieldsOf(ref), until });
+  }
+
+  async put(source: PutSource, options?: SourceOptions): Promise<StoredFile> {
+    const asker = this.#ofThisAttempt();
+    // A Node stream that fails during the import would end the process. Reading it reports the error.
+    (source as Partial<NodeJS.EventEmitter> | undefined)?.on?.("error", () => {});
+    return this.makeFile(await (await import("./file-io.ts")).putSource(asker, source, options));
+  }
+
+  async kept(name: string): Promise<unknown> {
+    if (typeof name !== "string") throw new TypeError("ctx.kept needs a name, as text");
+    const json = await this.ask({ kind: "kept", name });
+    return json === null ? undefined : decodeValue(new TextDecoder().decode(json), this.makeFile);
+  }
+
+  ask<Q extends Question>(question: Q, by = this.#host.running): Promise<Answers[Q["kind"]]> {
+    return new Promise((resolve, reject) => {
+      if (!this.isOffered) {
+        throw new Error("This worker was started before Skein was updated: restart it");
+      }
+      if (!by || by !== this.#host.running) {
+        const why = "stored files can be used only while a task runs. Await the call";
+        throw this.#unanswered(by?.seq ?? 0, why);
+      }
+      if (by.abort) throw this.#unanswered(by.seq, by.abort.reason);
+      const id = ++this.#lastId;
+      this.#host.outbox.send({ kind: "question", id, seq: by.seq, question });
+      // The worker's answer has the type that belongs to the question.
+      this.#pending.set(id, { seq: by.seq, resolve: resolve as Pending["resolve"], reject });
+    });
+  }
+
+  doneWith(path: string): void {
+    this.#host.outbox.send({ kind: "read", path });
+  }
+
+  answered(answer: SlotAnswer): void {
+    const pending = this.#pending.get(answer.id);
+    if (!pending) return;
+    this.#pending.delete(answer.id);
+    if ("value" in answer) pending.resolve(answer.value);
+    else if (pending.seq === this.#host.running?.seq) pending.reject(errorOf(answer.refusal));
+    else pending.reject(this.#unanswered(pending.seq, answer.refusal.message));
+  }
+
+  /** An attempt that is being ended does not wait for data. */
+  aborted({ seq, reason }: SlotAbort): void {
+    for (const [id, pending] of this.#pending) {
+      if (pending.seq !== seq) continue;
+      this.#pending.delete(id);
+      pending.reject(this.#unanswered(seq, reason));
+    }
+  }
+
+  /** A call that nobody awaited must not fetch data, or lack it, in the name of the next attempt. */
+  #ofThisAttempt(): Asker {
+    const { running } = this.#host;
+    return {
+      ask: (question) => this.ask(question, running),
+      doneWith: (path) => this.doneWith(path),
+    };
+  }
+
+  #unanswered(seq: number, reason: string): Unanswered {
+    this.#host.spoil();
+    return new Unanswered(seq, reason);
+  }
+}
+
+function fieldsOf({ hash, size, encoding, name }: FileRef): FileRef {
+  return { hash, size, encoding, name };
+}
+
+/** A broken archive stays broken, so its error is not retried. */
+function errorOf({ message, ...fields }: Refusal): Error {
+  return Object.assign(new Error(message), fields, fields.name === "TarError" && { final: true });
+}

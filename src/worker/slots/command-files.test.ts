@@ -1,0 +1,105 @@
+// What a command sees of stored files.
+
+import { afterAll, beforeEach, expect, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { type CommandCode, endReasons } from "../../protocol/model.ts";
+import { FakeStore, filesTrial } from "./files-trial.fixture.ts";
+
+const store = new FakeStore();
+const clock = new HandClock();
+const command = { argv: ["true"], env: {}, stdin: "input" } as const;
+const job = { timeouts: { queuedMs: 0, runMs: 60_000, silenceMs: 0 } };
+const trial = filesTrial(store, { command, job, executor: { clock } });
+const clip = store.file("clip.mov", "one");
+beforeEach(() => void (store.needs.length = 0));
+afterAll(() => trial[Symbol.asyncDispose]());
+
+let jobs = 0;
+function run(script: string, input: unknown, more: Partial<CommandCode> = {}) {
+  const code = { kind: "command", ...command, argv: ["sh", "-ec", script], ...more } as const;
+  trial.slot.serve({ ...trial.job, id: String(++jobs).padStart(16, "0"), code });
+  return trial.one(input);
+}
+
+async function printed(...args: Parameters<typeof run>): Promise<string> {
+  const { value } = await run(...args);
+  return String(value.stdout ?? JSON.stringify(value)).replace(/\/[^"\s]*\/work\//g, "WORK/");
+}
+
+test("a file in the input is a path in {}, in $SKEIN_INPUT and on stdin", async () => {
+  expect(await printed("echo {}; cat $SKEIN_INPUT - clip.mov", clip)).toBe(
+    'WORK/clip.mov\n"WORK/clip.mov"\n"WORK/clip.mov"\none',
+  );
+  expect(await printed("cat {clip}", { clip }, { fill: "fields", cwd: "/" })).toBe("one");
+});
+
+test("other tags are plain JSON", async () => {
+  const input = { $skein: "Map", of: [[{ $skein: "BigInt", of: "12" }, clip]] };
+  expect(await printed("cat", input)).toBe('[["12","WORK/clip.mov"]]\n');
+});
+
+test("different files with one name get numbers", async () => {
+  const names = ["clip.mov", "clip-2.mov", "a/b", "a/c", "a", "a/b/c", "."];
+  const input = [clip, clip, ...names.map((name) => store.file(name, "two"))];
+  expect((await printed("cat - clip.mov clip-2.mov", input)).replace(/WORK\/|"/g, "")).toBe(
+    "[clip.mov,clip.mov,clip-2.mov,clip-2-2.mov,a/b,a/c,a-2,a/b-2/c,file]\nonetwo",
+  );
+});
+
+test("a folder or a large file in the input is made once for all tasks", async () => {
+  const set = store.folder("set", { path: "1", text: "cat " });
+  const input = { set, big: store.file("big", Buffer.alloc(17e6)) };
+  const script = "cat set/1 $(find {set} -type f); echo $(wc -c < big)";
+  for (let i = 0; i < 2; i++) {
+    expect(await printed(script, input, { fill: "fields" })).toBe("cat cat 17000000\n");
+  }
+  expect(store.needs.toSorted()).toEqual(["big", "set"]);
+});
+
+test("each attempt has its own copy of the job's files, with links and executable bits", async () => {
+  const project = store.folder(
+    ".",
+    { path: "node_modules/.bin/tool", target: "../tool/cli" },
+    { path: "node_modules/tool/cli", text: "#!/bin/sh\necho tool", executable: true },
+    { path: "notes", text: "notes " },
+  );
+  const script = `#!/bin/sh -e
+    node_modules/.bin/tool; for f in notes src/a clip.mov; do cat $f; echo more >> $f; done`;
+  const go = { ...store.file("go", script), executable: true };
+  const files = [go, clip, project, store.folder("src", { path: "a", text: "a " })];
+  for (let i = 0; i < 2; i++) {
+    expect(await printed("", null, { files, argv: ["./go"] })).toBe("tool\nnotes a one");
+  }
+});
+
+test("outputs are File tags, also from a read-only folder", async () => {
+  const { value } = await run("cd $SKEIN_OUT; mkdir a; mv {} a/b; chmod 555 a", clip);
+  expect(JSON.stringify(value.outputs)).toBe(JSON.stringify({ "a/b": { ...clip, name: "a/b" } }));
+});
+
+test.each([
+  ["bad_input", '"../x" cannot be the name of a file', { ...clip, name: "../x" }],
+  ["bad_input", "its name is too long", { ...clip, name: "n".repeat(300) }],
+  ["bad_input", '"l" is a link to ".."', store.folder("d", { path: "l", target: ".." })],
+  ["bad_input", "The archive is broken", { ...clip, encoding: "tar" }],
+  ["no_input", "nobody has away", new FakeStore().file("away", "?")],
+])("a command does not start, and ends with %s: %s", async (reason, message, file) => {
+  const value = { message: expect.stringContaining(message) };
+  expect(await run("echo started", [clip, file])).toMatchObject({ reason, value, logBytes: 0 });
+  await trial.until(() => store.holders === 0);
+});
+
+test("the wait for files is not run time, and a cancel ends it", async () => {
+  const task = trial.ends.length;
+  const open = store.shut();
+  const ending = run("echo started", clip);
+  await trial.until(() => {
+    clock.pass(trial.started.includes(task) ? 0 : 1);
+    return store.needs.length > 0 && trial.started.includes(task);
+  });
+  clock.pass(120_000);
+  trial.slot.cancel(task, 1, endReasons.cancelled.code, 1_000);
+  expect(await ending).toMatchObject({ reason: "cancelled", logBytes: 0 });
+  open();
+  expect(await printed("cat {}", clip)).toBe("one");
+});

@@ -1,0 +1,190 @@
+// Answers one slot's questions about stored files, and holds the files for as long as the slot may use them.
+//
+// An input that cannot be had ends the attempt with a verdict (B10). So it does not matter whether the task's
+// code catches the error, throws another one, or returns a result without the data.
+
+import { rm } from "node:fs/promises";
+import { fileOf, type FileRef, isFileName } from "../../../protocol/data/values.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { GoneError } from "../../payloads/master-http.ts";
+import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
+import type { Answers, Question, Questions } from "../shared/file-questions.ts";
+import type { Refusal, SlotAnswer, SlotQuestion } from "../shared/file-questions.ts";
+import { toTaskError } from "../shared/task-errors.ts";
+import type { SentAttempt, Verdict } from "./attempt-queue.ts";
+import { inputKey, type LocalInput } from "./local-inputs.ts";
+import { removeFiles, withSlotFile } from "./slot-folder.ts";
+import type { SlotSupport } from "./slot-support.ts";
+
+export interface AnswerHandlers {
+  readonly send: (answer: SlotAnswer) => void;
+  readonly abort: (entry: SentAttempt, verdict: Verdict) => void;
+  /** Called when an attempt starts or stops waiting for answers. */
+  readonly onWaiting: (entry: SentAttempt, isWaiting: boolean) => void;
+}
+
+type HeldInputs = Map<string, Promise<LocalInput>>;
+
+interface Held {
+  readonly files: TaskFiles;
+  readonly inputs: HeldInputs;
+  questions: number;
+  isOver: boolean;
+}
+
+export class FileAnswers {
+  readonly #folder: string;
+  readonly #support: SlotSupport;
+  readonly #handlers: AnswerHandlers;
+  readonly #held = new Map<SentAttempt, Held>();
+  /** What `setup` asked for. */
+  readonly #ofSlot: HeldInputs = new Map();
+  /** The paths that `need` gave, and that the slot has not opened yet. */
+  readonly #unread = new Map<string, SentAttempt>();
+
+  constructor(folder: string, support: SlotSupport, handlers: AnswerHandlers) {
+    this.#folder = folder;
+    this.#support = support;
+    this.#handlers = handlers;
+  }
+
+  /** Never rejects. */
+  async answer(entry: SentAttempt | undefined, { id, question }: SlotQuestion): Promise<void> {
+    if (typeof id !== "number") return;
+    const { send, abort } = this.#handlers;
+    try {
+      if (!entry || entry.done) throw new Error("the attempt has ended");
+      send({ kind: "answer", id, value: await this.#whileWaiting(entry, question) });
+    } catch (error) {
+      const verdict = entry && verdictOf(entry, error);
+      if (verdict) abort(entry, verdict);
+      send({ kind: "answer", id, refusal: refusalOf(error) });
+    }
+  }
+
+  read(path: string): void {
+    if (this.#unread.delete(path)) void removeFiles(path, this.#support.log);
+  }
+
+  filesOf(entry: SentAttempt): TaskFiles {
+    return this.#hold(entry).files;
+  }
+
+  /** Call this when the attempt has its outcome. A read that it began may finish, unless it was aborted. */
+  ended(entry: SentAttempt): void {
+    const held = this.#held.size > 0 ? this.#held.get(entry) : undefined;
+    if (!held) return;
+    held.isOver = true;
+    if (entry.verdict) for (const [path, by] of this.#unread) if (by === entry) this.read(path);
+    if (entry.verdict || held.questions === 0) this.#release(entry, held);
+  }
+
+  /** Call this when the process is gone and its results are stored. */
+  close(): void {
+    for (const [entry, held] of this.#held) this.#release(entry, held);
+    for (const path of this.#unread.keys()) this.read(path);
+    releaseAll(this.#ofSlot);
+  }
+
+  #hold(entry: SentAttempt): Held {
+    let held = this.#held.get(entry);
+    if (!held) {
+      const files = this.#support.openFiles(entry.job, entry.given.task, entry.given.attempt);
+      held = { files, inputs: new Map(), questions: 0, isOver: false };
+      this.#held.set(entry, held);
+    }
+    return held;
+  }
+
+  #release(entry: SentAttempt, held: Held): void {
+    if (!this.#held.delete(entry)) return;
+    held.files.release();
+    releaseAll(held.inputs);
+  }
+
+  async #whileWaiting(entry: SentAttempt, question: Question): Promise<Answers[keyof Answers]> {
+    const held = this.#hold(entry);
+    if (held.questions++ === 0) this.#handlers.onWaiting(entry, true);
+    try {
+      switch (question.kind) {
+        case "need":
+          return await this.#need(entry, held, question);
+        case "path":
+          return await this.#path(held, question);
+        case "put":
+          return await withSlotFile(this.#folder, question.path, (path) => held.files.put(path));
+        case "kept":
+          return (await held.files.kept(String(question.name))) ?? null;
+        default:
+          question satisfies never;
+          throw new Error("This worker does not know what the task asks for: update it");
+      }
+    } finally {
+      if (--held.questions === 0) this.#handlers.onWaiting(entry, false);
+      if (held.isOver) this.ended(entry);
+    }
+  }
+
+  async #need(entry: SentAttempt, held: Held, asked: Questions["need"]): Promise<Answers["need"]> {
+    const file = checkedFile(asked.file);
+    const { from, to } = asked;
+    if (![from, to].every(Number.isSafeInteger) || from < 0 || from > to || to > file.size) {
+      throw new RangeError(`${file.name} has no bytes from ${from} to ${to}`);
+    }
+    const path = await this.#support.inputs.newPath();
+    try {
+      const range = to - from < file.size ? { from, to } : undefined;
+      const offset = await held.files.need(file, { target: path, range });
+      if (!this.#held.has(entry)) throw new Error("the attempt has ended");
+      this.#unread.set(path, entry);
+      return { path, offset };
+    } catch (error) {
+      await rm(path, { force: true });
+      throw error;
+    }
+  }
+
+  async #path(held: Held, asked: Questions["path"]): Promise<string> {
+    const file = checkedFile(asked.file);
+    const key = inputKey(file);
+    const inputs = asked.until === "slot" ? this.#ofSlot : held.inputs;
+    const input = inputs.get(key) ?? this.#support.inputs.open(file, held.files);
+    inputs.set(key, input);
+    try {
+      return (await input).path;
+    } catch (error) {
+      inputs.delete(key);
+      throw error;
+    }
+  }
+}
+
+/** A hash or a name from a slot becomes part of a path only after this check. */
+export function checkedFile(said: Pick<FileRef, "hash" | "size">): FileRef {
+  const file = fileOf({ $skein: "File", ...said });
+  if (file && isFileName(file.name)) return file;
+  throw new TypeError("a stored file has no valid hash, size or name");
+}
+
+function releaseAll(inputs: HeldInputs): void {
+  for (const input of inputs.values()) {
+    // The question that asked for an input has reported its failure.
+    input.then((opened) => opened.release()).catch(() => {});
+  }
+  inputs.clear();
+}
+
+function verdictOf({ job }: SentAttempt, error: unknown): Verdict | undefined {
+  if (!(error instanceof NoInputError || error instanceof GoneError)) return undefined;
+  const verdict = { reason: error.message, graceMs: job.killGraceMs, overSuccess: true };
+  return error instanceof NoInputError
+    ? { ...verdict, code: endReasons.noInput.code, hash: error.hash }
+    : { ...verdict, code: endReasons.payloadGone.code };
+}
+
+function refusalOf(error: unknown): Refusal {
+  const { name, message, hint } = toTaskError(error);
+  const code = error instanceof SkeinError && { code: error.code };
+  return { name, message, ...(hint !== undefined && { hint }), ...code };
+}

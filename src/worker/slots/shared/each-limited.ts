@@ -1,0 +1,20 @@
+// Runs a step for many files, a few at a time.
+
+const stepsMax = 8;
+
+/** After a failure no step starts. It rejects only when all steps have ended, so the caller can clean up. */
+export async function eachLimited<T>(
+  items: readonly T[],
+  step: (item: T, index: number) => Promise<void>,
+): Promise<void> {
+  const entries = items.entries();
+  const errors: unknown[] = [];
+  const work = async () => {
+    for (const [index, item] of entries) {
+      if (errors.length > 0) return;
+      await step(item, index).catch((error: unknown) => errors.push(error));
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(stepsMax, items.length) }, work));
+  if (errors.length > 0) throw errors[0];
+}

@@ -1,0 +1,57 @@
+// What a slot asks its worker about stored files, on fd 3. Each question gets one answer.
+//
+// A task can write to that pipe too. So the worker checks every question, and chooses every path that it
+// writes to by itself.
+
+import type { FileRef } from "../../../protocol/data/values.ts";
+
+export interface Questions {
+  /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
+  readonly need: { readonly file: FileRef; readonly from: number; readonly to: number };
+  /** A file or an unpacked folder for the task's code. It exists until the attempt or the slot ends. */
+  readonly path: { readonly file: FileRef; readonly until: "attempt" | "slot" };
+  /** Stores a file that lies directly in the slot's folder. The worker takes the file away. */
+  readonly put: { readonly path: string };
+  readonly kept: { readonly name: string };
+}
+
+export interface Answers {
+  /** `offset` is the position in the stored file of the first byte at `path`. */
+  readonly need: { readonly path: string; readonly offset: number };
+  readonly path: string;
+  readonly put: { readonly hash: string; readonly size: number };
+  /** JSON with tags, or null if nothing has that name. */
+  readonly kept: Uint8Array | null;
+}
+
+export type Question = {
+  [Kind in keyof Questions]: { kind: Kind } & Questions[Kind];
+}[keyof Questions];
+
+export interface SlotQuestion {
+  readonly kind: "question";
+  readonly id: number;
+  readonly seq: number;
+  readonly question: Question;
+}
+
+/** The slot no longer needs the path that a `need` gave it. */
+export interface SlotRead {
+  readonly kind: "read";
+  readonly path: string;
+}
+
+export interface Refusal {
+  readonly name: string;
+  readonly message: string;
+  readonly hint?: string;
+  readonly code?: string;
+}
+
+export type SlotAnswer = { readonly kind: "answer"; readonly id: number } & (
+  | { readonly value: Answers[keyof Answers] }
+  | { readonly refusal: Refusal }
+);
+
+/** One journal entry lists the files of a result, and it must fit into a batch. */
+export const resultFilesMax = 10_000;
