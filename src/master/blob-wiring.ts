@@ -51,9 +51,9 @@ function ownCopies(id: string, parts: () => Master): OwnCopies {
       return isLocal ? parts().nearest(address) : address;
     },
     size: (hash) => parts().payloads.size(hash),
-    finds: () => false,
-    hasRoom: () => false,
-    take: (_hash, _size, done) => done(false),
+    finds: (hash) => parts().relay.leftovers.has(hash),
+    hasRoom: (bytes) => parts().relay.hasRoom(bytes),
+    take: (hash, size, done) => void parts().relay.take({ hash, size }).then(done),
   };
 }
 

@@ -264,6 +264,7 @@ async function createMaster(
     stores,
     usage,
     dir: dir.own,
+    workersDir: join(dir.root, "workers"),
     settings: {
       strictQueues: options.strictQueues ?? false,
       allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
@@ -292,6 +293,7 @@ async function createMaster(
   opening.defer(() => retention.stop());
   opening.defer(() => master.sessions.stop());
   opening.defer(() => master.copies.stop());
+  opening.defer(() => master.relay.stop());
   return master;
 }
 

@@ -25,6 +25,7 @@ import type { WorkerEnds } from "./metrics/worker-ends.ts";
 import type { PayloadCopies } from "./payloads/payload-copies.ts";
 import type { Peers } from "./peers/peers.ts";
 import type { PeerFiles } from "./recovery/peer-files.ts";
+import type { Relay } from "./relay/relay.ts";
 import type { MasterIdentity } from "./replica/replica.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "./workers/log-relay.ts";
@@ -75,6 +76,8 @@ export interface Master {
   readonly nearest: (address: string) => string;
   /** The payloads of the whole cluster, including those that only other masters have. */
   readonly copies: PayloadCopies;
+  /** Reads and writes the bytes of blobs on workers. */
+  readonly relay: Relay;
   /** The files that a new master copies from this one. */
   readonly files: PeerFiles;
 

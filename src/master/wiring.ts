@@ -33,6 +33,7 @@ import { Peers } from "./peers/peers.ts";
 import { namesakeAnswers } from "./peers/who-answers.ts";
 import { adopted, perform } from "./performing.ts";
 import { PeerFiles } from "./recovery/peer-files.ts";
+import { Relay } from "./relay/relay.ts";
 import type { LoadedState } from "./replica/replica.ts";
 import { exitDial } from "./workers/exit-probe.ts";
 import { LogRelay } from "./workers/log-relay.ts";
@@ -44,6 +45,8 @@ export interface WiringOptions extends Pick<
 > {
   /** The master's own folder. */
   readonly dir: string;
+  /** Where the workers of the same data directory have their folders. */
+  readonly workersDir?: string;
   readonly stores: Stores;
   readonly usage: Pick<UsageWatch, "usage" | "dispatchMax">;
   readonly lostAfterMs?: number | undefined;
@@ -86,17 +89,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     stoppedWriters: wireStoppedWriters(options, loop, parts),
     peers,
     nearest,
-    copies: new PayloadCopies({
-      clock: systemClock,
-      log,
-      payloads: stores.payloads,
-      token,
-      dialer,
-      peers,
-      others,
-      index: () => loop.durableIndex,
-      named: () => loop.peek(keptByMasters),
-    }),
+    ...wirePayloads(options, { loop, peers, blobs, nearest }, others),
     sessions: wireSessions(options, { loop, logs, blobs }, parts),
     blobs,
     absences: new Absences({
@@ -123,6 +116,31 @@ export async function wire(options: WiringOptions): Promise<Master> {
 export function startParts(master: Master): void {
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
+}
+
+function wirePayloads(
+  { stores, log, token, dialer, identity, dir, workersDir }: WiringOptions,
+  { loop, peers, blobs, nearest }: Pick<Master, "loop" | "peers" | "blobs" | "nearest">,
+  others: () => readonly string[],
+): Pick<Master, "copies" | "relay"> {
+  const copies = new PayloadCopies({
+    clock: systemClock,
+    log,
+    payloads: stores.payloads,
+    token,
+    dialer,
+    peers,
+    others,
+    index: () => loop.durableIndex,
+    named: () => loop.peek(keptByMasters),
+  });
+  const leader = () => {
+    const known = loop.peek((state) => state.leader);
+    const address = known?.id === identity.id ? undefined : known?.addresses[0];
+    return address === undefined ? undefined : nearest(address);
+  };
+  const parts = { log, loop, payloads: stores.payloads, copies, blobs };
+  return { copies, relay: new Relay({ ...parts, token, dialer, leader, dir, workersDir }) };
 }
 
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {

@@ -11,7 +11,7 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { open, rm, type FileHandle } from "node:fs/promises";
+import { link, open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { systemCode } from "../lib/files/no-space.ts";
@@ -40,6 +40,13 @@ export interface PayloadStore {
   size(hash: PayloadHash): number | undefined;
   /** Resolves with the size once the payload is durable. Closes a source that it only partly reads. */
   put(hash: PayloadHash, source: PayloadSource, options: PutOptions): Promise<number>;
+  /** Stores bytes whose hash is not known yet. */
+  add(
+    source: AsyncIterable<Uint8Array>,
+    options: PutOptions,
+  ): Promise<{ hash: PayloadHash; size: number }>;
+  /** Stores a hard link to a file that is known to have this hash. Resolves false if it cannot be linked. */
+  link(hash: PayloadHash, file: { readonly path: string; readonly size: number }): Promise<boolean>;
   /** Streams a payload, or returns undefined if it is missing. The receiver must verify the hash. */
   read(hash: PayloadHash, range?: Partial<PayloadRange>): Promise<PayloadRead | undefined>;
   /** Reads and verifies a whole payload. Returns undefined if it is missing or damaged. */
@@ -78,6 +85,8 @@ export async function openPayloadStore(options: PayloadStoreOptions): Promise<Pa
 
 const sliceBytes = 256 * 1024;
 const chunksMax = 256;
+/** Stands for the hash in messages about an upload that has none yet. */
+const unnamed = "data";
 
 class DiskStore implements PayloadStore {
   readonly #places: Places;
@@ -156,6 +165,40 @@ class DiskStore implements PayloadStore {
     } finally {
       await draft?.discard();
     }
+  }
+
+  async add(
+    source: AsyncIterable<Uint8Array>,
+    { maxBytes, bytes = 0 }: PutOptions,
+  ): Promise<{ hash: PayloadHash; size: number }> {
+    await checkPayloadSpace(this.#places.incoming, unnamed, bytes);
+    const draft = await this.#openDraft(unnamed);
+    let size = 0;
+    try {
+      for await (const chunk of source) {
+        size += chunk.length;
+        if (size > maxBytes) throw tooLarge(unnamed, maxBytes);
+        await draft.write(chunk);
+      }
+      const hash = draft.digest();
+      await draft.finish();
+      await this.#alone(hash, () => this.#keep(hash, draft.path, size));
+      return { hash, size };
+    } finally {
+      await draft.discard();
+    }
+  }
+
+  async link(hash: PayloadHash, file: { path: string; size: number }): Promise<boolean> {
+    const draft = join(this.#places.incoming, `link.${++this.#drafts}`);
+    try {
+      await link(file.path, draft);
+      await this.#alone(hash, () => this.#keep(hash, draft, file.size));
+    } catch {
+      // The file is on another disk, or has just been deleted. The caller copies the bytes instead.
+    }
+    await rm(draft, { force: true }).catch(() => {});
+    return this.has(hash);
   }
 
   #drained(hash: PayloadHash, received: number): number {

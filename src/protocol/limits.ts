@@ -6,6 +6,8 @@ const mib = 1024 * kib;
 export const limits = {
   /** The largest input or result that is sent and journaled inline. Larger ones are stored by hash. */
   inlineBytesMax: 16 * kib,
+  /** A stored payload above this size is a blob, and workers keep it. */
+  blobBytesAbove: 64 * kib,
   /** One part of a job's inputs, which is one journal entry. The limit keeps batches and turns short. */
   partBytesMax: 256 * kib,
   /** The files in one stored input. Its line lists them, and must fit into a part. */

@@ -185,6 +185,8 @@ export const workerSchema = z.object({
   lastHour: z.object({ ended: z.int(), failed: z.int() }),
   /** A phrase to follow the worker's name if it fails far more often than others do on the same tasks. */
   fault: z.string().nullable(),
+  /** The blobs of a draining worker that still need a copy elsewhere. Only the leader knows them. */
+  copying: z.object({ blobs: z.int(), bytes: z.number() }).optional(),
 });
 export type WorkerView = z.infer<typeof workerSchema>;
 

@@ -13,8 +13,9 @@ export function defineBackup(backup: Command, cli: Cli): void {
   described(backup, "Back up the whole cluster to a file while it keeps running.", [
     "skein backup skein-2026-11-21.backup",
   ]);
+  backup.option("--all-blobs", "include the large inputs and results of jobs that have ended");
   clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
-    async (path: string, options: ClusterOptions) => {
+    async (path: string, options: ClusterOptions & { readonly allBlobs?: boolean }) => {
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
       const { masters, token, dialer } = await findCluster(options, cli.io.env);
@@ -31,6 +32,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
         token,
         dialer,
         journalId: journal.id,
+        allBlobs: options.allBlobs,
         onStep: (what) => cli.progress(`backup: ${what}`),
       });
       cli.progress("");
@@ -40,8 +42,14 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const place = homePath(file, cli.io.env["HOME"]);
       const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
       cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
-      if (made.lacks.length === 0) return;
-      cli.say(`${warn} ${plural(made.lacks.length, "payload")} could not be found on any master.`);
+      if (made.leftOut) {
+        const blobs = plural(made.leftOut, "blob");
+        cli.say(`${warn} It leaves out ${blobs} of ended jobs. To include all, add --all-blobs.`);
+      }
+      if (!made.missing) return;
+      cli.say(
+        `${warn} ${plural(made.missing, "payload")} could not be found on any master or worker.`,
+      );
     },
   );
 }
@@ -76,6 +84,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const what = `batch ${count(from.index)} of journal ${from.journalId}, ${plural(jobs, "job")}`;
     cli.say(`${symbols.ok} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
     cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be refused.`);
+    if (from.leftOut) cli.say(`  The backup lacks ${plural(from.leftOut, "blob")} of ended jobs.`);
     if (made.droppedTokens) {
       const tokens = plural(made.droppedTokens, "token");
       cli.say(

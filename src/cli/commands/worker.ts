@@ -10,7 +10,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { amount, count, duration, labelText, plural } from "../text/format.ts";
+import { bytes, amount, count, duration, labelText, plural } from "../text/format.ts";
 import {
   filterOption,
   filterQuery,
@@ -209,8 +209,14 @@ function sayDrained(worker: WorkerView, options: DrainOptions, cli: Cli): void {
   const limit = duration(parseDuration(options.deadline));
   const end = options.exit ? "Then it exits" : "Then it stays up";
   const running = `${plural(worker.running, "task")} running, at most ${limit}`;
-  const text = `${ok} Draining ${worker.id}: ${running}. ${end}.`;
+  const text = `${ok} Draining ${worker.id}: ${running}.${copyingText(worker)} ${end}.`;
   cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);
+}
+
+function copyingText({ copying }: WorkerView): string {
+  if (!copying) return "";
+  const what = `${plural(copying.blobs, "blob")} (${bytes(copying.bytes)})`;
+  return ` ${what} ${copying.blobs === 1 ? "is" : "are"} being copied to other workers.`;
 }
 
 async function waitDrained(
@@ -219,10 +225,11 @@ async function waitDrained(
   cli: Cli,
 ): Promise<WorkerView> {
   let now = worker;
-  while (now.state === "draining") {
-    cli.progress(`draining ${now.id}: ${plural(now.assigned, "task")} left`);
+  while (now.state === "draining" || now.copying) {
+    const blobs = now.copying ? ` and ${plural(now.copying.blobs, "blob")}` : "";
+    cli.progress(`draining ${now.id}: ${plural(now.assigned, "task")}${blobs} left`);
     await delay(lookMs, cli.io.signal);
-    now = (await find(now.id)) ?? { ...now, state: "gone" };
+    now = (await find(now.id)) ?? { ...now, state: "gone", copying: undefined };
   }
   cli.progress("");
   cli.say(`${cli.err.symbols.ok} Worker ${now.id} is ${now.state}: safe to remove.`);

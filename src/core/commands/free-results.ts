@@ -63,7 +63,7 @@ function storedBy(state: State, number: JobNumber): readonly (readonly [PayloadH
 }
 
 /** Maps the id of each job whose results an unfinished job may still read to the id of such a reader. */
-function readersOfResults(state: State): Map<string, string> {
+export function readersOfResults(state: State): Map<string, string> {
   const readers = new Map<string, string>();
   for (const reader of state.jobs.values()) {
     if (reader.ended !== "") continue;

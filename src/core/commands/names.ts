@@ -78,13 +78,27 @@ export function removeName(turn: Turn, request: RemoveNameRequest): Answer {
   const early = checkRepeated(turn.state, key) ?? checkOwner(turn, request);
   if (early) return early;
   const kept = findName(turn.state, request.name, turn.wall);
-  if (!kept) {
-    return refuse("not_found", `Nothing is kept under the name ${JSON.stringify(request.name)}.`, {
-      hint: "List the names: skein data list",
-    });
-  }
+  if (!kept) return noSuchName(request.name);
   remove(turn, kept, request.by, key);
   return { ok: true };
+}
+
+export function noSuchName(name: string): Refusal {
+  return refuse("not_found", `Nothing is kept under the name ${JSON.stringify(name)}.`, {
+    hint: "List the names: skein data list",
+  });
+}
+
+/** The refusals that are known before the value is. */
+export function checkKeep(
+  turn: Pick<Turn, "state" | "wall">,
+  request: Omit<NameRequest, "key">,
+): Refusal | undefined {
+  return (
+    checkDataLevel(turn.state, "names") ??
+    checkOwner(turn, request) ??
+    checkLimits(turn.state, { name: request.name, value: "", payloads: [] })
+  );
 }
 
 /** Submits use the same table of keys, so the fingerprint also says what was asked for. */
@@ -98,8 +112,8 @@ function checkRepeated(state: State, key: RequestKey | null): Answer | undefined
 }
 
 function checkOwner(
-  { state, wall }: Turn,
-  { name, by, anyOwner }: NameRequest,
+  { state, wall }: Pick<Turn, "state" | "wall">,
+  { name, by, anyOwner }: Omit<NameRequest, "key">,
 ): Refusal | undefined {
   const owner = findName(state, name, wall)?.by ?? by;
   if (anyOwner || owner === by) return undefined;

@@ -179,6 +179,7 @@ export class ApiWorld {
     this.master.sessions.stop();
     this.master.loop.stop();
     this.stopMaster();
+    await this.master.relay.stop();
     await this.master.keptLogs.store[Symbol.asyncDispose]();
     await rm(this.#folder, { recursive: true });
   }

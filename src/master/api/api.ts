@@ -1,7 +1,7 @@
 // The HTTP API of a master. A request passes the door (http/door.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
-//   cluster, events, logs, pictures, tokens → tasks → jobs → http
+//   cluster, events, logs, pictures, tokens → data, tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the door has admitted it.
 // - Every route says which roles may use it (http/guard.ts).
@@ -187,7 +187,7 @@ function createApp(master: Master, front: Front, newId: () => string): FastifyIn
     schemaController: {
       compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler },
     },
-    routerOptions: { maxParamLength: 256 },
+    routerOptions: { maxParamLength: 4_096 },
     frameworkErrors: (error, _request, reply) => {
       sendProblem(reply, new SkeinError("bad_request", error.message.slice(0, 300)));
     },

@@ -1,7 +1,6 @@
 // Maps each route of protocol/routes.ts to its handler. The imports show which file handles which route.
 // Probes, login, /metrics and the routes between masters are not in that table. api.ts adds them.
 
-import { SkeinError } from "../../protocol/errors.ts";
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
@@ -14,6 +13,11 @@ import {
   handleWorker,
   handleWorkers,
 } from "./cluster/workers.ts";
+import { handleBlobs, handlePayloadCopies } from "./data/copies.ts";
+import { handlePayload } from "./data/downloads.ts";
+import { handleKeep, handleRemoveName } from "./data/keep.ts";
+import { handleKept, handleNameInfo, handleNames } from "./data/names.ts";
+import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/uploads.ts";
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
 import type { Handlers } from "./http/handler.ts";
@@ -22,11 +26,11 @@ import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
+import { handleFreeResults } from "./jobs/free-results.ts";
 import { handleJob } from "./jobs/get.ts";
 import { handleJobs } from "./jobs/list.ts";
 import { handleOutcomes } from "./jobs/outcomes.ts";
 import { handleClose, handlePart } from "./jobs/parts.ts";
-import { handlePayload, handlePutPayload } from "./jobs/payloads.ts";
 import { handleResults } from "./jobs/results.ts";
 import { handleRetryJob } from "./jobs/retry.ts";
 import { handleSubmitJobs } from "./jobs/submit-group.ts";
@@ -48,8 +52,6 @@ import { handleJoin } from "./tokens/join.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
 
-const notYet = () => Promise.reject(new SkeinError("not_yet", "This master keeps no blobs."));
-
 export function createHandlers(
   version: string,
   overview: Overview,
@@ -68,18 +70,19 @@ export function createHandlers(
     retryJobs: handleRetryJobs,
     outcomes: handleOutcomes,
     results: handleResults,
+
     putPayload: handlePutPayload,
     payload: handlePayload,
-    postPayload: notYet,
-    checkUpload: notYet,
-    payloadCopies: notYet,
-    blobs: notYet,
-    names: notYet,
-    kept: notYet,
-    nameInfo: notYet,
-    keep: notYet,
-    removeName: notYet,
-    freeResults: notYet,
+    postPayload: handlePostPayload,
+    checkUpload: handleCheckUpload,
+    payloadCopies: handlePayloadCopies,
+    blobs: handleBlobs,
+    names: handleNames,
+    kept: handleKept,
+    nameInfo: handleNameInfo,
+    keep: handleKeep,
+    removeName: handleRemoveName,
+    freeResults: handleFreeResults,
 
     jobAttempts: handleJobAttempts,
     tasks: handleTasks,

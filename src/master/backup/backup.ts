@@ -1,5 +1,5 @@
 // Backs up a running cluster from any master. A backup holds that master's newest snapshot, its archive, its
-// history, and the payloads that the final state refers to. Folding the history verifies it.
+// history, and the payloads that the final state needs (blobs.ts). Folding the history verifies it.
 //
 // Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
 // behind the archive.
@@ -16,6 +16,7 @@ import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../recovery/peer-files.ts";
 import { getFromPeer, openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
+import { blobsLeftOut } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { pack } from "./pack.ts";
 
@@ -24,6 +25,8 @@ export interface BackupOptions extends PeerAccess {
   /** The masters' addresses. The first that can supplies all files. Payloads may come from any of them. */
   readonly addresses: readonly string[];
   readonly journalId: string;
+  /** Include the blobs of ended jobs. */
+  readonly allBlobs?: boolean | undefined;
   readonly onStep?: (what: string) => void;
 }
 
@@ -36,8 +39,12 @@ export interface BackupEnd {
   readonly wall: number;
   readonly version: string;
   readonly payloads: number;
-  /** Hashes of payloads that no master had. */
+  /** The first hashes of the payloads that are missing, then of those that are left out. */
   readonly lacks: readonly string[];
+  /** The number of payloads that nobody could send. Absent if there are none. */
+  readonly missing?: number;
+  /** The number of blobs that only ended jobs use. Absent if there are none. */
+  readonly leftOut?: number;
 }
 
 export interface BackedUp extends BackupEnd {
@@ -46,6 +53,8 @@ export interface BackedUp extends BackupEnd {
 
 /** The master copies its whole archive before it starts to respond. */
 const archiveBeginMs = 10 * 60_000;
+/** The metadata must stay below a megabyte, or no restore could read it. */
+const lacksMax = 10_000;
 const historyTries = 100;
 const historyMs = 100;
 
@@ -80,6 +89,7 @@ const lookAtMasters = "`skein master list` shows which masters are running.";
 interface Source extends BackupOptions {
   /** The address of the master that supplies the files. */
   readonly source: string;
+  readonly relayed?: boolean;
 }
 
 async function collect(options: Source, work: string): Promise<BackedUp> {
@@ -107,15 +117,23 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     journalId,
   });
   onStep("payloads");
-  const lacks = await takePayloads(
-    options,
-    [...state.payloads.keys()],
-    join(work, "payloads"),
-    files,
-  );
+  const out = blobsLeftOut(state, options.allBlobs ?? false);
+  const wanted = [...state.payloads.keys()].filter((hash) => !out.has(hash));
+  const missing = await takePayloads(options, wanted, join(work, "payloads"), files);
+  const leftOut = [...out].filter((hash) => (state.payloads.get(hash)?.uses ?? 0) > 0);
   const { index, term, wall } = last;
-  const payloads = state.payloads.size - lacks.length;
-  const end = { format: 1, journalId, index, term, wall, version, payloads, lacks } as const;
+  const end: BackupEnd = {
+    format: 1,
+    journalId,
+    index,
+    term,
+    wall,
+    version,
+    payloads: wanted.length - missing.length,
+    lacks: [...missing, ...leftOut].slice(0, lacksMax),
+    ...(missing.length > 0 && { missing: missing.length }),
+    ...(leftOut.length > 0 && { leftOut: leftOut.length }),
+  };
   return { ...end, bytes: await pack(options.file, files, end) };
 }
 
@@ -171,7 +189,7 @@ async function takePayloads(
     const path = join(folder, hash);
     let found = false;
     for (const source of options.addresses) {
-      const from = { ...options, source };
+      const from = { ...options, source, relayed: true };
       found = await fetchTo(from, `/v1/payloads/${hash}`, path).catch((error: unknown) => {
         if (error instanceof SkeinError && another.has(error.code)) return false;
         throw error;
@@ -186,12 +204,12 @@ async function takePayloads(
 
 /** Returns false if the master has no such file. Rejects if the download is cut short. */
 async function fetchTo(
-  { source, token, dialer }: Source,
+  { source, token, dialer, relayed }: Source,
   path: string,
   to: string,
   beginMs?: number,
 ): Promise<boolean> {
-  const get = { token, dialer, ...(beginMs === undefined ? {} : { beginMs }) };
+  const get = { token, dialer, relayed, ...(beginMs === undefined ? {} : { beginMs }) };
   const answer = await getFromPeer(source, path, get).catch(gone(source));
   const { status, headers, body } = answer;
   if (status === 401 || status === 403) throw await refusalIn(body, source);

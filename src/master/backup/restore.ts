@@ -21,15 +21,15 @@ import { beginSqliteJournal } from "../../journal/sqlite/begin.ts";
 import { silentLog } from "../../lib/log.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
-import { openPayloadStore } from "../../payloads/payload-store.ts";
+import { openPayloadStore, type PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { limits } from "../../protocol/limits.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { loadState } from "../recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
 import type { BackupEnd } from "./backup.ts";
+import { freeLeftOut } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 
@@ -91,7 +91,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     await archive.flush();
     if (last.index !== from.index || archive.added !== from.index) throw incomplete(from, last);
     onStep("payloads");
-    await putPayloads(join(parts, "payloads"), join(own, "payloads"));
+    const store = await putPayloads(join(parts, "payloads"), join(own, "payloads"));
+    freeLeftOut(state, (hash) => store.has(hash));
     await rm(parts, { recursive: true });
     onStep("journal");
     droppedTokens = [...state.tokens.values()].filter(
@@ -152,12 +153,15 @@ function firstBatch(last: StoredBatch, journalId: string) {
   return encodeBatch({ ...batch, journalId, batchId: newBatchId() });
 }
 
-async function putPayloads(from: string, to: string): Promise<void> {
+/** The master keeps the blobs too, and workers get their copies from it. */
+async function putPayloads(from: string, to: string): Promise<PayloadStore> {
   const store = await openPayloadStore({ dir: to });
   const hashes = existsSync(from) ? await readdir(from) : [];
   for (const hash of hashes) {
-    await store.put(hash, createReadStream(join(from, hash)), { maxBytes: limits.payloadBytesMax });
+    await store.put(hash, createReadStream(join(from, hash)), { maxBytes: Infinity });
+    await rm(join(from, hash));
   }
+  return store;
 }
 
 /** Loads the restored directory as a master would, and returns the number of jobs in its state. */

@@ -73,13 +73,19 @@ export class Registry {
 
   /** A counter that is kept elsewhere and read at scrape time. */
   total(named: Named, read: () => number): void {
-    this.#note("counter", named);
+    this.totals(named, () => [[read()]]);
+  }
+
+  /** The same with labels. */
+  totals(named: Named, read: () => Iterable<GaugeSample>): void {
+    const { labels } = this.#note("counter", named);
     const counter: Counter = new Counter({
       ...named,
+      labelNames: [...labels],
       registers: [this.#backend],
       collect() {
         counter.reset();
-        counter.inc(read());
+        for (const [count, ...values] of read()) counter.inc(toLabels(labels, values), count);
       },
     });
   }

@@ -73,6 +73,11 @@ export class PayloadCopies {
     return hashes.every((hash) => payloads.has(hash)) && this.#spread.areSpread(hashes);
   }
 
+  /** The standbys that have confirmed a copy to this leader. Others may have one too. */
+  standbysWith(hash: string): string[] {
+    return this.#spread.standbysWith(hash);
+  }
+
   /** `PeersPorts.onHave`. */
   had(standby: Standby, hashes: readonly string[], applied: number): void {
     this.#spread.had(standby, hashes, applied);

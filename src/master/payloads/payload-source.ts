@@ -6,7 +6,7 @@ import type { Log } from "../../lib/log.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { openFromPeer, type PeerAccess } from "../peers/peer-http.ts";
+import { drop, fetchFromPeer, type PeerAccess } from "../peers/peer-http.ts";
 
 export interface PayloadSourceOptions extends PeerAccess {
   readonly payloads: PayloadStore;
@@ -56,8 +56,16 @@ export class PayloadSource {
     const [from, signal] = [this.#address, this.#signal];
     this.#awaitedSince ??= performance.now();
     try {
-      const body = await openFromPeer(from, `/v1/payloads/${hash}`, { token, dialer, signal });
-      await payloads.put(hash, this.#watched(body), { maxBytes: limits.payloadBytesMax });
+      const { body, headers } = await fetchFromPeer(from, `/v1/payloads/${hash}`, {
+        token,
+        dialer,
+        signal,
+      });
+      // The copy of a blob has no upper size, so the store first checks that it fits.
+      const bytes = Number(headers["content-length"] ?? 0);
+      const isBlob = bytes > limits.payloadBytesMax;
+      const options = isBlob ? { maxBytes: bytes, bytes } : { maxBytes: limits.payloadBytesMax };
+      await payloads.put(hash, this.#watched(body), options).finally(() => drop(body));
       this.#answered();
     } catch (error) {
       // The caller tries the next master, and reports the failure if none has the payload.

@@ -69,6 +69,10 @@ export class PayloadSpread {
     return this.#notSpread(hashes).length === 0;
   }
 
+  standbysWith(hash: string): string[] {
+    return this.#options.peers.live().flatMap((one) => (this.#has(one, hash) ? one.id : []));
+  }
+
   /** `PeersPorts.onHave`. */
   had({ incarnation }: Standby, hashes: readonly string[], applied: number): void {
     if (applied < this.#freedIndex) {

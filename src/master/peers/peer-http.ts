@@ -7,6 +7,10 @@ import { SkeinError } from "../../protocol/errors.ts";
 
 /** With this header a master answers from its own disk only, and asks nobody else. */
 export const fromPeerHeader = "skein-from-master";
+/** With this value of the header, a leader also reads from workers. */
+export const relayedRead = "relayed";
+/** A leader may wait for one silent worker, and then for another one that restarts. */
+const relayedIdleMs = 30_000;
 /** After this long without a byte, the other master is taken to be stopped or cut off. */
 const idleMs = 5_000;
 
@@ -25,7 +29,8 @@ export interface PeerAccess {
 
 export interface PeerGet extends PeerAccess {
   readonly signal?: AbortSignal | undefined;
-  readonly range?: { readonly start: number } | undefined;
+  readonly range?: { readonly start: number; readonly end?: number } | undefined;
+  readonly relayed?: boolean | undefined;
   /** The timeout for the headers, for a file that must be prepared first. */
   readonly beginMs?: number | undefined;
 }
@@ -34,21 +39,24 @@ export interface PeerGet extends PeerAccess {
 export async function getFromPeer(
   address: string,
   path: string,
-  { token, dialer, signal, range, beginMs = idleMs }: PeerGet,
+  { token, dialer, signal, range, relayed, beginMs }: PeerGet,
 ): Promise<PeerAnswer> {
   // Imported lazily, because it is a hundred files that a lone master never needs.
   const { Agent, request } = await import("undici");
   const pool = pools.get(dialer) ?? new Agent({ connect: dialer.connector() });
   pools.set(dialer, pool);
+  const silenceMs = relayed ? relayedIdleMs : idleMs;
   const { statusCode, headers, body } = await request(new URL(path, address), {
     headers: {
       authorization: `Bearer ${token}`,
-      [fromPeerHeader]: "1",
-      ...(range && { range: `bytes=${range.start}-` }),
+      [fromPeerHeader]: relayed ? relayedRead : "1",
+      ...(range && {
+        range: `bytes=${range.start}-${range.end === undefined ? "" : range.end - 1}`,
+      }),
     },
     dispatcher: pool,
-    headersTimeout: beginMs,
-    bodyTimeout: idleMs,
+    headersTimeout: beginMs ?? silenceMs,
+    bodyTimeout: silenceMs,
     ...(signal && { signal }),
   });
   return { status: statusCode, headers, body };
@@ -59,10 +67,24 @@ const pools = new WeakMap<Dialer, Agent>();
 
 /** Returns the body of a successful response, and throws on any other status. */
 export async function openFromPeer(address: string, path: string, get: PeerGet): Promise<Readable> {
-  const { status, body } = await getFromPeer(address, path, get);
-  if (status === 200 || status === 206) return body;
-  body.on("error", () => {}); // the rest of the body is not needed
-  body.destroy();
+  return (await fetchFromPeer(address, path, get)).body;
+}
+
+/** Closes a body whose rest is not needed. */
+export function drop(body: Readable): void {
+  body.on("error", () => {}).destroy();
+}
+
+/** As `openFromPeer`, with the headers. */
+export async function fetchFromPeer(
+  address: string,
+  path: string,
+  get: PeerGet,
+): Promise<PeerAnswer> {
+  const answer = await getFromPeer(address, path, get);
+  const { status, body } = answer;
+  if (status === 200 || status === 206) return answer;
+  drop(body);
   const code = status === 404 ? "not_found" : "unreachable";
   throw new SkeinError(code, `The master at ${address} answered ${path} with ${status}.`);
 }

@@ -31,7 +31,7 @@ export type CopiesView = z.infer<typeof copiesSchema>;
 export const nameDetailSchema = nameSchema.extend({
   /** The value's files, and the value itself if it is stored. `name` is null for the latter. */
   payloads: z.array(copiesSchema.extend({ name: z.string().nullable() })),
-  /** The ids of at most 100 jobs that use one of these payloads and are not retired, newest first. */
+  /** The ids of at most 100 jobs that use one of these payloads, newest first. */
   jobs: z.array(z.string()),
 });
 export type NameDetailView = z.infer<typeof nameDetailSchema>;
@@ -67,8 +67,10 @@ export type BlobsView = z.infer<typeof blobsSchema>;
 
 export const freedSchema = z.object({
   job: z.string(),
-  /** The stored payloads that the job used. Those that something else uses stay. */
+  /** The stored payloads that go, and the size of the blobs among them. */
   payloads: z.int(),
   bytes: z.number(),
+  /** The payloads that stay, because a name or another job uses them. */
+  shared: z.int(),
 });
 export type FreedView = z.infer<typeof freedSchema>;

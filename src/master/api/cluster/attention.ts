@@ -9,6 +9,7 @@ import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { Master } from "../../parts.ts";
+import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 
@@ -46,6 +47,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...ofWorkers(state, time),
     ...ofAiling(state, ailing),
     ...ofResults(master, state),
+    ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
     ...ofStuck(state, ailing, time),
     ...ofFaults(master, state, ailing),
     ...ofQueues(state),

@@ -18,7 +18,7 @@ import type { PeerFile } from "../../recovery/peer-files.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
-import { parseRange } from "../jobs/payloads.ts";
+import { parseRange } from "../../../payloads/parse-range.ts";
 
 /** A backup consists of the same files. */
 const backup = { may: may.administer, act: "make a backup" };

@@ -3,6 +3,7 @@
 import { isAway, shownState } from "../../../core/commands/worker.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
+import { delay } from "../../../lib/abort.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
@@ -32,7 +33,7 @@ export async function handleWorkers(
   });
 }
 
-function viewOf({ sessions, workerEnds }: Master, state: State, worker: Worker): WorkerView {
+function viewOf({ sessions, workerEnds, blobs }: Master, state: State, worker: Worker): WorkerView {
   const { number } = worker;
   const connected = sessions.isConnected(state, number);
   const hour = workerEnds.of(number);
@@ -41,7 +42,9 @@ function viewOf({ sessions, workerEnds }: Master, state: State, worker: Worker):
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
-  return workerView(worker, { address, connected, ...hour, fault });
+  const view = workerView(worker, { address, connected, ...hour, fault });
+  const owed = blobs.worker(number)?.owed;
+  return owed && owed.blobs > 0 ? { ...view, copying: { ...owed } } : view;
 }
 
 function valueOf(worker: Worker, field: string): string | undefined {
@@ -98,12 +101,22 @@ async function drain(
 ): Promise<WorkerView> {
   const number = await numberOf(master, id);
   await ask(master, { kind: "drain", worker: number, ...how });
+  if (!how.undo && how.deadlineMs > 0) await blobsCounted(master, number);
   const view = await look(master, (state) => {
     const found = state.workers.get(number);
     return found && viewOf(master, state, found);
   });
   if (view) return view;
   throw noSuchWorker(id);
+}
+
+/** Gives the leader half a second to count the blobs that a draining worker must hand over. */
+async function blobsCounted({ blobs }: Master, number: number): Promise<void> {
+  for (let looks = 0; looks < 25; looks++) {
+    const facts = blobs.worker(number);
+    if (!facts?.serves || facts.blobs === 0 || facts.owed.blobs > 0) return;
+    await delay(20);
+  }
 }
 
 export async function handleForgetWorker(

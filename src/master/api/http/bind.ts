@@ -25,7 +25,15 @@ export interface BindOptions {
 }
 
 /** These routes have no timeout, because their duration depends on the amount of data. */
-const unbounded = new Set<RouteName>(["putPayload", "retryJob", "cancelJobs", "retryJobs"]);
+const unbounded = new Set<RouteName>([
+  "putPayload",
+  "postPayload",
+  "checkUpload",
+  "keep",
+  "retryJob",
+  "cancelJobs",
+  "retryJobs",
+]);
 
 export function bindRoutes(
   app: FastifyInstance,
@@ -52,7 +60,9 @@ export function bindRoutes(
       // The router needs a literal colon doubled, as in jobs:cancel.
       url: route.path.replace(/(?<!\/):/g, "::"),
       // HEAD is pointless for a stream, which has no known length.
-      exposeHeadRoute: route.method === "GET" && (route.gives === undefined || name === "payload"),
+      exposeHeadRoute:
+        route.method === "GET" &&
+        (route.gives === undefined || name === "payload" || name === "kept"),
       bodyLimit: bytesMax[name] ?? jsonBytesMax,
       onRequest: checkType(route),
       handler: unbounded.has(name)
@@ -78,7 +88,13 @@ function addParsers(app: FastifyInstance): void {
 
 function checkType(route: Route) {
   const takes = route.takes ?? (route.body === undefined ? [] : ["application/json"]);
+  const takesAny = takes.includes("*/*");
   return (request: FastifyRequest, _reply: FastifyReply, done: (error?: Error) => void): void => {
+    if (takesAny) {
+      // This keeps Fastify from reading the body. The handler finds the real type in `headersDistinct`.
+      request.raw.headers["content-type"] = "application/octet-stream";
+      return done();
+    }
     const { "content-type": type, "content-length": length = "0" } = request.headers;
     if (type !== undefined && takes.includes(type)) return done();
     const hasBody = length !== "0" || request.headers["transfer-encoding"] !== undefined;

@@ -15,6 +15,7 @@ export class BodyStream {
   readonly #response: ServerResponse;
   readonly #writeHead: () => void;
   readonly #onStop = new Set<() => void>();
+  #signal: AbortSignal | undefined;
   #over = false;
   #begun = false;
   /** Whether anything was written since the last call to `quiet`. */
@@ -30,6 +31,14 @@ export class BodyStream {
 
   get over(): boolean {
     return this.#over;
+  }
+
+  /** Aborts when the reader disconnects, the master stops, or the response is over. */
+  get signal(): AbortSignal {
+    if (this.#signal) return this.#signal;
+    const stop = new AbortController();
+    this.onStop(() => stop.abort(new ReaderGone("the reader has disconnected")));
+    return (this.#signal = stop.signal);
   }
 
   /** The number of bytes buffered in this process. */

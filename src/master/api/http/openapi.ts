@@ -150,7 +150,8 @@ function requestBody(route: Route): Json | undefined {
 
 function bodySchema(route: Route, type: string): Json {
   if (type === "application/json" && route.body) return jsonSchema(route.body, "input");
-  if (type === "application/octet-stream") return { type: "string", format: "binary" };
+  if (type === "application/octet-stream" || type === "*/*")
+    return { type: "string", format: "binary" };
   const head = route.body ? "First the JSON body without `inputs`, then one" : "One";
   return { type: "string", description: `${head} line of JSON per input.` };
 }

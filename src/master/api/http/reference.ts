@@ -91,9 +91,16 @@ function grouped(entries: readonly Entry[]): ReadonlyMap<string, readonly Entry[
   const groups = new Map<string, Entry[]>();
   for (const entry of entries) {
     const [, , first = ""] = entry.path.split(/[/:]/);
-    const title = ["jobs", "tasks", "payloads", "workers", "masters", "queues", "events"].includes(
-      first,
-    )
+    const title = [
+      "jobs",
+      "tasks",
+      "payloads",
+      "data",
+      "workers",
+      "masters",
+      "queues",
+      "events",
+    ].includes(first)
       ? first
       : "cluster";
     const group = entry.operation.operationId in tokenRoutes ? "tokens" : title;

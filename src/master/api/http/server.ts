@@ -3,12 +3,13 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { problemType } from "./problems.ts";
+import { continueUnlessUpload, isUploading } from "./upload-body.ts";
 
 const headerBytesMax = 16 * 1024;
 const headersMs = 10_000;
 /** How often the server checks for requests that have timed out. */
 const checkMs = 5_000;
-/** Long enough for the largest payload at half a megabyte per second. */
+/** An upload may take longer (upload-body.ts). */
 const requestMs = 20 * 60_000;
 /** Longer than any client's idle timeout, so the server never closes a connection as a request starts. */
 const keepAliveMs = 65_000;
@@ -29,6 +30,10 @@ export function createHttpServer(listener: RequestListener): Server {
     listener,
   );
   server.maxConnections = connectionsMax;
+  server.on("checkContinue", (request, response) => {
+    continueUnlessUpload(request, response);
+    server.emit("request", request, response);
+  });
   return server;
 }
 
@@ -37,6 +42,7 @@ export function clientErrorHandler(
   error: NodeJS.ErrnoException,
   socket: IncomingMessage["socket"],
 ): void {
+  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isUploading(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();
     return;

@@ -43,7 +43,7 @@ export async function streamResponse(
     // If nothing has been sent yet, the error can still be the response.
     if (error instanceof SkeinError && !response.headersSent && !body.over) {
       sendRawProblem(response, error, reply.request.id);
-    } else if (!(error instanceof ReaderGone)) {
+    } else if (!isReaderGone(error)) {
       const { id: requestId, url } = reply.request;
       context.master.log.error("a stream failed", { requestId, url, error });
       response.destroy();
@@ -55,4 +55,11 @@ export async function streamResponse(
     body.stop();
   }
   return answered;
+}
+
+/** Node's streams wrap the reason of an abort. */
+function isReaderGone(error: unknown): boolean {
+  return (
+    error instanceof ReaderGone || (error instanceof Error && error.cause instanceof ReaderGone)
+  );
 }

@@ -8,8 +8,9 @@ import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
+import { securePayloads } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
-import { checkCapacity, securePayloads } from "./submit.ts";
+import { checkCapacity } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export async function handlePart(
@@ -28,7 +29,7 @@ export async function handlePart(
     );
   }
   const input = toPart(bytes, payloads);
-  await securePayloads(master, input.payloads, bytes);
+  await securePayloads(master, input.payloads, { lines: bytes });
   const job = await findOwnJob(context, call);
   try {
     const request = { kind: "part", job, part: params.part, input, asker: call.bearer } as const;

@@ -5,9 +5,11 @@
 //   @{"task":3,"state":"failed","gone":true, …}                    it succeeded, but its result was lost
 //   @{"task":4,"state":"unfinished"}                               it has no result yet (without follow=1)
 //   @{"stored":{"hash":…,"size":…,"encoding":"bytes"}}             a binary result: GET /v1/payloads/{hash}
+//   @{"stored":{"hash":…,"size":…,"encoding":"json"}}              with blobs=refs: a result that workers keep
 //
 // So line n always belongs to task `from` + n. With follow=1, each line waits for its task to end.
 
+import type { StoredPayload } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../archive/archive.ts";
 import { notLeading } from "../http/not-leading.ts";
@@ -40,7 +42,7 @@ export async function handleResults(
     const bell = new Bell(context, job, query.follow === "1");
     body.onStop(() => bell.stop());
     try {
-      await new ResultLines(context, job, bell, body).run(query.from);
+      await new ResultLines(context, job, bell, body).run(query);
     } finally {
       bell.stop();
       release();
@@ -95,6 +97,7 @@ class ResultLines {
   readonly #bell: Bell;
   readonly #body: BodyStream;
   #lines: Uint8Array[] = [];
+  #wantsRefs = false;
 
   constructor(context: ApiContext, job: number, bell: Bell, body: BodyStream) {
     this.#context = context;
@@ -103,7 +106,8 @@ class ResultLines {
     this.#body = body;
   }
 
-  async run(from: number): Promise<void> {
+  async run({ from, blobs }: Call<"results">["query"]): Promise<void> {
+    this.#wantsRefs = blobs === "refs";
     let next = from;
     let count = firstPage;
     for (;;) {
@@ -161,19 +165,28 @@ class ResultLines {
   }
 
   /** Streams a stored result into its line. */
-  async #putIn(task: number, stored: { readonly hash: string }): Promise<void> {
-    const read = await this.#context.master.copies.read(stored.hash);
-    if (!read) {
-      // The leader has the payload. The client is redirected, or disconnected if the response has started.
-      if (!this.#context.master.loop.leads) throw notLeading(this.#context.master);
+  async #putIn(task: number, stored: StoredPayload): Promise<void> {
+    const { master } = this.#context;
+    const { finder, traffic } = master.relay;
+    const { hash } = stored;
+    if (this.#wantsRefs && master.blobs.isBlob(hash)) return this.#note({ stored });
+    // If the blob is away, the reader has all lines before it, and gets the reason when it resumes.
+    if (master.blobs.isBlob(hash)) await this.#flush();
+    const size = await finder.size(hash);
+    const pieces = size !== undefined && (await finder.open({ hash, size }, this.#body.signal));
+    if (!pieces) {
+      // Only the leader can tell. The client is redirected, or disconnected if the response has started.
+      const away = master.loop.leads ? finder.mayReturn(hash) : notLeading(master);
+      if (away) throw away;
       const reason = "payload_gone";
       const error = { name: reason, message: "it is gone" };
       this.#note({ task, state: "failed", reason, error, gone: true });
       return;
     }
-    for await (const piece of read.stream) {
+    for await (const piece of pieces) {
       await this.#flush();
-      this.#lines.push(asOneLine(piece as Buffer)); // a stream without an encoding yields buffers
+      traffic.sentBytes += piece.length;
+      this.#lines.push(asOneLine(Buffer.from(piece.buffer, piece.byteOffset, piece.length)));
     }
     this.#lines.push(newline);
   }

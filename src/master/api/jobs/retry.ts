@@ -19,10 +19,11 @@ import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { withFiles } from "./input-lines.ts";
 import { checkArchived, seeJob } from "./lookup.ts";
+import { securePayloads } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { piecesOf } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
-import { checkCapacity, newJobId, securePayloads } from "./submit.ts";
+import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 
 /** The number of parts sent with the submit. They fit easily into one batch. */
@@ -76,7 +77,10 @@ export async function retry(
   }
   const { code } = source.spec;
   const pieces = piecesOf(code);
-  await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces);
+  await securePayloads(master, code.kind === "function" ? [code.bundle] : pieces, {
+    code,
+    retryOf: source.id,
+  });
   const parts = failedParts(master.archive, number, pieces);
   const first = await some(parts, partsAtOnce);
   if (first.items.length === 0) {
@@ -106,8 +110,9 @@ async function decisionFor(
   const whole = spec.after.filter(({ mode }) => mode === "all");
   // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
-  // The decision itself detects missing payloads.
-  await context.master.copies.secure(first.items.flatMap(({ payloads }) => payloads));
+  for (const { payloads, bytes } of first.items) {
+    await securePayloads(context.master, payloads, { lines: bytes, retryOf: id });
+  }
   const scope = `${spec.namespace} retry`;
   const content = Buffer.from(`retry ${id}`);
   const own = newJobId();
@@ -134,7 +139,7 @@ async function addRest(
   let part = partsAtOnce;
   context.watch.opened(job);
   for await (const input of rest) {
-    await master.copies.secure(input.payloads);
+    await securePayloads(master, input.payloads, { lines: input.bytes });
     await ask(master, { kind: "part", job, part: part++, input }, input.bytes.length + 256);
     context.watch.touch(job);
   }

@@ -9,7 +9,6 @@ import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { filesIn } from "../../../protocol/lines.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, type Position } from "../../../protocol/outcome-stream.ts";
@@ -22,6 +21,7 @@ import { requestKey, type KeySource } from "./idempotency-key.ts";
 import { toParts, withFiles } from "./input-lines.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
+import { securePayloads } from "./named-payloads.ts";
 import { readSubmit } from "./submit-body.ts";
 import { traceSubmit } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
@@ -42,7 +42,7 @@ export async function handleSubmit(context: ApiContext, call: SubmitCall): Promi
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
   // Skip the await if the payloads are already known to be replicated.
-  if (!master.copies.areSecure(named)) await securePayloads(master, named, lines);
+  if (!master.copies.areSecure(named)) await securePayloads(master, named, { lines, code });
   const { after, archived } =
     spec.after.length === 0 ? nothingAfter : await resolveAfter(context, spec.after);
   const scope = spec.namespace;
@@ -84,30 +84,6 @@ export function checkCapacity({ loop, usage }: Master): void {
   if (loop.inboxBytes < limits.inboxBytesMax) return;
   throw new SkeinError("overloaded", "Too many requests are waiting for the journal.", {
     retryAfter: 1,
-  });
-}
-
-/** Makes sure that enough masters have the payloads (A1). @throws SkeinError `payload_missing` */
-export async function securePayloads(
-  { payloads, copies }: Master,
-  hashes: readonly string[],
-  lines?: Uint8Array,
-): Promise<void> {
-  // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
-  await copies.secure(hashes, { patienceMs: limits.suspectAfterMs });
-  const missing = hashes.filter((hash) => !payloads.has(hash));
-  if (missing.length === 0) return;
-  const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
-  const lacks = new Set(missing);
-  const file = lines && filesIn(lines).find(({ hash }) => lacks.has(hash));
-  if (file) {
-    const message = `${file.name} is no longer stored. Nothing had used it for an hour.`;
-    const hint = "Put it again, or keep it under a name.";
-    throw new SkeinError("payload_missing", message, { fields, hint });
-  }
-  const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";
-  throw new SkeinError("payload_missing", `Payload ${missing[0]}${others} is not stored.`, {
-    fields,
   });
 }
 

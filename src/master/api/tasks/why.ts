@@ -22,6 +22,7 @@ import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels } from "./view.ts";
+import { absentText, fetchReasons } from "./why-data.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
@@ -52,11 +53,15 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
-      const said = explain(state, found, task, time, {
+      const known = explain(state, found, task, time, {
         started: running,
         ailing: conditions.ailing(state),
         unstored: waits?.why,
+        absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
+      const fetches = fetchReasons(master, { state, job: found, task });
+      const reasons = [...fetches, ...known.reasons];
+      const said = { ...known, reasons, verdict: fetches[0]?.text ?? known.verdict };
       const ahead = outlook(state, found, task, time);
       const stuck = said.state === "ready" && isStuck(state, found, conditions.ailing(state));
       return { id: found.id, running, tries: found.spec.retry.attempts, stuck, ...said, ...ahead };

@@ -1,0 +1,110 @@
+// PUT and DELETE /v1/data/:name: keep a value or a file under a name, and remove it.
+
+import { Readable } from "node:stream";
+import { checkKeep, findName } from "../../../core/commands/names.ts";
+import { may } from "../../../protocol/access/may.ts";
+import type { NameView } from "../../../protocol/data/data-views.ts";
+import { parseDuration } from "../../../protocol/data/duration.ts";
+import { fileTag } from "../../../protocol/data/values.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
+import { isAmong } from "../../access/bearer.ts";
+import { ask, look, toError } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { UploadBody } from "../http/upload-body.ts";
+import { requestKey } from "../jobs/idempotency-key.ts";
+import { securePayloads } from "../jobs/named-payloads.ts";
+import { checkCapacity } from "../jobs/submit.ts";
+import { jsonLine, nameView, readLine } from "./kept-line.ts";
+
+/** A master parses a JSON body in one piece. The SDK stores larger values first, and sends a reference. */
+const jsonBytesMax = 4 * 2 ** 20;
+const namespace = "default";
+
+export async function handleKeep(
+  { master, clock }: ApiContext,
+  call: Call<"keep">,
+): Promise<NameView> {
+  using body = new UploadBody(call.reply.raw, master.relay.traffic);
+  const asked = askedBy(call);
+  const forMs = timeOf(call.query.for);
+  if (!master.loop.leads) throw notLeading(master);
+  checkCapacity(master);
+  // The decision checks this again. Here it saves an upload that would be in vain.
+  const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));
+  if (refusal) throw toError(refusal);
+  const value = await lineOf(master, call, body);
+  const { stored, files } = readLine(value);
+  const payloads = [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
+  await securePayloads(master, payloads, { lines: Buffer.from(value) });
+  const key = keyOf(call, `${forMs} ${value}`);
+  const request = { kind: "keep", ...asked, namespace, value, payloads, forMs, key } as const;
+  await ask(master, request, value.length + payloads.length * 140 + 1_024);
+  const keptWall = clock.wall();
+  const kept = await look(master, (state) => findName(state, asked.name, keptWall));
+  // Another request may have replaced the value already.
+  const own = { ...asked, value, keptWall, untilWall: forMs === 0 ? 0 : keptWall + forMs };
+  return nameView(kept?.value === value ? kept : own);
+}
+
+export async function handleRemoveName(
+  { master }: ApiContext,
+  call: Call<"removeName">,
+): Promise<RouteResponse<"removeName">> {
+  await ask(master, { kind: "removeName", ...askedBy(call), key: keyOf(call, "") });
+  return { name: call.params.name, done: true };
+}
+
+type NameCall = Pick<Call<"keep">, "bearer" | "params" | "request">;
+
+function askedBy({ bearer, params }: NameCall) {
+  return { name: params.name, by: bearer.name, anyOwner: isAmong(bearer, may.operate) };
+}
+
+function keyOf({ request }: NameCall, content: string) {
+  const scope = `${namespace} data`;
+  return requestKey({ request, own: undefined, scope, content: Buffer.from(content) });
+}
+
+function timeOf(text: string | undefined): number {
+  if (text === undefined) return 0;
+  const ms = parseDuration(/^\d+$/.test(text) ? Number(text) : text, "for");
+  if (ms > 0) return ms;
+  throw new SkeinError("invalid", "for: a value cannot be kept for no time.", {
+    hint: "Leave it out to keep the value until it is removed.",
+  });
+}
+
+async function lineOf({ relay }: Master, call: Call<"keep">, body: UploadBody): Promise<string> {
+  const [type = ""] = call.request.raw.headersDistinct["content-type"] ?? [];
+  const isLine = call.query.as === "line";
+  if (!isLine && !/^application\/json\s*(;|$)/i.test(type)) {
+    const stored = await relay.uploads.store(body, { size: body.size });
+    return JSON.stringify(fileTag({ ...stored, encoding: "bytes", name: call.params.name }));
+  }
+  const bytes = await whole(body);
+  if (isLine && isReferenceLine(bytes)) return `@${jsonLine(bytes.subarray(1))}`;
+  const json = Buffer.from(jsonLine(bytes));
+  if (json.length <= limits.inlineBytesMax) return json.toString();
+  const stored = await relay.uploads.store(Readable.from([json]), { size: json.length });
+  const files = filesIn(json).map(({ hash, size }) => ({ $skein: "File", hash, size }));
+  return `@${JSON.stringify({ stored, ...(files.length > 0 && { files }) })}`;
+}
+
+async function whole(body: UploadBody): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of body) {
+    bytes += piece.length;
+    if ((body.size ?? bytes) > jsonBytesMax) {
+      throw new SkeinError("too_large", "A JSON body has at most 4 MiB here.", {
+        hint: "To keep it as a file, send another Content-Type. Programs can keep larger values.",
+      });
+    }
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}

@@ -1,0 +1,74 @@
+// Reads a request body of any size as a stream.
+//
+// - A client that sends `Expect: 100-continue`, as curl does, sends nothing before the handler reads.
+// - An upload may take any time, as long as bytes keep coming.
+// - A client that is refused half-way still gets to read why.
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { SkeinError } from "../../../protocol/errors.ts";
+
+const silenceMs = 20 * 60_000;
+const lingerMs = 2_000;
+
+const uploading = new WeakSet<Socket>();
+const waiting = new WeakSet<IncomingMessage>();
+
+/** Answers `Expect: 100-continue` at once, except for the routes that use `UploadBody`. */
+export function continueUnlessUpload(request: IncomingMessage, response: ServerResponse): void {
+  if (/^\/v1\/(data\/|payloads($|[/?]))/.test(request.url ?? "")) waiting.add(request);
+  else response.writeContinue();
+}
+
+export function isUploading(socket: Socket): boolean {
+  return uploading.has(socket);
+}
+
+export class UploadBody implements AsyncIterable<Uint8Array>, Disposable {
+  /** Undefined for a chunked body. */
+  readonly size: number | undefined;
+  readonly #response: ServerResponse;
+  readonly #socket: Socket;
+  readonly #traffic: { receivedBytes: number };
+  #silence: NodeJS.Timeout | undefined;
+
+  constructor(response: ServerResponse, traffic: { receivedBytes: number }) {
+    const length = response.req.headers["content-length"];
+    this.size = length === undefined ? undefined : Number(length);
+    this.#response = response;
+    this.#socket = response.req.socket;
+    this.#traffic = traffic;
+    uploading.add(this.#socket);
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    const request = this.#response.req;
+    if (waiting.delete(request)) this.#response.writeContinue();
+    this.#silence = setTimeout(() => request.destroy(), silenceMs).unref();
+    try {
+      // Stopping early keeps the connection open, so an error response can still be sent.
+      const pieces: AsyncIterable<Uint8Array> = request.iterator({ destroyOnReturn: false });
+      for await (const piece of pieces) {
+        this.#silence.refresh();
+        this.#traffic.receivedBytes += piece.length;
+        yield piece;
+      }
+    } catch (cause) {
+      throw new SkeinError("bad_request", "The upload ended early.", { cause });
+    } finally {
+      clearTimeout(this.#silence);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    const socket = this.#socket;
+    clearTimeout(this.#silence);
+    uploading.delete(socket);
+    if (this.#response.req.complete) return;
+    // Node calls this after the response. Closing with unread bytes would send a reset, which can overtake it.
+    socket.destroySoon = () => {
+      socket.end();
+      setTimeout(() => socket.destroy(), lingerMs).unref();
+    };
+  }
+}

@@ -1,0 +1,19 @@
+// DELETE /v1/jobs/:job/results: frees the stored inputs and results of a job that has ended.
+
+import type { FreedView } from "../../../protocol/data/data-views.ts";
+import { ask } from "../../loop/ask.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { seeJob } from "./lookup.ts";
+import { findOwnJob } from "./owner.ts";
+
+export async function handleFreeResults(
+  context: ApiContext,
+  call: Call<"freeResults">,
+): Promise<FreedView> {
+  const job = await findOwnJob(context, call);
+  const idOf = ({ id }: { readonly id: string }) => id;
+  const id = await seeJob(context, job, idOf, idOf);
+  const request = { kind: "freeResults", job, id, asker: call.bearer } as const;
+  const { payloads, bytes, shared } = await ask(context.master, request);
+  return { job: id, payloads, bytes, shared };
+}

@@ -1,0 +1,88 @@
+// Makes sure that the payloads which a request names are stored, before the request is decided: on enough
+// masters (A1), or on workers. A new leader holds a request for an unknown blob until it has all lists (B5).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { filesIn } from "../../../protocol/lines.ts";
+import type { Code } from "../../../protocol/model.ts";
+import type { Master } from "../../parts.ts";
+import { notListedYet } from "../../relay/finder.ts";
+import { listsKnown } from "../../relay/relay-parts.ts";
+import { whereText } from "../../relay/words.ts";
+import { notLeading } from "../http/not-leading.ts";
+
+export interface Naming {
+  /** The input lines, which have the names of their files. */
+  readonly lines?: Uint8Array;
+  readonly code?: Code;
+  /** The id of the job whose inputs are used again. */
+  readonly retryOf?: string;
+}
+
+/** @throws SkeinError `payload_missing` */
+export async function securePayloads(
+  master: Master,
+  hashes: readonly string[],
+  naming: Naming = {},
+): Promise<void> {
+  if (hashes.length === 0) return;
+  const { payloads, copies, blobs, relay, loop } = master;
+  const bundle = naming.code?.kind === "function" ? naming.code.bundle : undefined;
+  if (bundle !== undefined) await takeBundle(master, bundle);
+  const isOnWorkers = (hash: string) => hash !== bundle && blobs.isBlob(hash) && blobs.has(hash);
+  const lacks = (hash: string) => !payloads.has(hash) && !isOnWorkers(hash);
+  // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
+  const secure = (some: readonly string[]) =>
+    copies.secure(some, { patienceMs: limits.suspectAfterMs });
+  await secure(hashes.filter((hash) => !isOnWorkers(hash)));
+  const unknown = () => hashes.filter((hash) => hash !== bundle && lacks(hash));
+  if (unknown().length > 0) {
+    if (loop.leads || master.leadership.leaderElsewhere() === undefined) await listsKnown(master);
+    if (!loop.leads) throw notLeading(master);
+    for (const hash of unknown()) {
+      if (!(await relay.leftovers.link(hash))) break;
+      await secure([hash]);
+    }
+    if (!blobs.isReady && unknown().length > 0) throw notListedYet();
+  }
+  const missing = hashes.filter(lacks);
+  if (missing.length > 0) throw missingError(master, missing, naming);
+}
+
+/** An older SDK does not mark the upload of a bundle, so a large one has gone to the workers. */
+async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Promise<void> {
+  const size = blobs.sizeOf(hash);
+  if (payloads.has(hash) || size === undefined || size > limits.payloadBytesMax) return;
+  if (blobs.readers(hash).length > 0) await relay.take({ hash, size });
+}
+
+function missingError(
+  { blobs }: Master,
+  missing: readonly string[],
+  { lines, code, retryOf }: Naming,
+): SkeinError {
+  const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
+  const lacks = new Set(missing);
+  const files = [
+    ...(lines ? filesIn(lines) : []),
+    ...((code?.kind === "command" && code.files) || []),
+  ];
+  const file = files.find(({ hash }) => lacks.has(hash));
+  const isCode = code?.kind === "function" && lacks.has(code.bundle);
+  if (retryOf !== undefined && !isCode) {
+    const message = `${file?.name ?? "An input"} of job ${retryOf} is no longer stored.`;
+    return new SkeinError("payload_missing", message, { fields, hint: "Submit the work again." });
+  }
+  if (file) {
+    const copies = blobs.copiesOf(file.hash);
+    const isLost = copies.length > 0 || blobs.isNeeded(file.hash);
+    const why = isLost ? whereText(copies) : "Nothing had used it for an hour.";
+    return new SkeinError("payload_missing", `${file.name} is no longer stored. ${why}`, {
+      fields,
+      hint: isLost ? "Put it again." : "Put it again, or keep it under a name.",
+    });
+  }
+  const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";
+  const message = `Payload ${missing[0]}${others} is not stored.`;
+  return new SkeinError("payload_missing", message, { fields });
+}

@@ -1,0 +1,86 @@
+// The sentences of `skein why` for a task that waits for data. Only the leader knows about copies and transfers.
+
+import { stateOf, workerOf } from "../../../core/columns.ts";
+import type { Reason } from "../../../core/explain/explain.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { partOf } from "../../../core/tasks.ts";
+import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
+import { filesIn } from "../../../protocol/lines.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Master } from "../../parts.ts";
+import { numberText, sizeText, whereText } from "../../relay/words.ts";
+
+export interface TaskInState {
+  readonly state: State;
+  readonly job: Job;
+  readonly task: number;
+}
+
+const fetchesMax = 5;
+
+/** The transfers of an assigned task's inputs to its worker. */
+export function fetchReasons(master: Master, found: TaskInState): Reason[] {
+  const { job, task } = found;
+  if (stateOf(job.tasks, task) !== taskState.assigned) return [];
+  const reasons: Reason[] = [];
+  for (const progress of master.blobs.progressOf(workerOf(job.tasks, task))) {
+    const name = inputName(found, progress.hash);
+    if (name === undefined) continue;
+    const text = isReadable(master, progress.hash)
+      ? fetchText(name, progress)
+      : absentText(master, found, progress.hash);
+    if (reasons.push({ rule: "input", text, workers: [] }) === fetchesMax) break;
+  }
+  return reasons;
+}
+
+export function fetchText(
+  name: string,
+  { bytes, size, from }: Omit<FetchProgress, "hash">,
+): string {
+  const [unit, word] = size < 10 * 2 ** 20 ? [2 ** 10, "KiB"] : [2 ** 20, "MiB"];
+  const done = `${numberText(Math.floor(bytes / unit))} of ${numberText(Math.ceil(size / unit))}`;
+  const shown = from.length > 3 ? [...from.slice(0, 2), `${from.length - 2} others`] : from;
+  const peers = shown.join(", ").replace(/, (?=[^,]*$)/, " and ");
+  return `It fetches ${name}: ${done} ${word}${peers === "" ? "" : `, from ${peers}`}.`;
+}
+
+/** Says why a worker cannot get this input. */
+export function absentText(master: Master, found: TaskInState, hash: string): string {
+  const { blobs } = master;
+  const keptAs = () => [...found.state.names.values()].find((one) => one.payloads.includes(hash));
+  const name = inputName(found, hash) ?? keptAs()?.name ?? `the file ${hash.slice(0, 8)}`;
+  const waits = `It waits for ${name}.`;
+  if (!blobs.isReady) return waits;
+  if (!isReadable(master, hash)) return `${waits} ${whereText(blobs.copiesOf(hash))}`;
+  const size = blobs.facts.size(hash);
+  const worker = blobs.worker(found.job.data?.lacks.get(found.task)?.worker ?? 0);
+  if (!worker || worker.room.bytes >= size) return `${waits} Its worker could not fetch it.`;
+  return `${waits} It has ${sizeText(size)}, and ${worker.id} has room for ${sizeText(worker.room.bytes)}.`;
+}
+
+function isReadable({ blobs, payloads, relay }: Master, hash: string): boolean {
+  const isServed = blobs.copiesOf(hash).some(({ serves }) => serves);
+  return isServed || payloads.has(hash) || relay.leftovers.has(hash);
+}
+
+/** What the user calls this payload. Undefined if the task is not known to need it. */
+function inputName({ state, job, task }: TaskInState, hash: string): string | undefined {
+  const { code, after } = job.spec;
+  if (code.kind === "function" && code.bundle === hash) return "its code";
+  if (code.kind === "command" && code.pieces?.some((one) => one.hash === hash)) return "its stdin";
+  const part = partOf(job, task);
+  const at = task - (part?.first ?? 0);
+  const line = Buffer.from(part?.bytes?.subarray(part.offsets?.[at], part.offsets?.[at + 1]) ?? []);
+  const files = [...filesIn(line), ...((code.kind === "command" && code.files) || [])];
+  const name = files.find((file) => file.hash === hash)?.name;
+  if (name === ".") return "its folder";
+  // The line of a stored input lists its files without their names.
+  if (name === hash) return "a file of its input";
+  if (name !== undefined) return name.slice(0, 200).replace(/\p{C}/gu, "?");
+  if (line.includes(hash)) return "its input";
+  const made = after.find(({ job: id }) =>
+    state.jobs.get(state.jobNumbers.get(id) ?? 0)?.payloads.has(hash),
+  );
+  return made && `a result of job ${made.job.slice(0, 8)}`;
+}
