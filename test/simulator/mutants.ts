@@ -106,8 +106,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "back-off is reckoned by the wall clock",
     "src/core/commands/report.ts",
-    "until: reason.charged ? turn.time + backoff",
-    "until: reason.charged ? (turn.wall % 10_000_000) + backoff",
+    "until: turn.time + delay",
+    "until: (reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
   ),
   one(
     "a lost worker's tasks keep its number",
