@@ -63,6 +63,12 @@ function definePut(put: Command, cli: Cli): void {
       const file = await (path === "-"
         ? transfer.put(cli.io.stdin, { name })
         : transfer.put({ path }, { without: options.exclude }));
+      // A failed program at the head of a pipe must not replace a good value with nothing.
+      if (path === "-" && file.size === 0) {
+        const hint =
+          "Check the program that writes to the pipe. To keep an empty file, put /dev/null.";
+        throw usageError(`Stdin was empty, so ${name} was not changed.`, hint);
+      }
       const forMs = options.for;
       const kept = await client.keep(name, JSON.stringify(fileTag(file)), {
         forMs,

@@ -108,11 +108,9 @@ function withOutputsAsFiles(json: string): string {
 }
 
 async function printFile(file: FileRef, transfer: Transfer, cli: Cli): Promise<void> {
-  for await (const chunk of transfer.file(file).slice()) {
-    // The progress line would erase a line of output that has no newline yet.
-    if (cli.io.stdout.isTTY) cli.progress("");
-    const hasRoom = cli.io.stdout.isTTY ? cli.output("stdout", chunk) : cli.io.stdout.write(chunk);
-    if (!hasRoom) await cli.io.stdout.drained();
+  // The output may reach the terminal, also through a pipe. A progress line would erase parts of it.
+  for await (const chunk of transfer.file(file, { isQuiet: true }).slice()) {
+    if (!cli.output("stdout", chunk)) await cli.io.stdout.drained();
   }
 }
 

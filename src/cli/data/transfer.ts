@@ -49,10 +49,10 @@ export class Transfer implements Disposable {
     return file;
   }
 
-  file(ref: FileRef): StoredFile {
+  file(ref: FileRef, { isQuiet = false } = {}): StoredFile {
     const onProgress = ({ name, size }: FileRef, done: number) =>
       done === size ? this.#cli.progress("") : this.#show("Fetching", name, done, size);
-    return filesOf(this.#client, { signal: this.signal, onProgress })(ref);
+    return filesOf(this.#client, { signal: this.signal, ...(!isQuiet && { onProgress }) })(ref);
   }
 
   [Symbol.dispose](): void {
