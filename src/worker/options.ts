@@ -1,20 +1,18 @@
 // A worker's options. They are validated before anything is opened, so that masters need not reject them.
 
-import type { Log } from "../lib/log.ts";
+import { isIP } from "node:net";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import { commandsLabel, filesLabel, type Amounts, type Labels } from "../protocol/model.ts";
+import type { DataOptions } from "./data/worker-data.ts";
 import { originOf } from "./sessions/sessions.ts";
 import { checkSandbox, sandboxLabel, type SandboxOptions } from "./slots/parent/sandbox.ts";
 
-export interface WorkerOptions {
-  readonly id: string;
-  readonly dataDir: string;
+export interface WorkerOptions extends DataOptions {
   /** http://host:port of at least one master. */
   readonly masters: readonly string[];
-  readonly token?: string | undefined;
   /** Opens all connections to masters. The default trusts the pin in the token. */
   readonly dialer?: Dialer | undefined;
   /** Called each time a leader has registered this worker, with the address that reached it. */
@@ -28,23 +26,12 @@ export interface WorkerOptions {
   readonly pool?: string;
   readonly namespace?: string;
   readonly by?: string;
-  /** The address on which the worker serves other machines. The default is all addresses. */
-  readonly listenHost?: string | undefined;
   /** The name by which masters tell machines apart. The default is the system's. */
   readonly hostname?: string | undefined;
-  /** The port on which the worker serves blobs. */
-  readonly port?: number | undefined;
-  /** The host, or host:port, that others dial. The default is the address that masters see. */
-  readonly advertise?: string | undefined;
-  /** The limit for blobs on disk. With 0, the worker stores its large results with the leader. */
-  readonly dataBytesMax?: number | undefined;
-  /** The limit for transfers of blobs, in each direction. */
-  readonly dataBytesPerSecond?: number | undefined;
   /** The maximum number of slot processes, however small their needs. */
   readonly slotsMax?: number;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
-  readonly log: Log;
 }
 
 const nameRule = "Letters, digits and _ . : @ # -, at most 128.";
@@ -59,6 +46,18 @@ export function checkOptions(options: WorkerOptions): void {
     throw new SkeinError("usage", message, { hint: "Name masters as http://host:7420." });
   }
   checkOffer(options);
+  checkAdvertise(options.advertise);
+}
+
+/** @throws SkeinError `usage` */
+export function checkAdvertise(address: string | undefined): void {
+  if (address === undefined) return;
+  const [, host, port = "1"] = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d+))?$/i.exec(address) ?? [];
+  const isValid = isIP(address) === 6 || (host && Number(port) >= 1 && Number(port) <= 65_535);
+  if (isValid && !["0.0.0.0", "::", "[::]"].includes(host ?? address)) return;
+  throw new SkeinError("usage", `${JSON.stringify(address)} is not a valid address to advertise.`, {
+    hint: "Write the address by which other machines reach this one, as host or host:port.",
+  });
 }
 
 type Offer = Pick<WorkerOptions, "id" | "pool" | "amounts" | "labels" | "sandbox">;

@@ -8,7 +8,16 @@ import { makePrivateDir } from "../lib/files/private-files.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 /** The paths whose owner is checked. Files that tasks leave inside slot folders may belong to any user. */
-const ownPaths = ["", "spool.skein", "worker.lock.db", "bundles", "logs", "results", "slots"];
+const ownPaths = [
+  "",
+  "spool.skein",
+  "worker.lock.db",
+  "blobs",
+  "bundles",
+  "logs",
+  "results",
+  "slots",
+];
 
 /** Takes the lock, or throws an error that names its holder. Dispose the result to release it. */
 export async function lockDataDir(

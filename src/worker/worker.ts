@@ -14,7 +14,7 @@ import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import { type MasterMessage, protocolVersion } from "../protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../protocol/model.ts";
 import { Agent, type AgentPorts } from "./agent/agent.ts";
-import { openExitPort } from "./exit-port.ts";
+import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Health } from "./health.ts";
 import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
 import { LogPush } from "./logs/log-push.ts";
@@ -24,7 +24,7 @@ import { detectAmounts, MachineMonitor, warnWithoutInit } from "./machine.ts";
 import { checkOptions, labelsOf, type WorkerOptions } from "./options.ts";
 import { Bundles } from "./payloads/bundles.ts";
 import { busyController } from "./payloads/busy-signal.ts";
-import { fetchPieces, InputResolver } from "./payloads/inputs.ts";
+import { fetchPieces } from "./payloads/inputs.ts";
 import { MasterHttp } from "./payloads/master-http.ts";
 import { findResults, type FoundResult, Results } from "./payloads/results.ts";
 import { UnstoredResults } from "./payloads/store-failures.ts";
@@ -67,8 +67,10 @@ async function beginLife(options: WorkerOptions): Promise<Life> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
-    const exitPort = await openExitPort("127.0.0.1");
-    opened.push(exitPort);
+    const dialer = options.dialer ?? new Dialer({ pin: parseToken(options.token ?? "")?.pin });
+    const data = await openData(options, incarnation, dialer);
+    // The thread's port closes last, because a refused connection proves that the worker exited (W5).
+    opened.push(data.thread);
     const file = spoolFile(options);
     const found = await loadSpool(file, options.log);
     const seen = new Seen(found.position);
@@ -80,8 +82,9 @@ async function beginLife(options: WorkerOptions): Promise<Life> {
     const spool = await FileSpool.open({ file, incarnation, journalId, position, found, log });
     opened.push(spool);
     const results = await findResults(resultsFolder(options), found.reports.flatMap(hashesIn));
-    const info = infoOf(options, incarnation, exitPort.address);
-    return new WorkerProcess(options, { identity, info, found, seen, spool, results, opened });
+    const info = infoOf(options, incarnation, `127.0.0.1:${data.port}`);
+    const parts = { identity, info, found, seen, spool, results, dialer, data, opened };
+    return new WorkerProcess(options, parts);
   } catch (error) {
     await closeAll(opened);
     throw error;
@@ -103,6 +106,8 @@ interface Parts {
   readonly seen: Seen;
   readonly spool: FileSpool;
   readonly results: readonly FoundResult[];
+  readonly dialer: Dialer;
+  readonly data: OpenedData;
   /** Closed in reverse order, last of all. */
   readonly opened: readonly AsyncDisposable[];
 }
@@ -123,12 +128,14 @@ class WorkerProcess implements Life {
   readonly #shipper: LogShipper;
   readonly #machine: MachineMonitor;
   readonly #results: Results;
+  readonly #data: WorkerData;
   readonly #unstored = new UnstoredResults();
   readonly #health: Health;
   /** Aborts all requests to masters. */
   readonly #ending = busyController();
   #resolveClosed: (exit: WorkerExit) => void = () => {};
   #exit: WorkerExit | undefined;
+  #isDiskFull = false;
 
   constructor(options: WorkerOptions, parts: Parts) {
     this.#o = options;
@@ -138,7 +145,7 @@ class WorkerProcess implements Life {
       this.#resolveClosed = resolve;
     });
     const { token, log, dataDir } = options;
-    const dialer = options.dialer ?? new Dialer({ pin: parseToken(token ?? "")?.pin });
+    const { dialer } = parts;
     const urls = {
       leader: () => this.#sessions.urlOf(this.agent.leader),
       all: () => this.#sessions.urls(this.agent.leader),
@@ -148,15 +155,21 @@ class WorkerProcess implements Life {
     const { signal } = this.#ending;
     const folder = resultsFolder(options);
     this.#results = new Results({ folder, http: this.#http, log, signal, found: parts.results });
-    this.#bundles = new Bundles({ folder: join(dataDir, "bundles"), http: this.#http, signal });
+    this.#sessions = this.#createSessions(dialer);
+    this.#data = this.#createData();
+    this.#bundles = new Bundles({
+      folder: join(dataDir, "bundles"),
+      http: this.#http,
+      signal,
+      fromPeers: (hash) => this.#data.reader.bundle(hash, signal),
+    });
     this.#executor = this.#createExecutor();
     this.#health = new Health({
       clock: systemClock,
       executor: this.#executor,
       log,
-      onChange: (ails) => this.agent.ails(ails),
+      onChange: (ails) => this.agent.ails(ails || this.#isDiskFull),
     });
-    this.#sessions = this.#createSessions(dialer);
     this.#logs = new LogRequests({
       readLog: (query, onPart) =>
         this.#executor.readLog(query, onPart, (job, task, attempt) =>
@@ -187,7 +200,12 @@ class WorkerProcess implements Life {
       identity: this.#parts.identity,
       clock: systemClock,
       onMasters,
-      onMessages: (session, messages) => this.#receive(session, messages),
+      onWelcome: (welcome) => this.#data.welcomed(welcome),
+      onMessages: (session, messages) => {
+        const { port } = this.#data;
+        if (port.isOpening) port.whenOpen(() => this.#receive(session, messages));
+        else this.#receive(session, messages);
+      },
       onOlderCopy: (reason) => {
         if (this.agent.leader !== undefined) return false;
         this.restarts = true;
@@ -197,11 +215,38 @@ class WorkerProcess implements Life {
       onClosed: (session) => {
         // Whatever broke the session has probably broken the pooled connections too.
         this.#http.renew();
-        this.agent.closed(session);
-        this.#logs.closed(session);
+        this.#data.port.whenOpen(() => {
+          this.agent.closed(session);
+          this.#logs.closed(session);
+        });
       },
       onRefused: (refusal) => this.#end(exitOf(refusal)),
     });
+  }
+
+  #createData(): WorkerData {
+    return new WorkerData(this.#o, {
+      opened: this.#parts.data,
+      sessions: this.#sessions,
+      http: this.#http,
+      uploads: this.#results,
+      inherited: this.#parts.found.reports.flatMap(hashesIn),
+      leader: () => this.agent.leader,
+      attempts: () => this.agent.attempts,
+      signal: this.#ending.signal,
+      onReading: () => this.#checkDisk(),
+      onDeath: ({ message }) => this.#end({ code: 1, reason: `its data thread died: ${message}` }),
+    });
+  }
+
+  #checkDisk(): void {
+    if (this.#data.blobs.isShortOfRoom) void this.#executor.removeIdleInputs();
+    const isFull = this.#data.blobs.stopsTasks;
+    if (isFull === this.#isDiskFull) return;
+    this.#isDiskFull = isFull;
+    if (isFull) this.#o.log.warn("the disk is nearly full, so this worker starts no tasks");
+    else this.#o.log.info("the disk has room for tasks again");
+    this.agent.ails(isFull || this.#health.ailing !== undefined);
   }
 
   #createExecutor(): SlotExecutor {
@@ -213,9 +258,10 @@ class WorkerProcess implements Life {
       sandbox: this.#o.sandbox,
       bundlePath: (hash) => this.#bundles.path(hash),
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
-      storeResult: (source, _encoding, wishes) => this.#results.store(source, wishes),
+      storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
+      openFiles: this.#data.openFiles,
       onUnstored: (at, why) => this.#unstored.set(at, why),
-      forgetResults: (hashes) => this.#results.forget(hashes),
+      forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
     });
   }
@@ -252,8 +298,9 @@ class WorkerProcess implements Life {
         clock: systemClock,
         executor: this.#health,
         spool,
-        results: this.#results,
-        resolveInput: new InputResolver(this.#http, log).resolve,
+        results: this.#data.results,
+        blobs: this.#data.blobs,
+        resolveInput: this.#data.resolveInput,
         log,
         send: (session, messages) => this.#sessions.send(session, messages),
         close: (session, reason) => this.#sessions.close(session, reason),
@@ -267,7 +314,7 @@ class WorkerProcess implements Life {
 
   /** The machine's free resources, plus any problem with starting slots or storing results. */
   #condition(): ReturnType<AgentPorts["machine"]> {
-    const { ailing } = this.#health;
+    const { ailing = this.#isDiskFull ? "its disk is nearly full" : undefined } = this.#health;
     const unstored = this.#unstored.first();
     return {
       ...this.#machine.free(),
@@ -325,6 +372,8 @@ class WorkerProcess implements Life {
       await this.#http[Symbol.asyncDispose]();
       await this.#logPush[Symbol.asyncDispose]();
       await this.#results[Symbol.asyncDispose]();
+      const named = this.restarts ? this.agent.unrecorded.flatMap(hashesIn) : [];
+      await this.#data.saveInto(resultsFolder(this.#o), named);
       await closeAll(this.#parts.opened);
     } catch (error) {
       log.error("the worker did not exit cleanly", { error });

@@ -144,6 +144,11 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   checkOffer({ id, pool, labels, amounts: amountsOf(options), sandbox });
 }
 
+/** A master takes other forms of --advertise, so call this only where the option is a worker's. */
+export async function checkWorkerAddress({ advertise }: WorkerFlags): Promise<void> {
+  (await import("../../worker/options.ts")).checkAdvertise(advertise);
+}
+
 function amountsOf(options: WorkerFlags): Readonly<Record<string, number>> {
   const amounts: Record<string, number> = {};
   if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", options.cpus);

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { writeJoined, type Joined } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { shellWord } from "../connection/invitation.ts";
-import { checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
+import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { workerRuns } from "./place.ts";
 
@@ -57,6 +57,7 @@ export async function rememberedFlags(
   const options = command.opts<WorkerFlags>();
   if (await workerRuns(options.data ?? defaultDataDir(cli.io.env), joined.name)) return options;
   await checkWorkerFlags({ ...options, id: joined.name }, cli);
+  await checkWorkerAddress(options);
   const given = wordsExcept(command, processFlags);
   const workerWords = chooseWords(given, joined.workerWords, tell);
   if (given.length === 0) command.parseOptions([...workerWords]);

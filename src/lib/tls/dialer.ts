@@ -20,6 +20,11 @@ export class Dialer {
     this.#trusted = trusted;
   }
 
+  /** With this, a thread makes a dialer of its own. */
+  get trusted(): Trusted {
+    return { pin: this.#trusted.pin, certificateFile: this.#trusted.certificateFile };
+  }
+
   /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
   async dial({ protocol, hostname, port }: Target, signal?: AbortSignal): Promise<Socket> {
     const isSecure = protocol === "https:" || protocol === "wss:";

@@ -21,6 +21,7 @@ import type {
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { endReasons, type JournalPosition, type WorkerInfo } from "../../protocol/model.ts";
+import type { Blobs } from "../data/blobs.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
 import { ReportOutbox } from "../reports/outbox.ts";
@@ -36,6 +37,7 @@ export interface AgentPorts {
   readonly executor: Executor;
   readonly spool: Spool;
   readonly results: ResultKeeper;
+  readonly blobs?: Blobs;
   readonly resolveInput: ResolveInput;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
@@ -82,6 +84,7 @@ export class Agent {
         pending: this.#reports.pending,
         unrecorded: this.#reports.unrecorded,
         keepsResults: this.#reports.namesPayloads,
+        keepsBlobs: ports.blobs?.delaysDrain ?? false,
         hasLeader: this.#leader !== undefined,
       }),
       giveBack: (on) => this.#attempts.giveBack(on),
@@ -101,7 +104,10 @@ export class Agent {
       results: ports.results,
       send: ports.send,
       compose: (inside, behind) => this.#registration(inside, behind),
-      registered: () => this.#hints.begin(),
+      registered: () => {
+        ports.blobs?.sendList();
+        this.#hints.begin();
+      },
     });
     this.#attempts = new WorkerAttempts({
       ...ports,
@@ -121,6 +127,7 @@ export class Agent {
   closed(session: SessionNumber): void {
     if (session !== this.#leader) return;
     this.#leader = undefined;
+    this.#ports.blobs?.end();
     this.#outbox.end();
     this.#hints.end();
     this.#leaving.check();
@@ -157,16 +164,17 @@ export class Agent {
           session,
         });
         return;
-      case "welcome":
-      case "masters":
-      case "refuse":
-      case "logRequest":
-      case "logStop":
       case "fetch":
       case "secured":
       case "free":
       case "dataOn":
       case "relieved":
+        return this.#ports.blobs?.obey(session, message);
+      case "welcome":
+      case "masters":
+      case "refuse":
+      case "logRequest":
+      case "logStop":
         return;
       default:
         message satisfies never;
@@ -182,6 +190,7 @@ export class Agent {
     // registration stays accurate until the new leader responds.
     this.#leader = session;
     this.#term = term;
+    this.#ports.blobs?.end();
     this.#hints.end();
     this.#outbox.begin(session);
   }
@@ -190,6 +199,8 @@ export class Agent {
     const { held, started } = this.#attempts.ranges();
     // Attempts whose reports follow later are listed as held. Otherwise the leader would resend them.
     for (const n of behind) this.#reports.endsOf(n, held);
+    // This sends `made`, so the leader knows the blobs before it judges the reports.
+    const data = this.#ports.blobs?.begin(this.#leader ?? 0, this.#term);
     return {
       kind: "register",
       term: this.#term,
@@ -199,6 +210,7 @@ export class Agent {
       recorded: this.#reports.recordedMax,
       reports: inside,
       position: this.#ports.position(),
+      ...(data && { data }),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),
     };
   }
@@ -225,7 +237,8 @@ export class Agent {
     }
   }
 
-  #applyVerdict({ kill, recorded }: MasterVerdict): void {
+  #applyVerdict({ kill, recorded, data }: MasterVerdict): void {
+    this.#ports.blobs?.verdict(data === true);
     this.#attempts.recorded(recorded);
     for (const range of kill) this.#attempts.cancel(range, endReasons.superseded.code, false);
   }
@@ -265,6 +278,7 @@ export class Agent {
   }
 
   #drain({ on, exit, deadlineMs }: MasterDrain): void {
+    this.#ports.blobs?.draining();
     if (on) this.#leaving.begin({ exit, own: false, deadlineMs, reason: "drained" });
     else {
       this.#leaving.off();
@@ -314,7 +328,10 @@ export class Agent {
 
   // ── for tests, the simulator and the status of a worker ────────────────────────────────
 
-  get attempts(): Pick<WorkerAttempts, "held" | "holds" | "known" | "bundles" | "used"> {
+  get attempts(): Pick<
+    WorkerAttempts,
+    "held" | "holds" | "known" | "bundles" | "used" | "upcoming"
+  > {
     return this.#attempts;
   }
 

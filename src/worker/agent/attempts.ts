@@ -14,6 +14,7 @@ import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
 import { type Amounts, endReasons } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
+import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
 import type { ReportOutbox } from "../reports/outbox.ts";
 import { RangeList } from "../reports/ranges.ts";
@@ -203,6 +204,11 @@ export class WorkerAttempts {
       const { descriptor } = this.#jobs.get(range.job) ?? {};
       return task < range.first + range.count && descriptor?.id === job;
     });
+  }
+
+  /** The attempts that will start next, one for each busy slot. */
+  upcoming(): QueuedAttempt[] {
+    return this.#orders.peek(this.slots.busy);
   }
 
   /** The number of attempts here that have not ended. */

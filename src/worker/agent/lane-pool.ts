@@ -57,7 +57,8 @@ export class LanePool {
     let found: Lane | undefined;
     for (const lane of this.#idle) {
       if (lane.job === job) found = lane;
-      else if (found?.job === job) continue;
+      // An outcome does not name its job, so a lane keeps its job while outcomes are due.
+      else if (found?.job === job || lane.copying.length > 0) continue;
       else if (lane.job.slotKey === job.slotKey && lane.slot?.serve) found = lane;
     }
     return found;

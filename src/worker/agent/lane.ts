@@ -17,6 +17,8 @@ export class Lane {
   state: LaneState = "starting";
   slot: Slot | undefined;
   waiting: AssignedAttempt[] = [];
+  /** Attempts that have run, and whose results are being copied. They hold no amounts (N2). */
+  readonly copying: AssignedAttempt[] = [];
   /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;
   /** A drop request is unanswered. The slot gets no more attempts until it responds. */
@@ -94,7 +96,12 @@ export class Lane {
     const found = this.find(task, attempt);
     if (found) this.#given.splice(this.#given.indexOf(found), 1);
     if (this.#given.length === 0) this.dropping = false;
-    return found;
+    return found ?? this.#endCopying(task, attempt);
+  }
+
+  #endCopying(task: number, attempt: number): AssignedAttempt | undefined {
+    const at = this.copying.findIndex((one) => one.task === task && one.attempt === attempt);
+    return at < 0 ? undefined : this.copying.splice(at, 1)[0];
   }
 
   /** Takes everything the slot has. */
@@ -145,9 +152,10 @@ export function endItem(
   { task, attempt }: AttemptKey,
   code: number,
   message?: string,
+  more?: Pick<TaskError, "hash">,
 ): OutcomeItem {
   const reason = endReason(code);
-  const error: TaskError = { name: reason.name, message: message ?? reason.text };
+  const error: TaskError = { name: reason.name, message: message ?? reason.text, ...more };
   const value = new TextEncoder().encode(JSON.stringify(error));
   return { task, attempt, code, micros: 0, logBytes: 0, value };
 }

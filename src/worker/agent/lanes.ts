@@ -45,9 +45,17 @@ interface Cancel {
 /** Once an attempt has run this long, the attempts queued behind it are taken back. */
 const stuckMs = 50;
 
+const unresolvedReasons = {
+  gone: endReasons.payloadGone,
+  away: endReasons.noInput,
+  "too large": endReasons.badInput,
+};
+
 export class SlotLanes {
   readonly #o: LanesOptions;
   readonly #pool: LanePool;
+  /** The lanes with results that are being copied. The pool may have let go of them. */
+  readonly #copying = new Set<Lane>();
   #dispatching = false;
   #watchTimer: CancelTimer | undefined;
   /** Dropped attempts are returned to the leader instead of queued again (a drain). */
@@ -61,6 +69,7 @@ export class SlotLanes {
       handlersOf: (lane) => ({
         onReady: () => this.#ready(lane),
         onOutcomes: (items) => this.#outcomes(lane, items),
+        onCopying: (task, attempt) => this.#ran(lane, task, attempt),
         onDropped: (attempts) => this.#dropped(lane, attempts),
         onStarted: (task, attempt) => this.#started(lane, task, attempt),
         onProgress: (task, attempt, percent, message) =>
@@ -78,11 +87,18 @@ export class SlotLanes {
   get count(): number {
     let count = 0;
     for (const lane of this.#pool.all) count += lane.waiting.length + lane.givenCount;
+    for (const lane of this.#copying) count += lane.copying.length;
     return count;
   }
 
   /** Lists the attempts on lanes, and those of them that may have started. */
   ranges(held: RangeList, started: RangeList): void {
+    for (const { job, copying } of this.#copying) {
+      for (const { attempt, task } of copying) {
+        held.add(job.number, attempt, task);
+        started.add(job.number, attempt, task);
+      }
+    }
     for (const { job, waiting, given } of this.#pool.all) {
       for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
       given.forEach((assignment, i) => {
@@ -154,8 +170,9 @@ export class SlotLanes {
         return;
       }
       lane.waiting = [];
-      const { code } = resolved.kind === "gone" ? endReasons.payloadGone : endReasons.badInput;
-      this.#o.events.ended(lane.job, [endItem(attempt, code, resolved.message)]);
+      const { code } = unresolvedReasons[resolved.kind];
+      const blob = resolved.kind === "away" ? { hash: resolved.hash } : {};
+      this.#o.events.ended(lane.job, [endItem(attempt, code, resolved.message, blob)]);
       this.#pool.settle(lane);
     };
     const cancel = this.#o.resolveInput(lane.job.descriptor, attempt.input, done);
@@ -206,6 +223,17 @@ export class SlotLanes {
     this.#o.events.started(lane.job, task, attempt);
   }
 
+  /** Frees the lane for the next attempt, while this one's result gets its second copy. */
+  #ran(lane: Lane, task: number, attempt: number): void {
+    const found = lane.end(task, attempt);
+    if (!found) return;
+    lane.copying.push(found);
+    lane.proven = true;
+    this.#copying.add(lane);
+    this.#pool.settle(lane);
+    this.#o.events.changed();
+  }
+
   #outcomes(lane: Lane, items: readonly OutcomeItem[]): void {
     const own = items.filter((item) => lane.end(item.task, item.attempt));
     if (own.length < items.length) {
@@ -213,6 +241,7 @@ export class SlotLanes {
       this.#o.log.error("a slot ended attempts it did not have", { slot: lane.id });
     }
     if (own.length === 0) return;
+    if (lane.copying.length === 0) this.#copying.delete(lane);
     lane.movedAt = this.#o.clock.now();
     lane.proven = true;
     this.#pool.slotWorked();
@@ -319,14 +348,18 @@ export class SlotLanes {
 
   /** Cancels the attempts in `range` that are on lanes. */
   cancel(job: WorkerJob, range: AttemptRange, code: number): void {
-    for (const lane of this.#pool.all) {
+    for (const lane of this.#withAttempts) {
       if (lane.job === job) this.#cancelOn(lane, range, { code });
     }
   }
 
   /** Cancels all attempts. `now` skips the grace period, even for attempts cancelled earlier. */
   cancelAll(code: number, now: boolean): void {
-    for (const lane of this.#pool.all) this.#cancelOn(lane, undefined, { code, now });
+    for (const lane of this.#withAttempts) this.#cancelOn(lane, undefined, { code, now });
+  }
+
+  get #withAttempts(): Iterable<Lane> {
+    return this.#copying.size > 0 ? new Set([...this.#pool.all, ...this.#copying]) : this.#pool.all;
   }
 
   #cancelOn(lane: Lane, range: AttemptRange | undefined, { code, now }: Cancel): void {
@@ -343,7 +376,7 @@ export class SlotLanes {
       this.#pool.settle(lane);
     }
     const graceMs = now ? 0 : lane.job.descriptor.killGraceMs;
-    for (const attempt of lane.given.filter(hit)) {
+    for (const attempt of [...lane.copying, ...lane.given].filter(hit)) {
       if (attempt.cancelCode !== undefined && !now) continue;
       attempt.cancelCode ??= code;
       lane.slot?.cancel(attempt.task, attempt.attempt, attempt.cancelCode, graceMs);

@@ -16,6 +16,8 @@ export interface Leftovers {
   readonly unrecorded: number;
   /** Some unrecorded reports refer to stored results that may exist only here. */
   readonly keepsResults: boolean;
+  /** The leader has not said yet that the blobs here have enough copies elsewhere. */
+  readonly keepsBlobs: boolean;
   readonly hasLeader: boolean;
 }
 
@@ -52,6 +54,7 @@ export class Leaving {
   #waits = 0;
   #ended = false;
   #ails = false;
+  #isOverdue = false;
 
   constructor(options: LeavingOptions) {
     this.#o = options;
@@ -85,10 +88,18 @@ export class Leaving {
     if (own && !wish.exit && wish.deadlineMs === 0) return;
     this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
     this.#deadline?.();
-    const { clock, kill } = this.#o;
+    const { clock } = this.#o;
+    this.#isOverdue = false;
     this.#until = clock.now() + wish.deadlineMs;
-    this.#deadline = wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, kill) : undefined;
+    this.#deadline =
+      wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, () => this.#expire()) : undefined;
     this.#o.giveBack(true);
+  }
+
+  #expire(): void {
+    this.#isOverdue = true;
+    this.#o.kill();
+    this.check();
   }
 
   /** Cancels a drain that the leader started. */
@@ -126,7 +137,9 @@ export class Leaving {
 
   get #done(): boolean {
     if (this.#wish?.exit !== true || this.#ended) return false;
-    const { held, pending } = this.#o.leftovers();
+    const { held, pending, keepsBlobs } = this.#o.leftovers();
+    // After a signal the worker does not wait for copies, because each blob has another one (B11).
+    if (keepsBlobs && !this.#wish.own && !this.#isOverdue) return false;
     return held === 0 && !pending;
   }
 

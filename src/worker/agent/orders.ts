@@ -3,6 +3,7 @@
 
 import { splitLines } from "../../protocol/lines.ts";
 import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
+import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { WorkerJob } from "./jobs.ts";
@@ -70,6 +71,20 @@ export class OrderQueue {
   get nextInput(): Uint8Array | undefined {
     const order = this.#first();
     return order && lineOf(order, order.next);
+  }
+
+  /** Lists the next `count` attempts, and leaves them queued. */
+  peek(count: number): QueuedAttempt[] {
+    const found: QueuedAttempt[] = [];
+    for (let i = this.#head; found.length < count; i++) {
+      const order = this.#orders[i];
+      if (!order) break;
+      const { job, base, attempt } = order;
+      for (let line = order.next; line < order.end && found.length < count; line++) {
+        found.push({ job: job.descriptor, task: base + line, attempt, input: lineOf(order, line) });
+      }
+    }
+    return found;
   }
 
   /** Takes up to `count` attempts of the next job. After the first, stops at an input that matches `stop`. */

@@ -2,7 +2,7 @@
 // modification time records its last use.
 //
 // The SDK bundles a task's module and uploads it, and the job names its hash. The worker fetches the bundle from
-// a master when a slot starts, and the slot imports it.
+// a master or from other workers when a slot starts, and the slot imports it.
 
 import { createHash } from "node:crypto";
 import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
@@ -18,6 +18,8 @@ export interface BundlesOptions {
   readonly folder: string;
   readonly http: MasterHttp;
   readonly signal: AbortSignal;
+  /** Returns checked bytes from other workers, or undefined if a master should send them. */
+  readonly fromPeers?: (hash: PayloadHash) => Promise<Uint8Array | undefined>;
 }
 
 export class Bundles {
@@ -63,9 +65,18 @@ export class Bundles {
   }
 
   async #fetch(hash: PayloadHash): Promise<string> {
-    const { folder, http, signal } = this.#o;
+    const { folder, fromPeers } = this.#o;
     const file = this.#file(hash);
     if (await isThere(file, hash)) return file;
+    const bytes = (await fromPeers?.(hash)) ?? (await this.#fromMaster(hash));
+    await mkdir(folder, { recursive: true });
+    // A slot must never see half a file, and a crash must not leave one under this name.
+    await writeWhole(file, bytes);
+    return file;
+  }
+
+  async #fromMaster(hash: PayloadHash): Promise<Uint8Array> {
+    const { http, signal } = this.#o;
     const answer = await http.request(
       { method: "GET", path: `/v1/payloads/${hash}`, signal },
       (body) => body.bytes(),
@@ -79,10 +90,7 @@ export class Bundles {
     if (hashOf(answer.value) !== hash) {
       throw new SkeinError("payload_differs", `What came as bundle ${hash} has another hash`);
     }
-    await mkdir(folder, { recursive: true });
-    // A slot must never see half a file, and a crash must not leave one under this name.
-    await writeWhole(file, answer.value);
-    return file;
+    return answer.value;
   }
 }
 

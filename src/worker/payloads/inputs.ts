@@ -10,20 +10,28 @@ import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
 import type { Dispatcher } from "undici";
 import { asError } from "../../lib/as-error.ts";
-import { linkAbortController } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { isReferenceLine, type OutputRef, type ReferenceLine } from "../../protocol/lines.ts";
+import {
+  filesIn,
+  isReferenceLine,
+  type OutputRef,
+  type ReferenceLine,
+} from "../../protocol/lines.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { StdinPiece } from "../../protocol/model.ts";
+import { busyController } from "./busy-signal.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
+import { NoInputError, type WantedFile } from "./task-files.ts";
 
 export type ResolvedInput =
   | { readonly kind: "input"; readonly input: Uint8Array }
   /** The referenced data no longer exists. The attempt ends with payload_gone. */
   | { readonly kind: "gone"; readonly message: string }
+  /** Nobody can send a blob now, or there is no room for it. The attempt ends with no_input. */
+  | { readonly kind: "away"; readonly message: string; readonly hash: string }
   /** No slot could read the input. The attempt ends with bad_input. */
   | { readonly kind: "too large"; readonly message: string };
 
@@ -37,11 +45,26 @@ export type ResolveInput = (
   done: (resolved: ResolvedInput) => void,
 ) => () => void;
 
+/** Reads blobs from this worker's disk, or from other workers. */
+export interface BlobSource {
+  /** While this is false, blobs come through the leader. */
+  readonly isOn: boolean;
+  /** @throws NoInputError */
+  bytes(blob: WantedFile, signal: AbortSignal): Promise<Uint8Array>;
+}
+
+export interface NamedPayloads {
+  /** Stored values, which are read before the task starts. */
+  readonly values: readonly WantedFile[];
+  readonly files: readonly WantedFile[];
+}
+
 const cacheBytesMax = 64 * 1024 * 1024;
 const newline = 10;
 
 type Body = Dispatcher.ResponseData["body"];
 type Read = (body: Body) => Promise<Uint8Array>;
+type Load = (signal: AbortSignal) => Promise<Uint8Array>;
 
 /** Counts bytes towards the limit of one input; throws past it. */
 type Count = (bytes: number) => void;
@@ -58,11 +81,13 @@ interface Cached {
 export class InputResolver {
   readonly #http: MasterHttp;
   readonly #log: Log;
+  readonly #blobs: BlobSource | undefined;
   /** Keyed by path, least recently used first. */
   readonly #cache = new Map<string, Cached>();
   #cacheBytes = 0;
 
-  constructor(http: MasterHttp, log: Log) {
+  constructor(http: MasterHttp, log: Log, blobs?: BlobSource) {
+    this.#blobs = blobs;
     this.#http = http;
     this.#log = log;
   }
@@ -82,14 +107,15 @@ export class InputResolver {
   ): Promise<void> {
     let resolved: ResolvedInput;
     // If one part fails, abort the other fetches.
-    const fetching = linkAbortController(signal);
+    const fetching = busyController(signal);
     try {
       resolved = { kind: "input", input: await this.#bytesOf(referenceIn(line), fetching.signal) };
     } catch (error) {
       if (signal.aborted) return;
       this.#log.warn("an input cannot be resolved", { job: job.id, error });
-      const kind = error instanceof SkeinError ? "too large" : "gone";
-      resolved = { kind, message: asError(error).message };
+      const { message } = asError(error);
+      if (error instanceof NoInputError) resolved = { kind: "away", message, hash: error.hash };
+      else resolved = { kind: error instanceof SkeinError ? "too large" : "gone", message };
     }
     fetching.abort(new Error("the input is resolved, or cannot be"));
     if (!signal.aborted) done(resolved);
@@ -99,15 +125,43 @@ export class InputResolver {
     const count = inputCount();
     if ("stored" in reference) {
       count(reference.stored.size);
-      return withoutLineEnd(await this.#payload(reference.stored.hash, signal));
+      return withoutLineEnd(await this.payload(reference.stored, signal));
     }
     const parts = reference.refs.map((ref) => this.#results(ref, signal, count));
     return spliced(reference.value, await Promise.all(parts));
   }
 
-  #payload(hash: string, signal: AbortSignal): Promise<Uint8Array> {
+  /** Lists the payloads that an input names, without fetching them. */
+  async named(input: Uint8Array, signal: AbortSignal): Promise<NamedPayloads> {
+    const reference = isReferenceLine(input) ? referenceIn(input) : undefined;
+    const refs = reference && "refs" in reference ? reference.refs : [];
+    const results = await Promise.all(refs.map((ref) => this.#resultLines(ref, signal)));
+    const lines = [input, ...results.flat()];
+    const references = lines.filter(isReferenceLine).map(referenceIn);
+    return {
+      values: references.flatMap((one) => ("stored" in one ? [one.stored] : [])),
+      files: lines.flatMap((line) => filesIn(line)),
+    };
+  }
+
+  /** Returns the JSON of a kept value. A name can get a new value at any time, so it is never cached. */
+  async kept(name: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const path = `/v1/data/${encodeURIComponent(name)}?as=line`;
+    const request = { path, method: "GET", leaderOnly: true, signal } as const;
+    const answer = await this.#http.request(request, bytesIn);
+    if (answer.kind === "gone") return undefined;
+    if (answer.kind === "refused") throw new SkeinError("bad_request", answer.message);
+    return this.#line(withoutLineEnd(answer.value), signal);
+  }
+
+  payload({ hash, size }: WantedFile, signal: AbortSignal): Promise<Uint8Array> {
     if (!hashPattern.test(hash)) throw new GoneError(`${hash} is not a hash`);
-    return this.#cached({ path: `/v1/payloads/${hash}`, method: "GET" }, signal, async (body) => {
+    const path = `/v1/payloads/${hash}`;
+    const blobs = this.#blobs;
+    if (blobs?.isOn && size > limits.blobBytesAbove) {
+      return this.#cached(path, signal, (stop) => blobs.bytes({ hash, size }, stop));
+    }
+    return this.#requested({ path, method: "GET" }, signal, async (body) => {
       const bytes = await bytesIn(body);
       const found = createHash("sha256").update(bytes).digest("hex");
       if (found !== hash) throw new Error(`payload ${hash} came with hash ${found}`);
@@ -116,20 +170,25 @@ export class InputResolver {
   }
 
   /** A JSON array of all results of a job, or the one result of a task. */
-  async #results({ job, task }: OutputRef, signal: AbortSignal, count: Count): Promise<Uint8Array> {
+  async #results(ref: OutputRef, signal: AbortSignal, count: Count): Promise<Uint8Array> {
+    const lines = await this.#resultLines(ref, signal);
+    for (const line of lines) count(sizeOf(line));
+    const values = await Promise.all(lines.map((line) => this.#line(line, signal)));
+    return (ref.task === undefined ? undefined : values[0]) ?? joined(values);
+  }
+
+  async #resultLines({ job, task }: OutputRef, signal: AbortSignal): Promise<Uint8Array[]> {
     if (!jobIdPattern.test(job)) throw new GoneError(`${job} is not a job id`);
-    const from = task === undefined ? "" : `?from=${task}`;
-    const path = `/v1/jobs/${job}/results${from}`;
+    const query = new URLSearchParams({
+      ...(task !== undefined && { from: String(task) }),
+      ...(this.#blobs?.isOn && { blobs: "refs" }),
+    }).toString();
+    const path = `/v1/jobs/${job}/results${query && `?${query}`}`;
     const request = { path, method: "GET", leaderOnly: true } as const;
-    if (task === undefined) {
-      const lines = linesOf(await this.#cached(request, signal, bytesIn));
-      for (const line of lines) count(sizeOf(line));
-      return joined(await Promise.all(lines.map((line) => this.#line(line, signal))));
-    }
-    const line = await this.#cached(request, signal, firstLineIn);
+    if (task === undefined) return linesOf(await this.#requested(request, signal, bytesIn));
+    const line = await this.#requested(request, signal, firstLineIn);
     if (line.length === 0) throw new GoneError(`${job}/${task} has no result`);
-    count(sizeOf(line));
-    return this.#line(line, signal);
+    return [line];
   }
 
   /** A result may itself be stored. */
@@ -140,10 +199,17 @@ export class InputResolver {
     throw new GoneError("a result refers to another job");
   }
 
-  async #cached(request: MasterRequest, signal: AbortSignal, read: Read): Promise<Uint8Array> {
+  #requested(request: MasterRequest, signal: AbortSignal, read: Read): Promise<Uint8Array> {
+    return this.#cached(request.path, signal, async (stop) => {
+      const answer = await this.#http.request({ ...request, signal: stop }, read);
+      if (answer.kind !== "ok") throw new GoneError(answer.message);
+      return answer.value;
+    });
+  }
+
+  async #cached(path: string, signal: AbortSignal, load: Load): Promise<Uint8Array> {
     signal.throwIfAborted();
-    const { path } = request;
-    const known = this.#cache.get(path) ?? this.#fetch(request, read);
+    const known = this.#cache.get(path) ?? this.#fetch(path, load);
     this.#cache.delete(path);
     this.#cache.set(path, known);
     known.waiting++;
@@ -161,13 +227,9 @@ export class InputResolver {
     }
   }
 
-  #fetch(request: MasterRequest, read: Read): Cached {
-    const { path } = request;
+  #fetch(path: string, load: Load): Cached {
     const stop = new AbortController();
-    const bytes = this.#http.request({ ...request, signal: stop.signal }, read).then((answer) => {
-      if (answer.kind !== "ok") throw new GoneError(answer.message);
-      return answer.value;
-    });
+    const bytes = load(stop.signal);
     const cached: Cached = { bytes, size: 0, waiting: 0, stop };
     bytes.then(
       ({ length }) => {

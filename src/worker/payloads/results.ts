@@ -1,5 +1,5 @@
-// Uploads large results and keeps them in results/, one file per hash, until their outcomes are recorded
-// (A1). A master may lose a result before then, and only this copy saves the task from running again.
+// Uploads the results that do not stay on this worker as blobs, and keeps them in results/ until their outcomes
+// are recorded (A1). A master may lose a result before then, and only this copy saves the task from running again.
 //
 // - Files are reference-counted by outcome and removed once all those outcomes are recorded.
 // - Knowing that the leader has a result is valid for one session only. A response to a request from an
@@ -52,6 +52,10 @@ export interface StoreResultOptions {
   readonly patienceMs?: number;
   /** Called with the reason for each such response. */
   readonly onWaits?: (why: string) => void;
+  /** One copy of a blob is enough. */
+  readonly scratch?: boolean;
+  /** Called when a blob is on this worker's disk, and only its second copy is missing. */
+  readonly onCopying?: () => void;
 }
 
 export interface FoundResult extends StoredResult {
@@ -126,6 +130,10 @@ export class Results implements ResultKeeper {
 
   get bytes(): number {
     return this.#bytes - Math.min(this.#unstoredBytes, limits.unstoredBytesMax);
+  }
+
+  holds(hash: string): boolean {
+    return this.#kept.has(hash);
   }
 
   // ── called by slots ────────────────────────────────────────────────────────────────────
@@ -329,7 +337,7 @@ export class Results implements ResultKeeper {
 }
 
 /** Uses a hard link if the file system supports it. */
-async function linkOrCopy(from: string, to: string): Promise<void> {
+export async function linkOrCopy(from: string, to: string): Promise<void> {
   try {
     await link(from, to);
   } catch (error) {

@@ -51,7 +51,7 @@ function whyOf({ status, code, detail }: LeaderFailure, size: number): string | 
 }
 
 /** Formats a size in decimal units, such as "400 MB". */
-function sizeText(bytes: number): string {
+export function sizeText(bytes: number): string {
   if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
   return bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }

@@ -4,7 +4,6 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { SkeinError } from "../../protocol/errors.ts";
-import { limits } from "../../protocol/limits.ts";
 import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 
 export type ResultSource = { readonly file: string } | { readonly bytes: Uint8Array };
@@ -14,13 +13,9 @@ export interface StoredResult {
   readonly size: number;
 }
 
-/** Computes a result's hash and size. Rejects with `too_large` above the limit. */
+/** Computes a result's hash and size. The leader decides whether it is too large. */
 export async function identify(source: ResultSource): Promise<StoredResult> {
   const size = "file" in source ? (await stat(source.file)).size : source.bytes.length;
-  if (size > limits.payloadBytesMax) {
-    const message = `A result of ${size} bytes is larger than ${limits.payloadBytesMax}`;
-    throw new SkeinError("too_large", message);
-  }
   return { hash: await hashOf(source), size };
 }
 

@@ -30,6 +30,7 @@ export interface MasterConnectionsOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
+  readonly onWelcome?: (welcome: MasterWelcome) => void;
   readonly onClosed: (session: SessionNumber) => void;
   /** Called when the addresses that masters announce have changed. */
   readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
@@ -129,6 +130,10 @@ export class MasterConnections {
 
   urlOf(session: SessionNumber | undefined): string | undefined {
     return session === undefined ? undefined : this.#open.get(session)?.url;
+  }
+
+  welcomeOf(session: SessionNumber | undefined): MasterWelcome | undefined {
+    return session === undefined ? undefined : this.#open.get(session)?.welcome;
   }
 
   /** A master closes the session of a worker that has left, which is no reason for a warning. */
@@ -235,6 +240,7 @@ export class MasterConnections {
     this.#open.set(master.session, master);
     this.#o.log.info("connected to a master", { url: master.url, master: welcome.master.id });
     this.#announced(welcome.masters);
+    this.#o.onWelcome?.(welcome);
     return undefined;
   }
 

@@ -25,6 +25,8 @@ export interface SlotHandlers {
   readonly onReady: () => void;
   /** Outcomes, in order of completion. A value is JSON, or a stored payload if `storedBit` is set. */
   readonly onOutcomes: (items: readonly OutcomeItem[]) => void;
+  /** The attempt has run, and its outcome waits for a copy of its result. The slot can run another. */
+  readonly onCopying?: (task: number, attempt: number) => void;
   /** Attempts that the slot gives back without starting them. */
   readonly onDropped: (attempts: readonly { task: number; attempt: number }[]) => void;
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */

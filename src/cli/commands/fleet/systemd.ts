@@ -8,7 +8,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
 import { parseMemoryMiB } from "../../../sdk/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
-import { checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
+import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, oneOf, showOptions, wholeNumber } from "../../invocation/options.ts";
 import { lasting, lastingPath, skeinFile, userName } from "../../systemd/installation.ts";
@@ -35,6 +35,7 @@ const ceilingDefault = "90%";
 /** Variables that change what the command does, and that hold no secret. */
 const copiedNames = [
   "SKEIN_PASS_ENV",
+  "SKEIN_HOSTNAME",
   "XDG_CONFIG_HOME",
   "NODE_EXTRA_CA_CERTS",
   "CUDA_VISIBLE_DEVICES",
@@ -83,7 +84,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
 
 async function checkFlags(name: Service, flags: Flags, cli: Cli): Promise<void> {
   if (name !== "master") await checkWorkerFlags(flags, cli);
-  if (name === "worker") return;
+  if (name === "worker") return checkWorkerAddress(flags);
   checkSharedFlags(flags, flags.masters ?? 1);
   const { planListening } = await import("../../../master/sockets/listen-options.ts");
   // A machine that has joined as a master listens without being told.

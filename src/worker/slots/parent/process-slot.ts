@@ -90,6 +90,7 @@ export class ProcessSlot implements Slot {
       folder: this.#folder,
       files: this.#files,
       isForced: () => this.#forced,
+      onCopying: handlers.onCopying,
       onDone: (item) => {
         handlers.onOutcomes([item]);
         this.#feed();

@@ -16,6 +16,7 @@ export interface UploadHandlers {
   readonly files: FileAnswers;
   /** The slot is stopped by force. */
   readonly isForced: () => boolean;
+  readonly onCopying?: ((task: number, attempt: number) => void) | undefined;
   readonly onDone: (item: OutcomeItem) => void;
 }
 
@@ -63,6 +64,8 @@ export class ResultUploads {
       wishes: {
         signal: ending.signal,
         patienceMs: patienceOf(entry, said.micros),
+        scratch: entry.job.scratch === true,
+        onCopying: () => this.#handlers.onCopying?.(task, attempt),
         onWaits: (why: string) => {
           stored.waits = true;
           onUnstored(at, why);

@@ -1,0 +1,132 @@
+// The stored files of one attempt: those that it reads, and those that it puts.
+//
+// Each put file stays linked in puts/ until the attempt ends. If it is no blob on this worker, it is read from
+// there, and is sent to the leader only if the result names it.
+
+import { randomUUID } from "node:crypto";
+import { constants } from "node:fs";
+import { chmod, copyFile, mkdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { busyController } from "../payloads/busy-signal.ts";
+import type { InputResolver } from "../payloads/inputs.ts";
+import { linkOrCopy, type Results, type StoreResultOptions } from "../payloads/results.ts";
+import type { NeedOptions, TaskFiles, WantedFile } from "../payloads/task-files.ts";
+import { identify } from "../payloads/upload.ts";
+import { eachLimited } from "../slots/shared/each-limited.ts";
+import type { BlobReader } from "./blob-reader.ts";
+import type { Blobs } from "./blobs.ts";
+import type { EarlyFetches } from "./early-fetches.ts";
+import type { BlobRef } from "./ports.ts";
+import type { ResultPlaces } from "./result-places.ts";
+
+export interface FileServices {
+  readonly putsDir: string;
+  readonly blobs: Blobs;
+  readonly reader: BlobReader;
+  readonly inputs: InputResolver;
+  readonly results: ResultPlaces;
+  readonly uploads: Results;
+  readonly early: EarlyFetches;
+  readonly signal: AbortSignal;
+}
+
+interface Put extends BlobRef {
+  readonly file: string;
+  readonly releaseClaim: (() => void) | undefined;
+}
+
+export class AttemptFiles implements TaskFiles {
+  readonly #s: FileServices;
+  readonly #job: JobDescriptor;
+  readonly #ending: AbortController;
+  readonly #puts = new Map<string, Put>();
+  readonly #readWhole = new Set<string>();
+
+  constructor(job: JobDescriptor, services: FileServices) {
+    this.#s = services;
+    this.#job = job;
+    this.#ending = busyController(services.signal);
+  }
+
+  async need(file: WantedFile, options: NeedOptions): Promise<number> {
+    const { blobs, reader, inputs, early } = this.#s;
+    const { target, range, exposed } = options;
+    const { signal } = this.#ending;
+    const put = this.#puts.get(file.hash);
+    if (put && !blobs.has(file.hash)) {
+      if (exposed) await copyFile(put.file, target, constants.COPYFILE_FICLONE);
+      else await linkOrCopy(put.file, target);
+      await chmod(target, 0o444);
+      return 0;
+    }
+    if (file.size <= limits.blobBytesAbove) {
+      await writeFile(target, await inputs.payload(file, signal), { mode: 0o444 });
+      return 0;
+    }
+    if (!put && range) early.readsSlices(this.#job);
+    else if (!put) early.readsWhole(this.#job, this.#readWhole.add(file.hash).size);
+    await reader.file(file, options, signal);
+    return range?.from ?? 0;
+  }
+
+  async put(path: string): Promise<BlobRef> {
+    const { putsDir, blobs, results } = this.#s;
+    const file = join(putsDir, randomUUID());
+    await mkdir(putsDir, { recursive: true });
+    await linkOrCopy(path, file);
+    try {
+      const blob = await results.putBlob({ file });
+      const releaseClaim = blob && blobs.claim(blob, this.#job.scratch === true);
+      const { hash, size } = blob ?? (await identify({ file }));
+      const put = { hash, size, file, releaseClaim };
+      if (this.#ending.signal.aborted || this.#puts.has(hash)) drop(put);
+      else this.#puts.set(hash, put);
+      return { hash, size };
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error;
+    }
+  }
+
+  kept(name: string): Promise<Uint8Array | undefined> {
+    return this.#s.inputs.kept(name, this.#ending.signal);
+  }
+
+  async secure(files: readonly BlobRef[], wishes: StoreResultOptions): Promise<void> {
+    const taken: string[] = [];
+    try {
+      await eachLimited(files, async ({ hash }) => {
+        await this.#secureOne(hash, wishes);
+        taken.push(hash);
+      });
+    } catch (error) {
+      this.#s.results.forget(taken);
+      throw error;
+    }
+  }
+
+  async #secureOne(hash: string, wishes: StoreResultOptions): Promise<void> {
+    const { blobs, results, uploads } = this.#s;
+    const put = this.#puts.get(hash);
+    if (!put) return results.refer(hash);
+    if (put.releaseClaim && blobs.has(hash) && (await results.secure(put, wishes))) return;
+    const stored = await uploads.store({ file: put.file }, wishes);
+    if (stored.hash === hash) return;
+    uploads.forget([stored.hash]);
+    throw new Error("a file was damaged after the task had put it");
+  }
+
+  release(): void {
+    this.#ending.abort(new Error("the attempt has ended"));
+    for (const put of this.#puts.values()) drop(put);
+    this.#puts.clear();
+  }
+}
+
+function drop({ file, releaseClaim }: Put): void {
+  releaseClaim?.();
+  // The next start clears the folder.
+  rm(file, { force: true }).catch(() => {});
+}

@@ -1,0 +1,84 @@
+// Decides where a worker serves its blobs. It listens for other machines only if a master does.
+
+import { asError } from "../../lib/as-error.ts";
+import type { Log } from "../../lib/log.ts";
+import { blobsProtocol, type DataOffer } from "../../protocol/data/blob-messages.ts";
+import type { MasterWelcome } from "../../protocol/messages.ts";
+import type { DataThread } from "./thread.ts";
+
+export interface PortOptions {
+  /** The address on which the worker serves other machines. The default is all addresses. */
+  readonly listenHost?: string | undefined;
+  /** The port on which the worker serves blobs. */
+  readonly port?: number | undefined;
+  /** The host, or host:port, that others dial. The default is the address that masters see. */
+  readonly advertise?: string | undefined;
+  readonly log: Log;
+}
+
+const portDefault = 7421;
+
+export class DataPort {
+  readonly #o: PortOptions;
+  readonly #thread: DataThread;
+  #place: Pick<DataOffer, "port" | "pin"> | undefined;
+  /** Whether the last port that was asked for has TLS. */
+  #hasTls: boolean | undefined;
+  #opening: Promise<void> | undefined;
+
+  constructor(thread: DataThread, loopbackPort: number, options: PortOptions) {
+    this.#o = options;
+    this.#thread = thread;
+    this.#place = { port: loopbackPort };
+    if (!options.port) this.#hasTls = false;
+  }
+
+  welcomed({ listens = false }: MasterWelcome): void {
+    if (this.#hasTls === true || this.#hasTls === listens) return;
+    this.#hasTls = listens;
+    this.#extend(() => this.#open(listens));
+  }
+
+  /** A registration must name the port, so the events of sessions wait while it opens. */
+  get isOpening(): boolean {
+    return this.#opening !== undefined;
+  }
+
+  /** Runs the steps in the order of the calls. */
+  whenOpen(step: () => void): void {
+    if (this.#opening) this.#extend(step);
+    else step();
+  }
+
+  #extend(step: () => void | Promise<void>): void {
+    const opening = (this.#opening ?? Promise.resolve()).then(step).then(() => {
+      if (this.#opening === opening) this.#opening = undefined;
+    });
+    this.#opening = opening;
+  }
+
+  async #open(tls: boolean): Promise<void> {
+    const { listenHost, port = portDefault, log } = this.#o;
+    const host = tls ? listenHost?.replace(/^\[(.*)\]$/, "$1") : "127.0.0.1";
+    const nextFree = this.#o.port === undefined;
+    try {
+      this.#place = await this.#thread.calls.call("listen", { host, port, nextFree, tls });
+      log.info("serving data to other workers", { port: this.#place.port, tls });
+    } catch (error) {
+      this.#place = undefined;
+      log.warn("the worker cannot open its port, so its data goes through the leader", {
+        reason: asError(error).message,
+        hint: "Start it again with a --port that is free.",
+      });
+    }
+  }
+
+  offerTo(welcome: MasterWelcome | undefined): Omit<DataOffer, "room"> | undefined {
+    if (!this.#place || !welcome || welcome.protocol < blobsProtocol) return undefined;
+    const { listenHost = "" } = this.#o;
+    // A session may come from another address than the only one on which this worker listens.
+    const isBound = this.#hasTls && !["", "0.0.0.0", "::", "[::]"].includes(listenHost);
+    const advertise = this.#o.advertise ?? (isBound ? listenHost : undefined);
+    return { ...this.#place, ...(advertise !== undefined && { advertise }) };
+  }
+}

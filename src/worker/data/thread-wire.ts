@@ -1,0 +1,78 @@
+// The calls and notices between a worker and its data thread.
+
+import type { LogFields, LogLevel } from "../../lib/log.ts";
+import type { Trusted } from "../../lib/tls/pinned.ts";
+import type { Peer } from "../../protocol/data/blob-messages.ts";
+import type { ResultSource } from "../payloads/upload.ts";
+import type { Fetched } from "./fetches.ts";
+import type { BlobRef, Reading, Slice } from "./ports.ts";
+import type { DiskSpace } from "./room.ts";
+
+export interface ThreadSettings {
+  readonly workerDir: string;
+  readonly storeDir: string;
+  /** What the port says that it is. */
+  readonly name: string;
+  readonly masters: Trusted;
+  readonly bytesMax: number | undefined;
+  readonly bytesPerSecond: number | undefined;
+}
+
+export interface Opened {
+  /** The port on loopback, which stays open for as long as the worker lives (W5). */
+  readonly port: number;
+  readonly found: readonly BlobRef[];
+  readonly disk: DiskSpace;
+}
+
+export interface ListenPlace {
+  readonly host: string | undefined;
+  readonly port: number;
+  readonly nextFree: boolean;
+  readonly tls: boolean;
+}
+
+export interface Handing {
+  readonly target: string;
+  readonly range?: Omit<Slice, "path"> | undefined;
+  /** The target must not share its bytes with the store. */
+  readonly isCopy: boolean;
+  /** The blob was checked a moment ago, when it arrived. */
+  readonly isFresh: boolean;
+}
+
+export interface DataCalls {
+  open(settings: ThreadSettings): Opened;
+  /** Opens the port that peers are told, in place of an earlier one. */
+  listen(place: ListenPlace): { readonly port: number; readonly pin?: string };
+  /** Sets the key that signs grants, and the masters' time. */
+  trust(key: string, wall: number): void;
+  /** The caller keeps its file, which shares its bytes with the store from then on. */
+  put(source: ResultSource): BlobRef | undefined;
+  /** Returns false if the blob is missing or damaged. */
+  hand(hash: string, handing: Handing): boolean;
+  read(hash: string): Uint8Array | undefined;
+  fetch(id: number, blob: BlobRef, slice: Slice | undefined): void;
+  addPeers(id: number, peers: readonly Peer[]): void;
+  cancel(id: number): void;
+  /** Responds as soon as the store has forgotten the blobs. Their files go afterwards. */
+  remove(hashes: readonly string[]): void;
+}
+
+export type DataNotice =
+  | { readonly kind: "stored"; readonly blob: BlobRef; readonly disk: DiskSpace }
+  | { readonly kind: "lost"; readonly hashes: readonly string[] }
+  | { readonly kind: "ended"; readonly id: number; readonly fetched: Fetched }
+  | { readonly kind: "reading"; readonly reading: Reading }
+  | {
+      readonly kind: "log";
+      readonly level: LogLevel;
+      readonly message: string;
+      readonly fields: LogFields;
+    };
+
+export interface DataFailure {
+  /** A code of Skein's or of the system's. */
+  readonly code: string | undefined;
+  readonly message: string;
+}
