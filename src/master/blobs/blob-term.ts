@@ -171,7 +171,8 @@ export class BlobTerm {
   #add(keeper: Keeper, { hash, size, seen }: Said, keptMs: number): void {
     if (keeper.isStale(hash, seen)) return;
     const { holders, ports } = this.ledger;
-    const isUnknown = holders.sizeOf(hash) === undefined && !this.ledger.useOf(hash);
+    const isNew = holders.sizeOf(hash) === undefined;
+    const isUnknown = isNew && !this.ledger.useOf(hash) && this.ledger.wanted(hash) === 0;
     const isCounted = holders.add(keeper, hash, size);
     if (isUnknown && keptMs > 0) holders.keepUntil(hash, ports.clock.now() + keptMs);
     this.census.blobsChanged();

@@ -45,6 +45,7 @@ export class Freeing {
     // A worker that has not registered yet may have an unrecorded result with these bytes.
     const wanted = ledger.roster.isReady ? ledger.wanted(hash) : 2;
     const others = ledger.firmCopies(hash).filter((copy) => copy !== keeper);
+    if (keeper.standing === "off") return others.length >= wanted;
     return isSurplus(keeper, others, wanted);
   }
 
