@@ -106,6 +106,15 @@ test("bytes are forgotten when the outcome that names them is recorded, a comman
   expect(world.results.forgotten).toEqual([a, a, b]);
 });
 
+test("a result with files has a block of its own", () => {
+  const files = [undefined, undefined, [a], [b], undefined];
+  const world = running(files.length);
+  for (const hash of [a, b]) world.results.had.add(hash);
+  files.forEach((payloads, i) => world.slots[i]?.end({ ...stored(i, a), ...(payloads && { payloads }) }));
+  world.turn();
+  expect(last(world.reports()).blocks.map(({ payloads }) => payloads)).toEqual(files.slice(1));
+});
+
 test("what a verdict calls recorded is not waited for", () => {
   const world = running(2);
   world.results.had.add(a);

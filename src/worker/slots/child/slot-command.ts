@@ -63,19 +63,20 @@ export class CommandPerformer implements AttemptPerformer {
   perform(attempt: RunnerAttempt): void {
     const folder = join(slotFolder, `a${attempt.seq}`);
     attempt.trace = traceAttempt(this.#job, attempt);
+    const mayHaveFiles = this.#code.files !== undefined || mayHaveTags(attempt.input);
+    if (mayHaveFiles) this.#runner.enter(phase.files);
     try {
       for (const name of ["work", "out", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
     } catch (error) {
       return this.#cannotWrite(error);
     }
-    if (this.#code.files || mayHaveTags(attempt.input)) void this.#startWithFiles(attempt, folder);
+    if (mayHaveFiles) void this.#startWithFiles(attempt, folder);
     else this.#start(attempt, folder, attempt.input);
   }
 
   /** The time that the files take does not count as run time. */
   async #startWithFiles(attempt: RunnerAttempt, folder: string): Promise<void> {
     const runner = this.#runner;
-    runner.enter(phase.files);
     const { placeFiles } = await import("./command-inputs.ts");
     const { files = [] } = this.#code;
     const placed = await placeFiles(runner.files, join(folder, "work"), files, attempt.input);

@@ -113,7 +113,7 @@ export class FileAnswers {
         case "path":
           return await this.#path(held, question);
         case "put":
-          return await withSlotFile(this.#folder, question.path, (path) => held.files.put(path));
+          return await this.#put(held, question);
         case "kept":
           return (await held.files.kept(String(question.name))) ?? null;
         default:
@@ -143,6 +143,11 @@ export class FileAnswers {
       await rm(path, { force: true });
       throw error;
     }
+  }
+
+  #put({ files }: Held, asked: Questions["put"]): Promise<Answers["put"]> {
+    const slot = { folder: this.#folder, log: this.#support.log };
+    return withSlotFile(slot, asked.path, (path) => files.put(path));
   }
 
   async #path(held: Held, asked: Questions["path"]): Promise<string> {

@@ -177,7 +177,7 @@ function storeFile(
   encoding: "json" | "bytes",
   context: StoreContext,
 ): Promise<StoredPayload> {
-  return withSlotFile(context.folder, named, (file) => store({ file }, encoding, context));
+  return withSlotFile(context, named, (file) => store({ file }, encoding, context));
 }
 
 async function store(

@@ -82,7 +82,14 @@ describe("a process that an earlier worker wrote down", () => {
 describe("files that cannot be removed", () => {
   const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as SentAttempt;
   const context: StoreContext = {
-    storeResult: () => Promise.resolve({ hash: "a".repeat(64), size: 3 }),
+    get folder() {
+      return slot;
+    },
+    files: () => expect.unreachable(),
+    storeResult: () => {
+      keep();
+      return Promise.resolve({ hash: "a".repeat(64), size: 3 });
+    },
     forgetResults: () => {},
     log,
     isForced: () => false,
@@ -99,8 +106,8 @@ describe("files that cannot be removed", () => {
   });
 
   test("do not spoil the outputs of a command", async () => {
-    const file = join(slot, "out");
-    keep();
+    const file = join(slot, "output-1-0");
+    writeFileSync(file, "1");
     const outputs = { ...said, kind: "outputs", stdout: "", folder: slot } as const;
     const item = await outputsItem(entry, { ...outputs, files: [{ name: "out", file }] }, context);
     expect(item).toMatchObject({ task: 5, code: endReasons.succeeded.code });
@@ -108,9 +115,8 @@ describe("files that cannot be removed", () => {
   });
 
   test("do not spoil a large result", async () => {
-    const file = join(dataDir, "slots", "result-1");
+    const file = join(slot, "result-1");
     writeFileSync(file, "1");
-    keep();
     const item = await storedItem(entry, { ...said, kind: "value", value: { file } }, context);
     expect(item).toMatchObject({ task: 5, code: storedBit });
     expect(lines).toHaveLength(1);

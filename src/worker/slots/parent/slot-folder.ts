@@ -43,18 +43,18 @@ export function inputsFolder(dataDir: string): string {
 
 /** Moves a file that a slot has named out of the task's reach, calls `use`, and removes the file. */
 export async function withSlotFile<T>(
-  folder: string,
+  { folder, log }: { readonly folder: string; readonly log: Log },
   named: string,
   use: (path: string) => Promise<T>,
 ): Promise<T> {
   const path = join(dirname(folder), `taken-${randomUUID()}`);
+  await rename(directlyIn(folder, named), path);
   try {
-    await rename(directlyIn(folder, named), path);
     if (!(await lstat(path)).isFile()) throw new Error(`${named} is not a regular file`);
     return await use(path);
   } finally {
     // A folder stays until the worker's next start, because the task may still be working inside it.
-    await unlink(path).catch(() => {});
+    await unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
   }
 }
 
