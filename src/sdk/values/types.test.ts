@@ -72,9 +72,9 @@ async function valuesThatDoNot(skein: Skein, point: Point) {
 }
 
 async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
-  const generic: Task<Item, number> = defineTask({ name: "t", run: (_: Item) => 1 });
+  const generic: Task<Item, number> = defineTask({ name: "t", run: (_input: Item) => 1 });
   await skein.map(generic, [item]);
-  const nested = defineTask({ name: "t", run: (_: { all: Item[] }, ctx) => ctx.task });
+  const nested = defineTask({ name: "t", run: (_input: { all: Item[] }, ctx) => ctx.task });
   await skein.run(nested, { all: [item] });
   await skein.run(defineTask({ name: "t", run: () => 1 }), undefined);
   await skein.run(defineTask<number, number>({ name: "t", run: (n) => n }), 1);
@@ -101,7 +101,7 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   type All = [AnyJson, Sum, Tree, Row, Error, CommandResult, object, Record<string, unknown>, void];
   expectTypeOf<All>().toExtend<Sendable<All>>();
   await skein.run(defineTask({ name: "t", run: (json: AnyJson) => json }), { a: [1] });
-  await skein.run(defineTask({ name: "t", run: (_: Sum) => 1 }), ["+", 1, ["+", 2, 3]]);
+  await skein.run(defineTask({ name: "t", run: (_input: Sum) => 1 }), ["+", 1, ["+", 2, 3]]);
 }
 
 it("the compiler accepts the values that survive the way, and only those", () => {
