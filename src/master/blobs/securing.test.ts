@@ -112,7 +112,9 @@ test("a worker that never registers with the new leader does not hold up new res
   for (const id of ["a", "b", "dead"]) world.join(id);
   world.elect();
   const [a, b] = [world.join("a", { made: [hash] }), world.join("b")];
-  world.pass(2_500);
+  a.made(hashOf(1));
+  expect(b.ordered()).toEqual([hashOf(1)]);
+  world.pass(5_500);
   b.have(b.ordered());
   expect([a.hashesIn("secured"), world.blobs.isReady]).toEqual([[hash], false]);
 });

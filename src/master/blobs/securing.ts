@@ -16,13 +16,15 @@ interface Wait {
   seenAt: number;
   /** When all places that could help had failed for the first time. */
   failingSince?: number;
+  /** It was made before its worker registered, so an earlier leader may have had it copied. */
+  isOld?: boolean;
 }
 
 /**
- * A new leader orders no copies for this long, unless all lists are there. The second copy may exist already,
- * but one dead worker must not hold up all results until it is lost.
+ * How long a new leader waits for all lists before it copies a blob from before the election, or takes a copy
+ * itself. A worker may need 2 s to dial again, but a dead one must not hold up results until it is lost.
  */
-const listsMs = 2_000;
+const listsMs = 5_000;
 
 export class Securing {
   readonly #ledger: Ledger;
@@ -37,7 +39,9 @@ export class Securing {
   }
 
   made(keeper: Keeper, hash: string, wanted: Wanted, n: number): void {
-    this.#waitFor(hash, wanted).makers.set(keeper, n);
+    const wait = this.#waitFor(hash, wanted);
+    wait.makers.set(keeper, n);
+    wait.isOld ??= !keeper.hasVerdict;
     this.check(hash);
   }
 
@@ -98,7 +102,9 @@ export class Securing {
     const wish = { hash, copies, wanted, mayUseMaster: true };
     const to = this.#orders.choose(wish);
     if (to === undefined && spreadOf(copies) >= spread.machines) return true;
-    if (this.#orders.has(hash) || (!roster.isReady && now < this.#ordersFrom)) return false;
+    if (this.#orders.has(hash)) return false;
+    const isEarly = !roster.isReady && now < this.#ordersFrom;
+    if (isEarly && (wait.isOld === true || to === "master" || to === undefined)) return false;
     if (to !== undefined) {
       this.#orders.order(hash, to);
       return false;
