@@ -50,6 +50,10 @@ export class CopyOrders {
     return this.#orders.has(hash);
   }
 
+  isToMaster(hash: string): boolean {
+    return this.#orders.get(hash)?.to === "master";
+  }
+
   sentBy(party: Party): number {
     return this.#sending.get(party) ?? 0;
   }

@@ -97,6 +97,8 @@ export class Securing {
   #advance(hash: string, wait: Wait, now: number): boolean {
     const { roster, ports } = this.#ledger;
     const { wanted } = wait;
+    // The leader has the file before its standbys do, and they may be the second machine.
+    if (this.#orders.isToMaster(hash)) return false;
     const copies = this.#ledger.firmCopies(hash);
     if (spreadOf(copies) >= aimOf(wanted)) return true;
     const wish = { hash, copies, wanted, mayUseMaster: true };
