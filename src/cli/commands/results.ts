@@ -43,12 +43,19 @@ export function defineResults(results: Command, cli: Cli): void {
         )
       : client.results(full, { signal, from, follow });
     let skip = whole ? from : 0;
+    let gone = 0;
     for await (const line of lines) {
       if (skip-- > 0) continue;
+      if (isGone(line)) gone++;
       if (!cli.print(`${jsonOf(line)}\n`)) await cli.io.stdout.drained();
     }
     const job = await client.job(full, { signal });
     const short = shortId(job.id);
+    if (gone > 0) {
+      cli.exitCode = exitCodes.failed;
+      const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose bytes were freed or lost.`;
+      cli.sayNext(text, ["what happened", `skein events --job ${short}`]);
+    }
     if (!hasEnded(job)) {
       const left = job.tasks - job.counts.succeeded - lostTasks(job);
       const text = `Job ${short} is ${job.state}: ${plural(left, "result")} to come.`;
@@ -60,6 +67,11 @@ export function defineResults(results: Command, cli: Cli): void {
       cli.sayNext(text, ...failedSteps(job));
     }
   });
+}
+
+/** The task succeeded, but its stored result is no longer there. */
+function isGone(line: string): boolean {
+  return line.startsWith("@") && "gone" in (JSON.parse(line.slice(1)) as object); // a note is an object
 }
 
 /** A line that begins with "@" stands for a task without a result, or names stored bytes. */

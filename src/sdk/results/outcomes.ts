@@ -104,9 +104,15 @@ export class DecodedBlock {
 
   async #stored(value: Uint8Array): Promise<unknown> {
     const { hash, encoding } = decodeStored(value);
-    const bytes = await this.#source.fetch(hash);
+    const bytes = await this.#source.fetch(hash).catch(rethrowGone);
     return encoding === "json" ? decodeValue(textOf(bytes), this.#source.makeFile) : bytes;
   }
+}
+
+function rethrowGone(cause: unknown): never {
+  if (!(cause instanceof SkeinError) || cause.code !== "not_found") throw cause;
+  const message = "A result is no longer stored. It was freed, or its last copy was lost.";
+  throw new SkeinError("not_found", message, { hint: "Submit the work again.", cause });
 }
 
 function textOf(bytes: Uint8Array): string {

@@ -172,7 +172,10 @@ export class InputResolver {
   /** A JSON array of all results of a job, or the one result of a task. */
   async #results(ref: OutputRef, signal: AbortSignal, count: Count): Promise<Uint8Array> {
     const lines = await this.#resultLines(ref, signal);
-    for (const line of lines) count(sizeOf(line));
+    for (const line of lines) {
+      checkResult(ref.job, line);
+      count(sizeOf(line));
+    }
     const values = await Promise.all(lines.map((line) => this.#line(line, signal)));
     return (ref.task === undefined ? undefined : values[0]) ?? joined(values);
   }
@@ -277,6 +280,14 @@ function tooLarge(): SkeinError {
     `the input has more than ${most} MiB, with the results that are put into it: ` +
       "split it over several tasks",
   );
+}
+
+/** In the place of a result that it does not have, the master says why. */
+function checkResult(job: string, line: Uint8Array): void {
+  const note: object = isReferenceLine(line) ? referenceIn(line) : {};
+  const { task, error } = note as { task?: number; error?: { message: string } }; // see the results route
+  if (task === undefined) return;
+  throw new GoneError(`${job}/${task} has no result${error ? `: ${error.message}` : ""}`);
 }
 
 function referenceIn(line: Uint8Array): ReferenceLine {

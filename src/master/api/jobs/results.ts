@@ -169,6 +169,9 @@ class ResultLines {
     const { master } = this.#context;
     const { finder, traffic } = master.relay;
     const { hash } = stored;
+    // Its copies may be there a moment longer. A worker that was sent for them would wait for their return.
+    if (!master.loop.peek(({ payloads }) => payloads.has(hash)))
+      return this.#gone(task, "its stored result was freed");
     if (this.#wantsRefs && master.blobs.isBlob(hash)) return this.#note({ stored });
     // If the blob is away, the reader has all lines before it, and gets the reason when it resumes.
     if (master.blobs.isBlob(hash)) await this.#flush();
@@ -178,10 +181,7 @@ class ResultLines {
       // Only the leader can tell. The client is redirected, or disconnected if the response has started.
       const away = master.loop.leads ? finder.mayReturn(hash) : notLeading(master);
       if (away) throw away;
-      const reason = "payload_gone";
-      const error = { name: reason, message: "it is gone" };
-      this.#note({ task, state: "failed", reason, error, gone: true });
-      return;
+      return this.#gone(task, "it is gone");
     }
     for await (const piece of pieces) {
       await this.#flush();
@@ -189,6 +189,11 @@ class ResultLines {
       this.#lines.push(asOneLine(Buffer.from(piece.buffer, piece.byteOffset, piece.length)));
     }
     this.#lines.push(newline);
+  }
+
+  #gone(task: number, message: string): void {
+    const reason = "payload_gone";
+    this.#note({ task, state: "failed", reason, error: { name: reason, message }, gone: true });
   }
 
   async #flush(): Promise<void> {
