@@ -3,6 +3,7 @@
 import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
+import type { FreedView } from "../../protocol/data/data-views.ts";
 import { fileTag } from "../../protocol/data/values.ts";
 import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
 import { keepingMs } from "../../sdk/data/names.ts";
@@ -17,7 +18,7 @@ import { printPage, sayPart, take } from "../invocation/lists.ts";
 import { clusterOptions, described, dryRunOption, excludeOption } from "../invocation/options.ts";
 import { jobArgument, jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
-import { bytes, duration, shortId } from "../text/format.ts";
+import { bytes, count, duration, shortId } from "../text/format.ts";
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {
@@ -186,9 +187,14 @@ async function freeJob(client: Client, word: string, dryRun: boolean, signal: Ab
     return { item: { job: job.id }, text };
   }
   const item = await client.freeResults(id, { signal });
-  const text =
-    item.payloads === 0
-      ? `Job ${shortId(item.job)} has no stored inputs or results.`
-      : `The stored inputs and results of job ${shortId(item.job)} (${bytes(item.bytes)}) were freed.`;
-  return { item, text };
+  return { item, text: freedText(item) };
+}
+
+function freedText({ job, payloads, bytes: size, shared }: FreedView): string {
+  const id = shortId(job);
+  if (payloads + shared === 0) return `Job ${id} has no stored inputs or results.`;
+  const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${bytes(size)})` : ""} were freed`;
+  if (shared === 0) return `${freed}.`;
+  if (payloads === 0) return `No room was freed: names or other jobs use all data of job ${id}.`;
+  return `${freed}, except ${count(shared)} that a name or another job uses.`;
 }

@@ -2,6 +2,7 @@
 
 import { access, constants, stat } from "node:fs/promises";
 import type { Client } from "../../client/index.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { CommandFile, CommandResult } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
@@ -26,7 +27,12 @@ export async function sendFiles(
   // A mistyped path should be noticed before a long upload or a long run.
   if (dir !== undefined && !(await isFolder(dir)))
     throw usageError(`--dir: ${dir} is not a folder.`, "Name a folder, or send a file with --in.");
-  const inputs = await Promise.all(paths.map(async (path) => ({ path, stats: await stat(path) })));
+  if (paths.length + (dir === undefined ? 0 : 1) > limits.commandFilesMax)
+    throw usageError(
+      `A command takes at most ${limits.commandFilesMax} files.`,
+      "Send their folder instead.",
+    );
+  const inputs = await Promise.all(paths.map(findInput));
   if (out !== undefined) {
     await makeFolder(out);
     await access(out, constants.W_OK);
@@ -44,6 +50,14 @@ export async function sendFiles(
     files.push({ ...file, encoding, ...(executable && { executable }), ...(shared && { shared }) });
   }
   return files;
+}
+
+async function findInput(path: string) {
+  const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+    throw usageError(`--in: there is no file or folder ${path}.`, "Give a path on this machine.");
+  });
+  return { path, stats };
 }
 
 export async function saveOutputs(

@@ -70,6 +70,7 @@ export const dataRoutes: FakeRoutes = {
   "DELETE /v1/jobs/4f2a/results": (): FreedView => ({
     job: "4f2a91c0d1e2f3a4",
     payloads: 12,
+    shared: 1,
     bytes: 2 ** 31,
   }),
 };

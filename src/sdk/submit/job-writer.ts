@@ -88,10 +88,14 @@ export class JobWriter {
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */
   async write(part: InputPart, jobs: ReadonlySet<string>): Promise<void> {
     this.failed.throwIfAborted();
-    this.#opening ??= this.#open(jobs);
+    const { code } = this.#plan.spec;
+    // The first part keeps a command's files from being freed, so the master wants it with the job.
+    const opensJob = !this.#opening && code.kind === "command" && code.files !== undefined;
+    this.#opening ??= this.#open(jobs, opensJob ? part : undefined);
     this.#checkKnown(jobs);
     const before = this.#last;
-    const sent = this.#send(part, { number: this.#parts++, first: this.#tasks, before });
+    const place = { number: this.#parts++, first: this.#tasks, before };
+    const sent = opensJob ? this.#opening.then(() => {}) : this.#send(part, place);
     this.#tasks += part.tasks;
     this.#last = sent.catch((error: unknown) => this.#failed.abort(error));
     this.#inFlight.push(this.#last);
@@ -151,12 +155,14 @@ export class JobWriter {
     await this.#client.cancelJob(job.id, { reason }, { retryMs: 5_000 }).catch(() => {});
   }
 
-  async #open(jobs: ReadonlySet<string>): Promise<SubmittedView> {
+  async #open(jobs: ReadonlySet<string>, first: InputPart | undefined): Promise<SubmittedView> {
     this.#known = new Set(jobs);
     const { bundle, options, onJob, traceparent } = this.#plan;
+    if (first) await this.#uploads.put(first.payloads, options.signal);
+    const more = { open: true, ...(first && { payloads: [...first.payloads.keys()] }) };
     const open = () =>
       this.#client.submit(
-        { head: this.#head(jobs, { open: true }), lines: "" },
+        { head: this.#head(jobs, more), lines: first?.body ?? "" },
         { ...this.#call(), cancelOnAbort: true, traceparent },
       );
     const job = await this.#submitted(() =>
