@@ -220,7 +220,7 @@ function withValuesEnclosed(source: string): string {
   // esbuild starts each module with a comment that holds its path.
   const modules = source.split(/^(?=\/\/ )/m);
   const isEnclosed = (text: string) =>
-    /^\/\/ (?:\.\.\/files|\.\.\/protocol\/data|values)\/(?!duration\.)/.test(text);
+    /^\/\/ \S*\/(?:stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(text);
   const names = "{ withCodec, StoredFile }";
   const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
   return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
 import { decodeValue } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
-import { storedLine } from "../../protocol/data/stored-line.ts";
+import { storedLine } from "../values/stored-line.ts";
 import { isTooLong } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";

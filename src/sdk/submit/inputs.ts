@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { validateJson } from "../../lib/validate-json.ts";
 import { decodeValue, toPlain, type MakeFile } from "../../protocol/data/decode.ts";
 import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
-import { storedLine } from "../../protocol/data/stored-line.ts";
+import { storedLine } from "../values/stored-line.ts";
 import { fileTag, isTooLong, mayHaveTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";

@@ -1,10 +1,10 @@
 // Writes the line that stands for a stored value. A master cannot see into the value, so the line lists its
 // files. Otherwise they could be freed while a job or a name needs them.
 
-import { SkeinError } from "../errors.ts";
-import { limits } from "../limits.ts";
-import { filesIn, type ReferenceLine } from "../lines.ts";
-import { fileTag } from "./values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { filesIn, type ReferenceLine } from "../../protocol/lines.ts";
+import { fileTag } from "../../protocol/data/values.ts";
 
 /**
  * @param what names the value in a refusal, such as "Input 3"
