@@ -1,6 +1,7 @@
 // Maps URLs to screens. A screen's filter and open tab are part of its URL.
 
 import { createRootRoute, createRoute, createRouter, Link } from "@tanstack/react-router";
+import { Data } from "./screens/data/data.tsx";
 import { Events } from "./screens/events.tsx";
 import { Job, jobTabs, type JobTab } from "./screens/job/job.tsx";
 import { Jobs } from "./screens/jobs/jobs.tsx";
@@ -65,6 +66,7 @@ export const router = createRouter({
     at("/workers", Workers),
     at("/workers/$worker", Worker),
     at("/queues", Queues),
+    at("/data", Data),
     at("/masters", Masters),
     events,
   ]),

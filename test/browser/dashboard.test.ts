@@ -99,6 +99,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
     ["queues", "/queues", "weight"],
+    ["data", "/data", "On workers"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
   ];
@@ -139,6 +140,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     for (const [key, name] of [
       ["w", "Workers"],
       ["q", "Queues"],
+      ["d", "Data"],
       ["m", "Masters"],
       ["e", "Events"],
       ["j", "Jobs"],
@@ -173,7 +175,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.evaluate(() => localStorage.setItem("skein-keys", "off"));
     await page.reload();
-    for (const name of ["Jobs", "Workers", "Queues", "Masters", "Events"]) {
+    for (const name of ["Jobs", "Workers", "Queues", "Data", "Masters", "Events"]) {
       await tabTo(page, page.getByRole("navigation").getByRole("link", { name, exact: true }));
       await page.keyboard.press("Enter");
       await page.getByRole("heading", { level: 1, name }).waitFor();

@@ -37,6 +37,7 @@ const screensOf = ({ rendered, failed, running, waiting, dead }: Studio): readon
   ["worker", "/workers/ash", "Details"],
   ["worker-lost", `/workers/${dead}`, "Details"],
   ["queues", "/queues", "tape robot"],
+  ["data", "/data", "textures"],
   ["masters", "/masters", "Journal"],
   ["events", "/events", "render-frame"],
 ];

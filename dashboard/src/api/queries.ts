@@ -2,7 +2,14 @@
 // (live.ts), with slow polling as a fallback.
 
 import { keepPreviousData, useInfiniteQuery, useQuery, type Query } from "@tanstack/react-query";
-import type { EventView, GridView, JobView, Page, TaskView } from "../../../src/client/index.ts";
+import type {
+  EventView,
+  GridView,
+  JobView,
+  NameView,
+  Page,
+  TaskView,
+} from "../../../src/client/index.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
 
@@ -190,3 +197,28 @@ export const useEvents = (filter: string) =>
 export interface TaskGrid extends Omit<GridView, "states"> {
   readonly states: Uint8Array;
 }
+
+export const useBlobs = () =>
+  useQuery({
+    queryKey: ["blobs"],
+    queryFn: ({ signal }) => client.blobs({ signal }),
+    refetchInterval: pollMs,
+  });
+
+export const useNames = (prefix: string) =>
+  useInfiniteQuery({
+    queryKey: ["names", prefix],
+    queryFn: ({ signal, pageParam }): Promise<Page<NameView>> =>
+      client.names({ prefix, limit: pageSize, cursor: pageParam }, { signal }),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: (last) => last.nextCursor ?? undefined,
+    refetchInterval: ({ state }) => Math.max(pollMs, refetchMsOfPages(state.data)),
+    placeholderData: keepPreviousData,
+  });
+
+export const useNameInfo = (name: string) =>
+  useQuery({
+    queryKey: ["name", name],
+    queryFn: ({ signal }) => client.nameInfo(name, { signal }),
+    refetchInterval: pollMs,
+  });

@@ -19,7 +19,7 @@ interface Hit {
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
-  ...["Jobs", "Workers", "Queues", "Masters", "Events"].map((text) => ({
+  ...["Jobs", "Workers", "Queues", "Data", "Masters", "Events"].map((text) => ({
     to: `/${text.toLowerCase()}`,
     kind: "screen",
     text,

@@ -24,6 +24,7 @@ const places: readonly { to: string; name: string; icon: IconName; key: string }
   { to: "/jobs", name: "Jobs", icon: "jobs", key: "g j" },
   { to: "/workers", name: "Workers", icon: "workers", key: "g w" },
   { to: "/queues", name: "Queues", icon: "queues", key: "g q" },
+  { to: "/data", name: "Data", icon: "data", key: "g d" },
   { to: "/masters", name: "Masters", icon: "masters", key: "g m" },
   { to: "/events", name: "Events", icon: "events", key: "g e" },
 ];

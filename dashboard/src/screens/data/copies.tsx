@@ -1,0 +1,29 @@
+// Lists stored payloads with the places of their copies.
+
+import type { CopiesView } from "../../../../src/client/index.ts";
+import { bytes } from "../../ui/format.ts";
+import { Name } from "../../ui/parts.tsx";
+
+type Payload = CopiesView & { readonly name?: string | null };
+
+export function Copies({ payloads }: { readonly payloads: readonly Payload[] }) {
+  return (
+    <ul className="copies">
+      {payloads.map(({ hash, name, size, workers, masters, away }) => {
+        const places = [...workers, ...masters.map((id) => `master ${id}`)];
+        return (
+          <li key={hash}>
+            {name ? <Name text={name} /> : <code title={hash}>{hash.slice(0, 12)}</code>}
+            {size === null ? null : <span className="dim num">{bytes(size)}</span>}
+            {places.length > 0 ? (
+              <span>on {places.join(", ")}</span>
+            ) : (
+              <b className="tone-bad">no copy</b>
+            )}
+            {away.length > 0 ? <span className="dim">away: {away.join(", ")}</span> : null}
+          </li>
+        );
+      })}
+    </ul>
+  );
+}
