@@ -3,6 +3,7 @@
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
 import type { TaskDetailView, WhyView } from "../../../../src/client/index.ts";
+import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
@@ -247,7 +248,8 @@ function Values({ task }: { readonly task: TaskDetailView }) {
 }
 
 function Value({ name, value }: { readonly name: string; readonly value: unknown }) {
-  const text = value === undefined ? "" : JSON.stringify(value, null, 2);
+  const text =
+    value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
   return (
     <>
       <h3>
