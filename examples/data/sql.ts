@@ -48,7 +48,7 @@ async function query(onEachShard: string, onParts: string): Promise<void> {
   );
   // A mistake in the query should show SQLite's own message.
   for await (const outcome of parts.outcomes())
-    if (!outcome.ok) throw new Error(outcome.error.message);
+    if (outcome.state === "failed") throw new Error(outcome.error.message);
   const rows = await skein.run(combine, { parts: parts.outputs, sql: onParts });
   for (const row of rows) console.log(JSON.stringify(row));
 }
