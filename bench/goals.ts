@@ -76,7 +76,7 @@ function againstPeer({ rate, tripRatios }: Own, peer: PeerRow): Row[] {
   }
   if (tripRatios && peer.what === "roundtrip" && peer.variant === "appendfsync always") {
     const what = "one task, p50 ÷ BullMQ (always)";
-    return [{ what, goal: { atMost: 0.9 }, ...medianOf(tripRatios) }];
+    return [{ what, unit: "×", goal: { atMost: 0.9 }, ...medianOf(tripRatios) }];
   }
   return [];
 }

@@ -3,7 +3,7 @@
  * submits and outcomes are fsynced: SQLite, WAL, synchronous=FULL.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Skein } from "../src/sdk/index.ts";
+import type { Skein } from "skein";
 import { ProcessCluster } from "../test/processes/process-cluster.ts";
 import { look, startBenchCluster } from "./cluster.ts";
 import { noopRate } from "./noop-rate.ts";
