@@ -72,7 +72,7 @@ function Stores({ workers }: { readonly workers: readonly Store[] }) {
         <Table
           label="Blobs by worker"
           columns={columns}
-          rows={workers}
+          rows={workers.toSorted((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }))}
           keyOf={({ id }) => id}
           onOpen={({ id }) => void navigate({ to: "/workers/$worker", params: { worker: id } })}
           total={workers.length}

@@ -101,10 +101,16 @@ const columnsFor = (open: (name: string) => void): readonly Column<NameView>[] =
   { id: "kept", head: "Kept", from: 480, width: "96px", cell: ({ kept }) => <Ago at={kept} /> },
   {
     id: "until",
-    head: "Until",
+    head: "Expires",
     from: 680,
-    width: "190px",
+    width: "96px",
     cell: ({ until }) =>
-      until === null ? <span className="dim">it is removed</span> : exactTime(until),
+      until === null ? (
+        <span className="dim">never</span>
+      ) : (
+        <time dateTime={until} title={exactTime(until)}>
+          {until.slice(0, 10)}
+        </time>
+      ),
   },
 ];
