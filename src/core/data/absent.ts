@@ -51,7 +51,7 @@ function goneFileOf({ code, value }: OutcomeItem, { files, isAlone }: Gone): str
 }
 
 function goneFileError(hash: string): Uint8Array {
-  const message = `The result contains a file that is no longer stored: ${hash}.`;
+  const message = `The result contains a file that is no longer stored: ${hash}`;
   const json = JSON.stringify({ name: endReasons.payloadGone.name, message });
   return Uint8Array.from(json, (letter) => letter.charCodeAt(0));
 }
