@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { connect, type JobHandle } from "skein";
 import { noopRate } from "./noop-rate.ts";
-import { lengthOf, nap, noop } from "./tasks.ts";
+import { floats, lengthOf, nap, noop } from "./tasks.ts";
 
 await using skein = await connect();
 const naps = [3_000, 3_001];
@@ -31,6 +31,13 @@ const steps = {
     const results = await (await skein.map(lengthOf, inputs)).results();
     if (inputs.some(({ length }, n) => results[n] !== length)) throw new Error("a result is wrong");
     return (count * 1_000) / (performance.now() - began);
+  },
+  /** Returns milliseconds. */
+  async floats(length: number) {
+    const [began, first] = [performance.now(), Math.random()];
+    const numbers = await skein.run(floats, { length, first });
+    if (numbers[length / 2] !== Math.fround(first + 0.5)) throw new Error("a number is wrong");
+    return performance.now() - began;
   },
   async startNaps() {
     napping = await skein.map(nap, naps);

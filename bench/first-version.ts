@@ -57,13 +57,8 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
 }
 
 async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
-  using first = installFirstVersion();
-  for (const file of ["desk-program.ts", "noop-rate.ts", "tasks.ts"]) {
-    copyFileSync(join(dirname(deskProgram), file), join(first.project, file));
-  }
   await using open = new Closer();
-  const today = await startSide(open, setup, cli, deskProgram);
-  const before = await startSide(open, setup, first.cli, join(first.project, "desk-program.ts"));
+  const { today, before } = await startBothVersions(open, setup);
   const rows: Row[] = [];
   for (const [what, step, count] of loads) {
     for (const desk of [today, before]) await desk(step, Math.min(3 * count, 50_000));
@@ -74,7 +69,23 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
   return rows;
 }
 
-async function startSide(open: Closer, setup: Setup, main: string, program: string): Promise<Desk> {
+export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {
+  const first = installFirstVersion();
+  open.defer(async () => first[Symbol.dispose]());
+  for (const file of ["desk-program.ts", "noop-rate.ts", "tasks.ts"]) {
+    copyFileSync(join(dirname(deskProgram), file), join(first.project, file));
+  }
+  const today = await startSide(open, setup, cli, deskProgram);
+  const before = await startSide(open, setup, first.cli, join(first.project, "desk-program.ts"));
+  return { today, before };
+}
+
+async function startSide(
+  open: Closer,
+  setup: Partial<Setup>,
+  main: string,
+  program: string,
+): Promise<Desk> {
   const { masters = 1, syncMs } = setup;
   if (syncMs && !whimsLibrary()) throw new Error("A slow disk needs a C compiler.");
   const options = { workers: 2, masters, cli: () => main, ...(syncMs && { env: whimsEnv }) };

@@ -2,12 +2,14 @@
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
+ * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
  */
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
+import { runData } from "./data/main.ts";
 import { runFailover } from "./failover/main.ts";
 import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
@@ -16,6 +18,7 @@ import { runGoals } from "./goals.ts";
 const suite = new Map([
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
+  ["data", runData],
   ["failover", runFailover],
   ["dashboard", runDashboard],
   ["commands", runCommands],

@@ -302,7 +302,7 @@ function gone(child: ChildProcess): Promise<void> {
 }
 
 /** Finds free ports. It binds them all at once, so that they are distinct. */
-async function freePorts(count: number): Promise<number[]> {
+export async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(Array.from({ length: count }, listen));
   // A TCP server's address is an AddressInfo.
   const ports = servers.map((server) => (server.address() as AddressInfo).port);

@@ -69,6 +69,13 @@ export function onlyIpv6(host: Host): string {
   return address;
 }
 
+/** Limits the bytes that the host's link carries in each direction, headers included. */
+export function limitWire({ hub }: Network, host: Host, bytesPerSecond: number): void {
+  const bucket = `root tbf rate ${bytesPerSecond}bps burst 128k latency 50ms`;
+  host.sh(`tc qdisc add dev eth0 ${bucket}`);
+  shellOn(hub, `tc qdisc add dev ${host.port} ${bucket}`);
+}
+
 /**
  * Delays each packet to and from the host, so a round trip takes twice `oneWayMs` longer. Not every kernel has
  * netem, so the packets pass through VDE's wirefilter. Check `mayDelay` first.

@@ -47,6 +47,7 @@ export async function openBlobStore(options: BlobStoreOptions): Promise<BlobStor
 
 /** The number of blobs whose sums stay in memory. */
 const sumsKeptMax = 1_024;
+const asideBytesMax = 256 * 1024 * 1024;
 
 export class BlobStore {
   /** The blobs that are being fetched, and whose chunks the port offers. */
@@ -279,14 +280,14 @@ export class BlobStore {
     return true;
   }
 
-  /** Keeps only the last damaged file, because nothing else would ever free their room. */
+  /** Keeps only the last damaged file, and no large one, because nothing would ever free its room. */
   async #setAside(blob: BlobId): Promise<void> {
     const file = blobFile(this.#dir, blob);
     const folder = join(this.#dir, "damaged");
     try {
       await rm(folder, { recursive: true, force: true });
       await mkdir(folder, { recursive: true });
-      await rename(file, join(folder, basename(file)));
+      if (blob.size <= asideBytesMax) await rename(file, join(folder, basename(file)));
     } catch {
       // A full disk has no room for the folder. The file is deleted instead.
     }

@@ -27,7 +27,8 @@ export async function newStore(options: Partial<BlobStoreOptions> = {}) {
   const { dir = join(root, "blobs") } = options;
   const lost: string[] = [];
   const store = await openBlobStore({ ...options, dir, onLost: (hash) => lost.push(hash) });
-  const filesIn = (name: string) => (existsSync(join(dir, name)) ? readdirSync(join(dir, name)) : []);
+  const filesIn = (name: string) =>
+    existsSync(join(dir, name)) ? readdirSync(join(dir, name)) : [];
   return { root, dir, store, lost, filesIn };
 }
 

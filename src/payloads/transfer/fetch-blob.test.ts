@@ -12,8 +12,10 @@ import { headerNames } from "./wire.ts";
 const { bytes, hash, blob } = sample(20 * blockBytes);
 
 /** A source that sends only some chunks, and is dead for all others. */
-const sourceOf = (has: (chunk: number) => boolean) =>
-  startFake(bytes, (response, chunk, start) => has(start / blockBytes) && response.end(chunk));
+const sourceOf = (has: (chunk: number) => boolean, all = bytes) =>
+  startFake(all, (response, chunk, start) =>
+    has(start / blockBytes) ? response.end(chunk) : response.destroy(),
+  );
 
 describe("sizes", () => {
   it.each([false, true])("blobs around each limit arrive exactly (TLS: %s)", async (tls) => {
@@ -31,7 +33,13 @@ describe("sizes", () => {
   it("a slice has exactly its bytes, and only its blocks travel", async () => {
     const [source, reader] = [await startNode({ has: bytes }), await startNode()];
     const b = blockBytes;
-    const cases = [[5, 5, 0], [0, 1, 1], [b - 1, b + 1, 2], [b, 7 * b, 6], [20 * b - 1, 30 * b, 1]];
+    const cases = [
+      [5, 5, 0],
+      [0, 1, 1],
+      [b - 1, b + 1, 2],
+      [b, 7 * b, 6],
+      [20 * b - 1, 30 * b, 1],
+    ];
     for (const [start = 0, end = 0, blocks = 0] of cases) {
       const path = join(reader.root, String(start));
       const before = reader.traffic.received.bytes;
@@ -59,9 +67,7 @@ describe("peers that come and go", () => {
 
   it("a reader waits when the only source dies at 10 %, and then fetches only the rest", async () => {
     const reader = await startNode();
-    const dying = await startFake(bytes, (response, chunk, start) =>
-      start < 2 * blockBytes ? response.end(chunk) : response.destroy(),
-    );
+    const dying = await sourceOf((chunk) => chunk < 2);
     const fetch = reader.fetch(blob, [dying.peer]);
     await until(() => fetch.progress().bytes === blob.size / 10 && fetch.progress().idleMs > 200);
     const back = await startNode({ has: bytes });
@@ -73,13 +79,14 @@ describe("peers that come and go", () => {
 
   it("readers finish without the source when all chunks are out", async () => {
     const [a, b] = [await startNode(), await startNode()];
-    const ofA = a.fetch(blob, [(await sourceOf((chunk) => chunk !== 18)).peer]);
-    const ofB = b.fetch(blob, [(await sourceOf((chunk) => chunk !== 19)).peer]);
-    await until(() => [ofA, ofB].every((one) => one.progress().bytes === 19 * blockBytes));
+    const small = sample(8 * blockBytes);
+    const ofA = a.fetch(small.blob, [(await sourceOf((n) => n < 4, small.bytes)).peer]);
+    const ofB = b.fetch(small.blob, [(await sourceOf((n) => n >= 4, small.bytes)).peer]);
+    await until(() => [ofA, ofB].every((one) => one.progress().bytes === 4 * blockBytes));
     ofA.addPeers([b.asReader]);
     ofB.addPeers([a.asReader]);
     await Promise.all([ofA.done, ofB.done]);
-    expect([await a.store.verify(hash), await b.store.verify(hash)]).toEqual([true, true]);
+    for (const { store } of [a, b]) expect(await store.verify(small.hash)).toBe(true);
   });
 
   it("what a master sends in plain ranges goes on to a reader that asked earlier", async () => {
@@ -114,21 +121,24 @@ describe("bad peers", () => {
     "nothing after 99 %": (response, chunk) => response.write(chunk.subarray(0, -2_000)),
   };
 
-  it.each(Object.entries(faults))("no byte is taken from a peer that sends %s", async (_, reply) => {
-    const [good, reader] = [await startNode({ has: bytes }), await startNode()];
-    const bad = await startFake(bytes, reply);
-    const fetch = reader.fetch(blob, [bad.peer]);
-    await until(() => bad.asked.length > 0);
-    const part = reader.store.parts.get(hash);
-    let chunks = 0;
-    part?.watch({ gained: (some) => (chunks += some.length), ended() {} });
-    fetch.addPeers([good.peer]);
-    await fetch.done;
-    expect([fetch.progress().from, chunks]).toEqual([[good.peer.id], 20]);
-    expect(await reader.store.verify(hash)).toBe(true);
-    // A second try would have fetched some chunks twice.
-    expect(good.traffic.sent.bytes).toBe(blob.size);
-  });
+  it.each(Object.entries(faults))(
+    "no byte is taken from a peer that sends %s",
+    async (_, reply) => {
+      const [good, reader] = [await startNode({ has: bytes }), await startNode()];
+      const bad = await startFake(bytes, reply);
+      const fetch = reader.fetch(blob, [bad.peer]);
+      await until(() => bad.asked.length > 0);
+      const part = reader.store.parts.get(hash);
+      let chunks = 0;
+      part?.watch({ gained: (some) => (chunks += some.length), ended() {} });
+      fetch.addPeers([good.peer]);
+      await fetch.done;
+      expect([fetch.progress().from, chunks]).toEqual([[good.peer.id], 20]);
+      expect(await reader.store.verify(hash)).toBe(true);
+      // A second try would have fetched some chunks twice.
+      expect(good.traffic.sent.bytes).toBe(blob.size);
+    },
+  );
 
   it("a peer that forges its sums costs time, and its bytes never count", async () => {
     const [good, reader] = [await startNode({ has: bytes }), await startNode()];

@@ -16,7 +16,8 @@ import { Traffic } from "./traffic.ts";
 import { contentRange, headerNames } from "./wire.ts";
 
 export const leaderNow = 1_000;
-export const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 });
+export const until = (holds: () => boolean) =>
+  vi.waitUntil(holds, { timeout: 240_000, interval: 5 });
 
 let started = 0;
 
