@@ -29,7 +29,7 @@ import { IdempotencyKeys, newClientId } from "./keys.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./events.ts";
 import { eventsType, outcomesType, pathOf, queryValues } from "./paths.ts";
 import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
-import { SubmitGroups, type SubmittedGroup } from "./submit-groups.ts";
+import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
@@ -53,8 +53,8 @@ export interface ClientOptions {
   readonly clientId?: string | undefined;
   /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
-  /** Lets small submits share requests while many are under way. */
-  readonly groupSubmits?: boolean | undefined;
+  /** Lets small submits share requests. The SDK passes the class, so that short commands do not load it. */
+  readonly SubmitGroups?: typeof SubmitGroups | undefined;
 }
 
 /** One page of a list. `total` counts the matching items on all pages. */
@@ -262,7 +262,7 @@ export function createClient(options: ClientOptions): Client {
     ...pictureCalls(ask),
     ...tokenCalls(ask),
     ...masterCalls(ask, caller),
-    ...changeCalls(ask, keys, options.groupSubmits ? new SubmitGroups(ask) : undefined),
+    ...changeCalls(ask, keys, options.SubmitGroups && new options.SubmitGroups(ask)),
     ...streamCalls(caller),
     ...payloadCalls(ask, caller),
     ...dataCalls(ask, caller, keys),

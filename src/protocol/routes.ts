@@ -8,9 +8,9 @@ import { tokenRoutes } from "./access/token-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { limits } from "./limits.ts";
-import { pictureRoutes } from "./picture-routes.ts";
+import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
-import { submitRoutes } from "./submit-routes.ts";
+import { submitRoutes } from "./routes/submit-routes.ts";
 import {
   eventSchema,
   jobLogsSchema,

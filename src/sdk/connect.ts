@@ -1,6 +1,7 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
 import { createClient, type Transport } from "../client/index.ts";
+import { SubmitGroups } from "../client/submit-groups.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
@@ -72,7 +73,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
       token: cluster.token,
       transport: laptop ? guarded(transport, laptop) : transport,
       retryMs,
-      groupSubmits: true,
+      SubmitGroups,
     });
     // Report a wrong address or token now rather than at the first submit.
     await client.version({ signal, retryMs: firstMs });

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { jobStates } from "../../protocol/model.ts";
-import { parseDuration } from "../../sdk/units.ts";
+import { parseDuration } from "../../protocol/data/duration.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { forEach, idsFrom } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";

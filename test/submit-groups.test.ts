@@ -1,6 +1,9 @@
+// The real client groups its submits for the real API.
+
 import { expect, test } from "vitest";
-import { createClient, fetchTransport, type Transport } from "../../../client/index.ts";
-import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
+import { createClient, fetchTransport, type Transport } from "../src/client/index.ts";
+import { SubmitGroups } from "../src/client/submit-groups.ts";
+import { ApiWorld, commandSpec, token } from "../src/master/api/api-world.fixture.ts";
 
 /** Submits `count` jobs at once. Job i has the label n=i, and `sendGroup` carries the groups. */
 async function submitAll(world: ApiWorld, count: number, sendGroup: Transport, broken = -1) {
@@ -11,7 +14,7 @@ async function submitAll(world: ApiWorld, count: number, sendGroup: Transport, b
     return (isGroup ? sendGroup : fetchTransport)(request);
   };
   const masters = [`http://127.0.0.1:${world.port}`];
-  const client = createClient({ masters, token, transport, groupSubmits: true });
+  const client = createClient({ masters, token, transport, SubmitGroups });
   const round = () =>
     Promise.all(
       Array.from({ length: count }, (_, i) => {

@@ -1,10 +1,10 @@
 // The routes that create jobs.
 
 import { z } from "zod";
-import { may } from "./access/may.ts";
-import { submitSchema } from "./job-spec.ts";
-import type { Route } from "./route.ts";
-import { jobSchema } from "./views.ts";
+import { may } from "../access/may.ts";
+import { submitSchema } from "../job-spec.ts";
+import type { Route } from "../route.ts";
+import { jobSchema } from "../views.ts";
 
 const submittedSchema = jobSchema.extend({
   /** With `wait`, a job with a single task also has its `outcome`. */

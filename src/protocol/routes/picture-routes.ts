@@ -2,8 +2,8 @@
 // of tasks.
 
 import { z } from "zod";
-import { may } from "./access/may.ts";
-import { jobRef } from "./fields.ts";
+import { may } from "../access/may.ts";
+import { jobRef } from "../fields.ts";
 import {
   errorGroupsSchema,
   gridSchema,
@@ -11,8 +11,8 @@ import {
   overviewSchema,
   seriesSchema,
   streamSchema,
-} from "./picture-views.ts";
-import type { Route } from "./route.ts";
+} from "../picture-views.ts";
+import type { Route } from "../route.ts";
 
 const params = z.object({ job: jobRef });
 const moment = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
