@@ -46,7 +46,7 @@ const codeSchema = z.discriminatedUnion("kind", [
       .optional(),
     files: z
       .array(commandFileSchema)
-      .max(limits.commandFilesMax, `at most ${limits.commandFilesMax} files; send a folder instead`)
+      .max(limits.commandFilesMax)
       .optional(),
   }),
 ]);

@@ -1,5 +1,6 @@
 // How the API shows the commands that jobs run.
 
+import { createHash } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ApiWorld } from "../api-world.fixture.ts";
 
@@ -37,7 +38,6 @@ describe("the command of a job", () => {
 
   test("is nothing that a function has", async () => {
     const bytes = Buffer.from("export {}");
-    const { createHash } = await import("node:crypto");
     const bundle = createHash("sha256").update(bytes).digest("hex");
     const type = "application/octet-stream";
     await world.call("PUT", `/v1/payloads/${bundle}`, { body: "export {}", type });
@@ -45,5 +45,29 @@ describe("the command of a job", () => {
     const { json } = await world.get(`/v1/jobs/${job}`);
     expect(json).not.toHaveProperty("command");
     expect(json).not.toHaveProperty("argv");
+  });
+});
+
+describe("the files of a command", () => {
+  const file = { hash: createHash("sha256").update("x").digest("hex"), size: 1, name: "a" };
+
+  test("are kept with the job, which waits for a worker that knows them", async () => {
+    await world.register();
+    const type = "application/octet-stream";
+    await world.call("PUT", `/v1/payloads/${file.hash}`, { body: "x", type });
+    const job = await world.submit([null], {}, { code: { ...code, files: [file] } });
+    expect(world.master.loop.peek((state) => state.payloads.get(file.hash)?.uses)).toBe(1);
+    expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).text).toContain("too old");
+  });
+
+  test.each([
+    ["payload_missing", { files: [file] }, [null]],
+    ["a relative path", { files: [{ ...file, name: "../a" }] }, [null]],
+    ["at most 256 items", { files: Array(257).fill(file) }, [null]],
+    ["both files and a cwd", { files: [file], cwd: "/" }, [null]],
+    ["with its first input", { files: [file] }, []],
+  ])("are refused with: %s", async (text, more, inputs) => {
+    const submitting = world.submit(inputs, { open: true }, { code: { ...code, ...more } });
+    await expect(submitting).rejects.toThrow(text);
   });
 });
