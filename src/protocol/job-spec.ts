@@ -44,10 +44,7 @@ const codeSchema = z.discriminatedUnion("kind", [
       .array(z.strictObject({ hash, size: z.int().min(1).max(limits.payloadBytesMax) }))
       .max(limits.stdinPiecesMax)
       .optional(),
-    files: z
-      .array(commandFileSchema)
-      .max(limits.commandFilesMax)
-      .optional(),
+    files: z.array(commandFileSchema).max(limits.commandFilesMax).optional(),
   }),
 ]);
 

@@ -110,7 +110,9 @@ test("a result with files has a block of its own", () => {
   const files = [undefined, undefined, [a], [b], undefined];
   const world = running(files.length);
   for (const hash of [a, b]) world.results.had.add(hash);
-  files.forEach((payloads, i) => world.slots[i]?.end({ ...stored(i, a), ...(payloads && { payloads }) }));
+  files.forEach((payloads, i) =>
+    world.slots[i]?.end({ ...stored(i, a), ...(payloads && { payloads }) }),
+  );
   world.turn();
   expect(last(world.reports()).blocks.map(({ payloads }) => payloads)).toEqual(files.slice(1));
 });

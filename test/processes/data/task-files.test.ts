@@ -38,7 +38,8 @@ test.each([
 
 test("a task that writes to its input damages no copy, though the copies are hard links", async () => {
   const file = await skein.run(make, 200_000, on("one"));
-  for (const at of ["one", "one", "two"]) expect(await skein.run(scribble, file, on(at))).toBe("012");
+  for (const at of ["one", "one", "two"])
+    expect(await skein.run(scribble, file, on(at))).toBe("012");
   expect(await file.text()).toBe(digits(200_000));
 });
 

@@ -360,6 +360,6 @@ function whyMissing(program: string, folder: string | undefined): string {
   if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
   return (
     "it runs in an empty folder of its own on a worker. " +
-    "Give an absolute path, or the folder to start in (skein run --cwd)"
+    "Give an absolute path, send its folder (skein run --dir), or name the folder to start in (--cwd)"
   );
 }
