@@ -157,7 +157,9 @@ describe("a start loads little:", () => {
       `import { register } from "node:module"; register(${JSON.stringify(dataUrl(hook))});` +
       'process.on("exit", () => process.moduleLoadList' +
       '.forEach((name) => process._rawDebug(`loaded ${name.split(" ").at(-1)}`)));';
-    const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+    // A user who has joined clusters loads the code that chooses among them.
+    const unjoined = { ...process.env, XDG_CONFIG_HOME: compiled("no-config") };
+    const env = { ...unjoined, SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
     const argv = ["--import", dataUrl(start), compiled("main.js"), ...args];
     const { stderr } = await promisify(execFile)(process.execPath, argv, { env });
     return stderr.split("\n").flatMap((text) => /^loaded (.*)/.exec(text)?.[1] ?? []);

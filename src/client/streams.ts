@@ -5,7 +5,7 @@
 //   gives up after more than ten connections in a row that close immediately without data.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { LogRecordReader, type FoundRecord } from "../protocol/log-record.ts";
+import type { FoundRecord } from "../protocol/log-record.ts";
 import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { TransportResponse } from "./transport.ts";
 import { retryDelayMs, pause, abortReason } from "./wait.ts";
@@ -128,7 +128,7 @@ export function lines(
  * Streams an attempt's output. Positions count the bytes of both stdout and stderr records, so both are
  * requested and the unwanted stream is dropped here.
  */
-export function logRecords(
+export async function* logRecords(
   open: (
     from: number,
     attempt: number | undefined,
@@ -146,7 +146,9 @@ export function logRecords(
   // `tail` applies only until the first record. After that, a reconnect resumes by position.
   let tail = options.tail;
   const wanted = options.stream ?? "both";
-  return resume({
+  // Most commands read no log, so they start without this module.
+  const { LogRecordReader } = await import("../protocol/log-record.ts");
+  yield* resume({
     open: async () => {
       const response = await open(from, attempt, tail);
       // Stay with the same attempt after a reconnect, even if a newer one has started.
