@@ -9,7 +9,7 @@
 // and its neighbours can tell an untouched file without keeping a list of times (B12).
 
 import type { Stats } from "node:fs";
-import { mkdir, open, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, stat, unlink, writeFile } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
@@ -64,8 +64,8 @@ export async function findBlobFile(
 
 export async function removeBlobFile(dir: string, blob: BlobId): Promise<void> {
   const file = blobFile(dir, blob);
-  if (hasSumsFile(blob)) await rm(sumsFile(dir, blob), { force: true });
-  await rm(file, { force: true });
+  if (hasSumsFile(blob)) await unlessMissing(unlink(sumsFile(dir, blob)));
+  await unlessMissing(unlink(file));
 }
 
 async function blobsIn(dir: string, prefix: string): Promise<BlobId[]> {

@@ -318,18 +318,18 @@ export class BlobStore {
 
   /** The blobs count as missing at once. Returns the number of bytes freed, and skips unknown hashes. */
   async delete(hashes: Iterable<string>): Promise<number> {
-    const before = this.#bytes;
-    const removals = [...hashes].map(async (hash) => {
-      const size = this.#sizes.get(hash);
-      if (size === undefined) return;
-      this.#forget(hash);
-      await this.#alone(hash, async () => {
-        if (!this.has(hash)) await removeBlobFile(this.#dir, { hash, size });
-      });
+    const blobs = [...hashes].flatMap((hash) => {
+      const size = this.#sizes.get(hash) ?? 0;
+      return this.#forget(hash) ? [{ hash, size }] : [];
     });
-    const freed = before - this.#bytes;
-    await Promise.all(removals).catch(throwDiskError);
-    return freed;
+    const errors: unknown[] = [];
+    // Thousands of removals at once would take much memory, and make every transfer wait for the disk.
+    for (const blob of blobs) {
+      const remove = async () => this.has(blob.hash) || removeBlobFile(this.#dir, blob);
+      await this.#alone(blob.hash, remove).catch((error: unknown) => errors.push(error));
+    }
+    if (errors.length > 0) throwDiskError(errors[0]);
+    return blobs.reduce((sum, { size }) => sum + size, 0);
   }
 
   #count({ hash, size }: BlobId): void {

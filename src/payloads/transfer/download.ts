@@ -79,10 +79,12 @@ export class Download {
       onTick?.();
       this.#ask();
     }, tickMs);
+    this.#tools.traffic.downloads++;
     const error = await new Promise<Error | undefined>((resolve) => {
       this.#end = resolve;
       this.setPeers(peers);
     });
+    this.#tools.traffic.downloads--;
     clearInterval(ticker);
     for (const { watching } of this.#links.values()) watching.abort();
     for (const { stop } of this.#open.values()) stop.abort();
@@ -152,7 +154,7 @@ export class Download {
   #ask(): void {
     if (this.#picker.isDone) this.stop();
     while (this.#end) {
-      const ask = this.#picker.next(performance.now());
+      const ask = this.#picker.next(performance.now(), this.#tools.traffic.downloads);
       const link = ask && this.#links.get(ask.peer);
       if (!link) return;
       this.#own(this.#perform(ask, link));

@@ -8,9 +8,9 @@ function pickerOf(chunks: number, peers: Record<string, PeerKind | number[]>) {
     picker.setPeer(id, Array.isArray(has) ? "partial" : has);
     if (Array.isArray(has)) picker.peerGained(id, has);
   }
-  const asks = (now = 0): Ask[] => {
-    const ask = picker.next(now);
-    return ask ? [ask, ...asks(now)] : [];
+  const asks = (now = 0, downloads = 1): Ask[] => {
+    const ask = picker.next(now, downloads);
+    return ask ? [ask, ...asks(now, downloads)] : [];
   };
   return { picker, asks };
 }
@@ -29,6 +29,14 @@ describe("a reader", () => {
     const many = Array.from({ length: 10 }, (_, n) => [n, "complete"] as const);
     expect(pickerOf(99, Object.fromEntries(many)).asks()).toHaveLength(16);
     expect(pickerOf(99, { a: "complete" }).asks()).toHaveLength(8);
+  });
+
+  it("has two requests open when many downloads share the worker, and late ones do not count", () => {
+    const { asks } = pickerOf(99, { a: "complete", b: "complete", c: "complete" });
+    expect([asks(0, 32), asks(2_000, 32)].map(shown)).toEqual([
+      ["a 0", "b 1"],
+      ["c 0", "c 1"],
+    ]);
   });
 
   it("asks a master only when a worker's chunk is late, and then drops the slower request", () => {

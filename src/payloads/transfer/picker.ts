@@ -90,11 +90,16 @@ export class Picker {
     }
   }
 
-  /** Returns the next request to send, if any. Call it after every event, and several times a second. */
-  next(now: number): Ask | undefined {
+  /**
+   * Returns the next request to send, if any. Call it after every event, and several times a second. Each request
+   * takes a buffer, so a worker that runs many `downloads` gives each of them fewer.
+   */
+  next(now: number, downloads = 1): Ask | undefined {
     if (this.#asks.size >= limits.chunkRequestsMax) return undefined;
     const lateMs = Math.max(limits.chunkLateMs, 4 * this.#usualMs);
     for (const ask of this.#asks) ask.isLate ||= now - ask.since >= lateMs;
+    const timely = [...this.#asks].filter((ask) => !ask.isLate).length;
+    if (timely >= Math.max(2, (2 * limits.chunkRequestsMax) / downloads)) return undefined;
     const sources = [...this.#sources.values()];
     const share = Math.max(2, Math.floor(limits.chunkAnswersMax / sources.length));
     const ready = sources

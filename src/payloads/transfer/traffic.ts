@@ -5,6 +5,8 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 export class Traffic {
   readonly sent: Meter;
   readonly received: Meter;
+  /** The number of downloads that are running. */
+  downloads = 0;
 
   constructor(bytesPerSecond: number = Infinity, clock: Clock = systemClock) {
     this.sent = new Meter(bytesPerSecond, clock);
