@@ -118,7 +118,7 @@ export class ApiWorld {
       id,
       incarnation: "0123456789abcdef",
       addresses: [] as string[],
-      levels: [1, 2] as const,
+      levels: [1, 3] as const,
     };
     const logs = new InlineLogs(join(folder, "logs"));
     // No snapshots or history are kept.

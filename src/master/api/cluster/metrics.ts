@@ -4,7 +4,6 @@
 import type { FastifyInstance } from "fastify";
 import { may } from "../../../protocol/access/may.ts";
 import { Registry } from "../../metrics/registry.ts";
-import { addDataMetrics } from "../data/gauges.ts";
 import { addStateGauges } from "./state-gauges.ts";
 import type { Router } from "../http/guard.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -16,7 +15,6 @@ export function bindMetrics(
 ): void {
   const { metrics } = master;
   addStateGauges(metrics, master);
-  addDataMetrics(metrics.registry, master);
   app.addHook("onResponse", (request, reply, done) => {
     const { url = "none" } = request.routeOptions;
     metrics.answered(url, request.method, reply.statusCode, reply.elapsedTime / 1_000);

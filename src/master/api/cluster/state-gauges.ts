@@ -11,11 +11,13 @@ import type { State } from "../../../core/state.ts";
 import type { Master } from "../../parts.ts";
 import type { Metrics } from "../../metrics/metrics.ts";
 import type { GaugeSample } from "../../metrics/registry.ts";
+import { addDataMetrics } from "../data/gauges.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
   Master,
   | "archive"
+  | "blobs"
   | "identity"
   | "journal"
   | "keptLogs"
@@ -23,6 +25,7 @@ export type GaugeSources = Pick<
   | "loop"
   | "payloads"
   | "peers"
+  | "relay"
   | "startedWall"
   | "usage"
   | "version"
@@ -39,6 +42,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addMasters(metrics, master, see);
   addFiles(metrics, master);
   addProcess(metrics, master);
+  addDataMetrics(metrics.registry, master);
 }
 
 type See = <T>(read: (state: State) => T) => T;

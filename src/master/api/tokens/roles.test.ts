@@ -45,6 +45,15 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/login-codes": people,
   "PUT /v1/payloads/:hash": "SsOACWw",
   "GET /v1/payloads/:hash": "VSsOACWw",
+  "POST /v1/payloads": "SsOACWw",
+  "POST /v1/payloads:check": "SsOACWw",
+  "GET /v1/payloads/:hash/copies": people,
+  "GET /v1/blobs": people,
+  "PUT /v1/data/:name": "SOAC",
+  "GET /v1/data": people,
+  "GET /v1/data/:name": "VSsOACWw",
+  "GET /v1/data/:name/info": people,
+  "DELETE /v1/data/:name": "SOAC",
   "POST /v1/probe": "VSsOACWw",
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
@@ -54,6 +63,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
   "POST /v1/jobs/:job/cancel": "SOAC",
   "POST /v1/jobs/:job/retry": "SOAC",
+  "DELETE /v1/jobs/:job/results": "SOAC",
   "POST /v1/jobs:cancel": "SOAC",
   "POST /v1/jobs:retry": "SOAC",
   "PATCH /v1/queues/:queue": "OAC",
@@ -130,6 +140,7 @@ test.each(Object.entries(table))(
   async (route, allowed) => {
     const head = route.replace("GET", "HEAD");
     const forms = new Set([route, ...world.api.routes.filter((one) => one === head)]);
+    await keepAsOwner(route);
     const before = stateOf(world);
     for (const form of forms) {
       for (const [who, outsider] of Object.entries(outsiders)) {
@@ -146,6 +157,7 @@ test.each(Object.entries(table))(
     const conflicts = /step-down|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
     for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
+      await keepAsOwner(route);
       expect(admitted, who).toContain(await statusOf(route, caller));
     }
   },
@@ -160,6 +172,13 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     "Allowed for: a submitter, an operator, an admin. A submitter may change only the jobs of its own name.",
   );
 });
+
+/** Gives the name in the path back to S. */
+async function keepAsOwner(route: string): Promise<void> {
+  if (!/^(PUT|DELETE) \/v1\/data/.test(route)) return;
+  await world.call("DELETE", "/v1/data/target");
+  await world.call("PUT", "/v1/data/target", { ...callers["S"], body: "1" });
+}
 
 /** Sends a request that would succeed if the caller were allowed. */
 async function statusOf(route: string, who: Holder): Promise<number> {

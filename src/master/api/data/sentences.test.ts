@@ -1,0 +1,47 @@
+// What `skein status` and `skein why` say about blobs.
+
+import { expect, test } from "vitest";
+import { noBlobs } from "../../../core/data/blob-facts.ts";
+import { createState } from "../../../core/state.ts";
+import type { BlobSummary, KeeperFacts } from "../../blobs/blobs.ts";
+import { noCounts } from "../../blobs/census.ts";
+import { sizeText } from "../../relay/words.ts";
+import { fetchText } from "../tasks/why-data.ts";
+import { blobProblems } from "./problems.ts";
+
+/** The sentences read no other field. */
+const worker = (id: string, bytes: number) =>
+  ({ id, host: id, serves: true, standing: "active", room: { bytes } }) as KeeperFacts;
+
+function said(more: Partial<BlobSummary>): string[] {
+  const state = createState("journal");
+  state.payloads.set("h", { uses: 1, freeSince: -1, bundle: false, copies: 2 });
+  state.kept.set(1, { id: "4f2a91c0d1e2f3a4", endedWall: 1, uses: [["h", 1]] });
+  const calm = { ...noCounts(), blobs: 812, isReady: true, copying: 0, isFull: false, workers: [] };
+  const blobs = {
+    summary: () => ({ ...calm, ...more }),
+    copiesOf: () => [worker("w1", 9e9)],
+    facts: { ...noBlobs, size: () => 2.1e9 },
+  };
+  return blobProblems({ blobs }, state).map(({ text }) => text);
+}
+
+test("the status tells a repair that is coming from one that has no place", () => {
+  const withRoom = (bytes: number) =>
+    said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9), worker("w2", bytes)] });
+  expect(withRoom(2e9)).toEqual(["12 of 812 blobs have only one copy: no second machine has room."]);
+  expect(withRoom(3e9)).toEqual(["12 of 812 blobs have only one copy: second copies are being made."]);
+  expect(said({})).toEqual([]);
+});
+
+test("on full disks the status names the jobs that take the most room", () => {
+  expect(said({ isFull: true }).join()).toContain("take the most room: 4f2a91c0 (2.1 GB).");
+});
+
+test("a transfer names two of many peers, and sizes are rounded", () => {
+  const from = ["w2", "w5", "a", "b", "c", "d", "e", "f"];
+  expect(fetchText("genome.fa", { bytes: 412 * 2 ** 20, size: 2 ** 30, from })).toBe(
+    "It fetches genome.fa: 412 of 1,024 MiB, from w2, w5 and 6 others.",
+  );
+  expect([0, 999, 999_999, 80e9].map(sizeText)).toEqual(["0 B", "999 B", "1 MB", "80 GB"]);
+});
