@@ -35,12 +35,13 @@ export async function operationsByCall(): Promise<ReadonlyMap<string, RouteName 
   return found;
 }
 
+const hash = "a".repeat(64);
+const first = (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator]().next();
+
 /** One call for each client method. A missing method is a compile error. */
 function callsOf(
   client: Client,
 ): Readonly<Record<Exclude<keyof Client, "clientId">, () => Promise<unknown>>> {
-  const hash = "a".repeat(64);
-  const first = (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator]().next();
   return {
     version: () => client.version(),
     probe: () => client.probe({ answerBytes: 8 }),
@@ -66,19 +67,7 @@ function callsOf(
     cancelTask: () => client.cancelTask("4f2a", 0),
     why: () => client.why("4f2a", 0),
     logs: () => first(client.logs("4f2a", 0)),
-    putPayload: () => client.putPayload(hash, new Uint8Array(1)),
-    payload: () => client.payload(hash),
-    payloadStream: () => first(client.payloadStream(hash)),
-    checkUpload: () => client.checkUpload({ hash }),
-    upload: () => client.upload({ size: 0, open: async function* () {} }),
-    payloadCopies: () => client.payloadCopies(hash),
-    blobs: () => client.blobs(),
-    names: () => client.names(),
-    kept: () => client.kept("genome"),
-    nameInfo: () => client.nameInfo("genome"),
-    keep: () => client.keep("genome", "1"),
-    removeName: () => client.removeName("genome"),
-    freeResults: () => client.freeResults("4f2a"),
+    ...dataCallsOf(client),
     eventList: () => client.eventList(),
     // This stream reconnects until it is aborted.
     events: () => first(client.events({ signal: AbortSignal.timeout(100) })),
@@ -106,5 +95,23 @@ function callsOf(
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
     endTokens: () => client.endTokens("ci"),
     setQueue: () => client.setQueue("film", { paused: true }),
+  };
+}
+
+function dataCallsOf(client: Client) {
+  return {
+    putPayload: () => client.putPayload(hash, new Uint8Array(1)),
+    payload: () => client.payload(hash),
+    payloadStream: () => first(client.payloadStream(hash)),
+    checkUpload: () => client.checkUpload({ hash }),
+    upload: () => client.upload({ size: 0, open: async function* () {} }),
+    payloadCopies: () => client.payloadCopies(hash),
+    blobs: () => client.blobs(),
+    names: () => client.names(),
+    kept: () => client.kept("genome"),
+    nameInfo: () => client.nameInfo("genome"),
+    keep: () => client.keep("genome", "1"),
+    removeName: () => client.removeName("genome"),
+    freeResults: () => client.freeResults("4f2a"),
   };
 }

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { isForProxy } from "../../client/calls.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { parseSize } from "../../sdk/units.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { bytes, count, homePath, plural } from "../text/format.ts";
@@ -13,9 +14,15 @@ export function defineBackup(backup: Command, cli: Cli): void {
   described(backup, "Back up the whole cluster to a file while it keeps running.", [
     "skein backup skein-2026-11-21.backup",
   ]);
-  backup.option("--all-blobs", "include the large inputs and results of jobs that have ended");
+  backup.option(
+    "--ended-max <size>",
+    "limit for the large data of ended jobs; the newest is kept",
+    "10GiB",
+  );
   clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
-    async (path: string, options: ClusterOptions & { readonly allBlobs?: boolean }) => {
+    async (path: string, options: ClusterOptions & { readonly endedMax: string }) => {
+      const endedBytesMax =
+        options.endedMax === "0" ? 0 : parseSize(options.endedMax, "--ended-max");
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
       const { masters, token, dialer } = await findCluster(options, cli.io.env);
@@ -32,7 +39,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
         token,
         dialer,
         journalId: journal.id,
-        allBlobs: options.allBlobs,
+        endedBytesMax,
         onStep: (what) => cli.progress(`backup: ${what}`),
       });
       cli.progress("");
@@ -44,7 +51,9 @@ export function defineBackup(backup: Command, cli: Cli): void {
       cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
       if (made.leftOut) {
         const blobs = plural(made.leftOut, "blob");
-        cli.say(`${warn} It leaves out ${blobs} of ended jobs. To include all, add --all-blobs.`);
+        cli.say(
+          `${warn} It leaves out ${blobs} of ended jobs. To include more, raise --ended-max.`,
+        );
       }
       if (!made.missing) return;
       cli.say(

@@ -21,7 +21,6 @@ import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/u
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
 import type { Handlers } from "./http/handler.ts";
-import { handleLoginCode } from "./http/login-code.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
@@ -49,6 +48,7 @@ import { handleTask } from "./tasks/get.ts";
 import { handleTasks } from "./tasks/list.ts";
 import { handleWhy } from "./tasks/why.ts";
 import { handleJoin } from "./tokens/join.ts";
+import { handleLoginCode } from "./tokens/login-code.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
 
@@ -71,18 +71,7 @@ export function createHandlers(
     outcomes: handleOutcomes,
     results: handleResults,
 
-    putPayload: handlePutPayload,
-    payload: handlePayload,
-    postPayload: handlePostPayload,
-    checkUpload: handleCheckUpload,
-    payloadCopies: handlePayloadCopies,
-    blobs: handleBlobs,
-    names: handleNames,
-    kept: handleKept,
-    nameInfo: handleNameInfo,
-    keep: handleKeep,
-    removeName: handleRemoveName,
-    freeResults: handleFreeResults,
+    ...dataHandlers,
 
     jobAttempts: handleJobAttempts,
     tasks: handleTasks,
@@ -131,3 +120,18 @@ export function createHandlers(
     reference: handleReference(version),
   };
 }
+
+const dataHandlers = {
+  putPayload: handlePutPayload,
+  payload: handlePayload,
+  postPayload: handlePostPayload,
+  checkUpload: handleCheckUpload,
+  payloadCopies: handlePayloadCopies,
+  blobs: handleBlobs,
+  names: handleNames,
+  kept: handleKept,
+  nameInfo: handleNameInfo,
+  keep: handleKeep,
+  removeName: handleRemoveName,
+  freeResults: handleFreeResults,
+};

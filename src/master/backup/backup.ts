@@ -4,19 +4,26 @@
 // Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
 // behind the archive.
 
-import { mkdir, open, rm } from "node:fs/promises";
+import { mkdir, open, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
+import type { State } from "../../core/state.ts";
 import { asError } from "../../lib/as-error.ts";
 import { delay } from "../../lib/abort.ts";
 import { version } from "../../lib/version.ts";
 import { fromProblem, SkeinError, type ErrorCode, type Problem } from "../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../recovery/peer-files.ts";
-import { getFromPeer, openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
+import {
+  drop,
+  getFromPeer,
+  openFromPeer,
+  peerFilePaths,
+  type PeerAccess,
+} from "../peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
-import { blobsLeftOut } from "./blobs.ts";
+import { optionalBlobs } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { pack } from "./pack.ts";
 
@@ -25,8 +32,8 @@ export interface BackupOptions extends PeerAccess {
   /** The masters' addresses. The first that can supplies all files. Payloads may come from any of them. */
   readonly addresses: readonly string[];
   readonly journalId: string;
-  /** Include the blobs of ended jobs. */
-  readonly allBlobs?: boolean | undefined;
+  /** The limit for blobs that only ended jobs use. By default there is none. */
+  readonly endedBytesMax?: number;
   readonly onStep?: (what: string) => void;
 }
 
@@ -43,7 +50,7 @@ export interface BackupEnd {
   readonly lacks: readonly string[];
   /** The number of payloads that nobody could send. Absent if there are none. */
   readonly missing?: number;
-  /** The number of blobs that only ended jobs use. Absent if there are none. */
+  /** The number of blobs of ended jobs that did not fit. Absent if there are none. */
   readonly leftOut?: number;
 }
 
@@ -90,6 +97,8 @@ interface Source extends BackupOptions {
   /** The address of the master that supplies the files. */
   readonly source: string;
   readonly relayed?: boolean;
+  /** A larger file is refused with `too_large`. */
+  readonly bytesMax?: number;
 }
 
 async function collect(options: Source, work: string): Promise<BackedUp> {
@@ -117,10 +126,8 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     journalId,
   });
   onStep("payloads");
-  const out = blobsLeftOut(state, options.allBlobs ?? false);
-  const wanted = [...state.payloads.keys()].filter((hash) => !out.has(hash));
-  const missing = await takePayloads(options, wanted, join(work, "payloads"), files);
-  const leftOut = [...out].filter((hash) => (state.payloads.get(hash)?.uses ?? 0) > 0);
+  const before = files.size;
+  const { missing, leftOut } = await takePayloads(options, state, join(work, "payloads"), files);
   const { index, term, wall } = last;
   const end: BackupEnd = {
     format: 1,
@@ -129,7 +136,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     term,
     wall,
     version,
-    payloads: wanted.length - missing.length,
+    payloads: files.size - before,
     lacks: [...missing, ...leftOut].slice(0, lacksMax),
     ...(missing.length > 0 && { missing: missing.length }),
     ...(leftOut.length > 0 && { leftOut: leftOut.length }),
@@ -180,31 +187,49 @@ async function historyOf({ source, token, dialer }: Source): Promise<readonly Hi
 
 async function takePayloads(
   options: BackupOptions,
-  hashes: readonly string[],
+  state: State,
   folder: string,
   files: Map<string, string>,
-): Promise<string[]> {
-  const lacks: string[] = [];
-  for (const hash of hashes) {
+): Promise<{ missing: string[]; leftOut: string[] }> {
+  const missing: string[] = [];
+  const leftOut: string[] = [];
+  const take = async (hash: string, bytesMax: number): Promise<number> => {
     const path = join(folder, hash);
-    let found = false;
-    for (const source of options.addresses) {
-      const from = { ...options, source, relayed: true };
-      found = await fetchTo(from, `/v1/payloads/${hash}`, path).catch((error: unknown) => {
-        if (error instanceof SkeinError && another.has(error.code)) return false;
-        throw error;
-      });
-      if (found) break;
-    }
-    if (found) files.set(`payloads/${hash}`, path);
-    else lacks.push(hash);
+    const got =
+      bytesMax > 0 ? await fetchPayload({ ...options, bytesMax }, hash, path) : "too large";
+    if (got === "fetched") files.set(`payloads/${hash}`, path);
+    else (got === "missing" ? missing : leftOut).push(hash);
+    return got === "fetched" ? (await stat(path)).size : got === "missing" ? 0 : bytesMax;
+  };
+  const optional = optionalBlobs(state);
+  for (const hash of state.payloads.keys()) if (!optional.has(hash)) await take(hash, Infinity);
+  let leftBytes = options.endedBytesMax ?? Infinity;
+  for (const hash of [...optional].toReversed()) {
+    if ((state.payloads.get(hash)?.uses ?? 0) > 0) leftBytes -= await take(hash, leftBytes);
   }
-  return lacks;
+  return { missing, leftOut };
+}
+
+async function fetchPayload(
+  options: Omit<Source, "source">,
+  hash: string,
+  path: string,
+): Promise<"fetched" | "missing" | "too large"> {
+  for (const source of options.addresses) {
+    try {
+      const from = { ...options, source, relayed: true };
+      if (await fetchTo(from, `/v1/payloads/${hash}`, path)) return "fetched";
+    } catch (error) {
+      if (error instanceof SkeinError && error.code === "too_large") return "too large";
+      if (!(error instanceof SkeinError && another.has(error.code))) throw error;
+    }
+  }
+  return "missing";
 }
 
 /** Returns false if the master has no such file. Rejects if the download is cut short. */
 async function fetchTo(
-  { source, token, dialer, relayed }: Source,
+  { source, token, dialer, relayed, bytesMax = Infinity }: Source,
   path: string,
   to: string,
   beginMs?: number,
@@ -214,10 +239,13 @@ async function fetchTo(
   const { status, headers, body } = answer;
   if (status === 401 || status === 403) throw await refusalIn(body, source);
   if (status !== 200) {
-    body.on("error", () => {}); // The rest of the body is not needed.
-    body.destroy();
+    drop(body);
     if (status === 404 || status === 503) return false;
     throw new SkeinError("unreachable", `${source} answered ${path} with ${status}.`);
+  }
+  if (Number(headers["content-length"]) > bytesMax) {
+    drop(body);
+    throw new SkeinError("too_large", `${path} has more than ${bytesMax} bytes.`);
   }
   await mkdir(dirname(to), { recursive: true });
   const handle = await open(to, "w", 0o600);

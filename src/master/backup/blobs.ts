@@ -1,5 +1,5 @@
-// Decides which blobs a backup contains: those that names and unfinished jobs need. The results of ended jobs
-// can be far larger than any one disk.
+// Decides which blobs a backup must contain: those that names and unfinished jobs need. The blobs of ended jobs
+// can be far larger than any one disk, so a backup has only the newest of them.
 
 import { bytesPerUse } from "../../core/columns.ts";
 import { readersOfResults } from "../../core/commands/free-results.ts";
@@ -8,12 +8,9 @@ import { blobUsers, isBlob } from "../../core/data/users.ts";
 import type { State } from "../../core/state.ts";
 import { sumPayload } from "../../core/sums.ts";
 
-/** The blobs that a backup leaves out. With `all`, these are only the blobs that nothing uses. */
-export function blobsLeftOut(state: State, all: boolean): Set<string> {
-  const out = new Set<string>();
-  for (const [hash, { uses }] of state.payloads) {
-    if (isBlob(state, hash) && (!all || uses <= 0)) out.add(hash);
-  }
+/** The blobs that a backup may leave out, oldest first. */
+export function optionalBlobs(state: State): Set<string> {
+  const out = new Set([...state.payloads.keys()].filter((hash) => isBlob(state, hash)));
   for (const { payloads } of state.names.values()) for (const hash of payloads) out.delete(hash);
   const readers = readersOfResults(state);
   for (const { id, endedWall, uses } of blobUsers(state)) {
@@ -24,7 +21,7 @@ export function blobsLeftOut(state: State, all: boolean): Set<string> {
 
 /** Frees the blobs that a backup has left out. Otherwise the restored cluster would wait for them to return. */
 export function freeLeftOut(state: State, isRestored: (hash: string) => boolean): void {
-  const out = blobsLeftOut(state, false);
+  const out = optionalBlobs(state);
   const free = (hash: string, uses: number): boolean => {
     if (!out.has(hash) || isRestored(hash)) return false;
     unuse(state, hash, uses);

@@ -30,7 +30,8 @@ async function read(sources: () => Source[], more: object = {}) {
   const { signal } = new AbortController();
   const usual = { range: { start: 0, end: 100 }, patienceMs: 0, away: () => new Error("away") };
   try {
-    for await (const piece of download(blob, { ...usual, signal, sources, ...more })) pieces.push(piece);
+    for await (const piece of download(blob, { ...usual, signal, sources, ...more }))
+      pieces.push(piece);
     return { got: Buffer.concat(pieces) };
   } catch (error) {
     return { got: Buffer.concat(pieces), error: String(error) };

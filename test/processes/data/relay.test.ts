@@ -45,6 +45,7 @@ describe("on several machines", () => {
   let cluster: ProcessCluster;
   let skein: Skein;
   let client: Client;
+  let film: { readonly hash: string };
   const allKeep = (count: number) =>
     until(async () => (await client.blobs()).workers.length === count, patient.timeout);
   beforeAll(async () => {
@@ -61,7 +62,10 @@ describe("on several machines", () => {
 
   function send(method: string, path: string, more: OutgoingHttpHeaders = {}) {
     const headers = { authorization: `Bearer ${cluster.token}`, ...more };
-    const sent = request(cluster.url + path, { method, headers, agent: false }).on("error", () => {});
+    const sent = request(cluster.url + path, { method, headers, agent: false }).on(
+      "error",
+      () => {},
+    );
     if (method === "GET") sent.end();
     return { sent, response: new Promise<IncomingMessage>((done) => sent.on("response", done)) };
   }
@@ -133,7 +137,9 @@ describe("on several machines", () => {
     await submit(client, needed, waitsForever);
     expect((await submit(client, done, {}, 60_000)).state).toBe("succeeded");
     const file = join(cluster.dir, "one.backup");
-    expect(await skeinSays(cluster, "backup", file)).toContain("leaves out 1 blob of ended jobs");
+    expect(await skeinSays(cluster, "backup", file, "--ended-max", "99KB")).toContain(
+      "leaves out 1 blob of ended jobs",
+    );
     const dir = mkdtempSync(join(tmpdir(), "skein-"));
     await skeinSays(cluster, "restore", file, "--data", dir);
     await using restored = await ProcessCluster.start({ dir, workers: 0 });
@@ -147,7 +153,8 @@ describe("on several machines", () => {
 
   test("a new leader calls no file missing before the workers have listed theirs", async () => {
     const file = await putFile(client, "unnamed");
-    const signal = (name: NodeJS.Signals) => ["w1", "w2"].map((id) => cluster.worker(id).kill(name));
+    const signal = (name: NodeJS.Signals) =>
+      ["w1", "w2"].map((id) => cluster.worker(id).kill(name));
     await cluster.killMaster();
     signal("SIGSTOP");
     await cluster.startMaster();
@@ -155,6 +162,29 @@ describe("on several machines", () => {
     const summary = await client.blobs().finally(() => signal("SIGCONT"));
     expect([summary.complete, (await held).tasks]).toEqual([false, 1]);
     await allKeep(2);
+  });
+
+  test("a retry keeps the files of its inputs, and names one that is gone", async () => {
+    const file = await putFile(client, "reads.fq");
+    const flag = join(cluster.dir, "second-time");
+    const argv = [
+      "sh",
+      "-c",
+      `if test -e ${flag}; then wc -c < "$0"; else touch ${flag}; false; fi`,
+      "{}",
+    ];
+    const failed = await submit(client, file, { code: { kind: "command", argv } }, 60_000);
+    const { id } = await client.retryJob(failed.id);
+    await client.job(id, { waitMs: 60_000 });
+    expect(JSON.stringify((await client.task(id, 0)).result)).toContain("100000");
+    expect(await client.freeResults(failed.id)).toMatchObject({ payloads: 0, shared: 1 });
+
+    const small = await putFile(client, "small.fq", 10);
+    const cancelled = await client.cancelJob((await submit(client, small, waitsForever)).id);
+    await client.job(cancelled.id, { waitMs: 60_000 });
+    await client.freeResults(cancelled.id);
+    await expect.poll(() => client.payload(small.hash).catch(() => "gone"), patient).toBe("gone");
+    await expect(client.retryJob(cancelled.id)).rejects.toThrow(/small.fq of job \w+ is no longer/);
   });
 
   test("a download is exact although bits have flipped on one disk", async () => {
@@ -173,7 +203,12 @@ describe("on several machines", () => {
     const path = `/v1/jobs/${job.id}/results`;
     const lines = async (query: string) => text(await send("GET", path + query).response);
     expect(await lines("?blobs=refs")).toMatch(/^@\{"stored":.{0,200}\n$/);
-    await using standby = await startMaster({ dataDir: cluster.dir, id: "m2", port: 0, log: silentLog });
+    await using standby = await startMaster({
+      dataDir: cluster.dir,
+      id: "m2",
+      port: 0,
+      log: silentLog,
+    });
     const headers = { authorization: `Bearer ${cluster.token}` };
     const fromStandby = async () => (await fetch(standby.url + path, { headers })).json();
     await expect.poll(fromStandby, patient).toBe(result);
@@ -182,30 +217,29 @@ describe("on several machines", () => {
   });
 
   test("a reader finishes although the name gets a new value and the sending worker dies", async () => {
-    const file = await putFile(client, "film", 40e6);
-    await client.keep("film", JSON.stringify(file));
+    film = await putFile(client, "film.mp4", 40e6);
+    for (const name of ["film", "spare"]) await client.keep(name, JSON.stringify(film));
     // Each worker serves some of these readers, and none has finished when one worker dies.
     const readers = [];
     for (let i = 0; i < 4; i++) readers.push(await send("GET", "/v1/data/film").response);
     await client.keep("film", "1");
     await cluster.killWorker("w2");
-    for (const reader of readers) expect(sha(await buffer(reader))).toBe(file.hash);
+    for (const reader of readers) expect(sha(await buffer(reader))).toBe(film.hash);
   });
 
   test("why, the status and a download say where the copies of an absent file are", async () => {
-    const line = (await client.kept("talk.mp4")) ?? "";
     await cluster.killWorker("w1");
-    cluster.startWorker("w3", ["--data-rate", "1KB", "--label", "link=slow"]);
-    const { id } = await submit(client, JSON.parse(line), { needs: { required: { link: "slow" } } });
+    cluster.startWorker("w3", ["--data-rate", "100KB", "--label", "link=slow"]);
+    const { id } = await submit(client, film, { needs: { required: { link: "slow" } } });
     const why = async () => (await client.why(id, 0)).verdict;
     const where = "The copies are on w1, w2, which were lost";
-    await expect.poll(why, patient).toContain(`It waits for talk.mp4. ${where}`);
+    await expect.poll(why, patient).toContain(`It waits for film.mp4. ${where}`);
     expect(await text(await send("GET", "/v1/data/talk.mp4").response)).toContain(where);
     await expect
       .poll(async () => (await client.status()).verdict, patient)
       .toContain("no copy that can be read. Start w1, w2 again.");
     cluster.startWorker("w1");
-    await expect.poll(why, patient).toMatch(/It fetches talk\.mp4: \d+ of 196 KiB/);
+    await expect.poll(why, patient).toMatch(/It fetches film\.mp4: \d+ of 39 MiB/);
   });
 
   test("a drain says how much is being copied", async () => {

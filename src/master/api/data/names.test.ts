@@ -24,7 +24,9 @@ const tag = (name: string, text: string) => {
 
 test("a JSON body comes back with all its digits, and null is a value", async () => {
   const { json } = await put("n?for=90d", '{\n  "n": 12345678901234567890\n}\n');
-  expect(Date.parse(String(json["until"])) - Date.parse(String(json["kept"]))).toBe(90 * 86_400_000);
+  expect(Date.parse(String(json["until"])) - Date.parse(String(json["kept"]))).toBe(
+    90 * 86_400_000,
+  );
   expect((await world.get("/v1/data/n")).text).toBe('{"n": 12345678901234567890}');
   await client.keep("n", "null");
   expect(await client.kept("n")).toBe("null");
@@ -46,7 +48,8 @@ test("any other body is a file that no browser renders, whatever its name", asyn
 test("a resumed download starts again if the name has another file by then", async () => {
   await put("talk", "first", asFile);
   const { etag } = (await world.call("HEAD", "/v1/data/talk")).headers;
-  const resume = () => world.get("/v1/data/talk", { headers: { range: "bytes=2-", "if-range": etag } });
+  const resume = () =>
+    world.get("/v1/data/talk", { headers: { range: "bytes=2-", "if-range": etag } });
   expect(await resume()).toMatchObject({ status: 206, text: "rst" });
   await put("talk", "second", asFile);
   expect(await resume()).toMatchObject({ status: 200, text: "second" });
@@ -102,7 +105,7 @@ test("pages list each name once, in order", async () => {
   const names = Array.from({ length: 20 }, (_, i) => `page ${(i * 7) % 20}`);
   await Promise.all(names.map((name) => client.keep(name, "1")));
   const listed: string[] = [];
-  for (let cursor: string | null = ""; cursor !== null; ) {
+  for (let cursor: string | null = ""; cursor !== null;) {
     const page = await client.names({ prefix: "page", limit: 3, cursor });
     listed.push(...page.items.map(({ name }) => name));
     cursor = page.nextCursor;

@@ -29,8 +29,12 @@ function said(more: Partial<BlobSummary>): string[] {
 test("the status tells a repair that is coming from one that has no place", () => {
   const withRoom = (bytes: number) =>
     said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9), worker("w2", bytes)] });
-  expect(withRoom(2e9)).toEqual(["12 of 812 blobs have only one copy: no second machine has room."]);
-  expect(withRoom(3e9)).toEqual(["12 of 812 blobs have only one copy: second copies are being made."]);
+  expect(withRoom(2e9)).toEqual([
+    "12 of 812 blobs have only one copy: no second machine has room.",
+  ]);
+  expect(withRoom(3e9)).toEqual([
+    "12 of 812 blobs have only one copy: second copies are being made.",
+  ]);
   expect(said({})).toEqual([]);
 });
 

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { ApiContext, Call, RouteResponse } from "./handler.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 
 export async function handleLoginCode(
   { login, clock }: ApiContext,
