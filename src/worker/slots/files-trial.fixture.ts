@@ -39,7 +39,7 @@ export class FakeStore {
 
   open(): TaskFiles {
     this.holders++;
-    let abort = (_: Error): void => {};
+    let abort: (error: Error) => void = () => {};
     const released = new Promise((_, reject) => (abort = reject));
     released.catch(() => {});
     return {
