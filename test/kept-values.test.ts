@@ -3,9 +3,9 @@
 import { hash } from "node:crypto";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { createClient, type Client } from "../../../client/index.ts";
-import { ApiWorld, token } from "../api-world.fixture.ts";
-import { holder } from "../tokens/holders.fixture.ts";
+import { createClient, type Client } from "../src/client/index.ts";
+import { ApiWorld, token } from "../src/master/api/api-world.fixture.ts";
+import { holder } from "../src/master/api/tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 let client: Client;
