@@ -43,7 +43,8 @@ test.skipIf(!mayPlugIn)(
   async () => {
     await using disk = LoopDisk.make(300);
     const dir = mkdtempSync(join(disk.path, "data-"));
-    await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2, dir });
+    const workerArgs = ["--data-max", "0"];
+    await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2, dir, workerArgs });
     await using skein = await cluster.connect();
     const large = run(
       cluster,
