@@ -10,6 +10,7 @@ import { single, sizeText, startWorkers } from "./workers.ts";
 export async function swarm(size: number, rate: number): Promise<Row[]> {
   await using workers = await startWorkers(16, { rate });
   const { skein, readers } = workers;
+  const before = await workers.counters();
   const seconds = await secondsToRead(skein, await skein.run(make, size, on(0)), readers);
   const { bySource, byMaster } = await workers.counters();
   // Readers of a slice do not help each other, so all of it comes from the source.
@@ -35,9 +36,9 @@ export async function swarm(size: number, rate: number): Promise<Row[]> {
     { what: "bytes sent by the source ÷ size", ...single(bySource / size), goal: { atMost: 1.2 } },
     {
       what: "bytes sent by the master ÷ size",
-      ...single(byMaster / size),
+      ...single((byMaster - before.byMaster) / size),
       goal: { atMost: 0.001 },
-      note: "all payloads, the bundle included",
+      note: "payloads only; the row of the hosts counts every packet",
     },
   ];
 }
