@@ -80,7 +80,10 @@ describe.skipIf(chromiumFound === undefined)(
     /** Returns the API operations that a command line calls. */
     async function operationsOf(line: string): Promise<readonly string[]> {
       asked.clear();
-      const { code, stderr } = await run(line.replace(/^skein /, ""), { env });
+      const { code, stderr } = await run(line.replace(/^skein /, ""), {
+        env,
+        ...(line.includes(" put - ") && { stdin: "x".repeat(2 ** 21) }),
+      });
       expect([line, code === 2 ? stderr : ""]).toEqual([line, ""]);
       return [...asked];
     }
