@@ -113,9 +113,10 @@ async function runCommand(
   }
 }
 
-function mentionOutputs({ job, outputs = {} }: Succeeded, cli: Cli): void {
+function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
+  if (!cli.io.stderr.isTTY) return;
   const { length } = Object.keys(outputs);
-  if (length === 0 || !cli.io.stderr.isTTY) return;
+  if (length === 0) return;
   cli.sayNext(`It left ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);
 }
 

@@ -226,7 +226,7 @@ test("a terminal shows the progress, and Ctrl-C leaves no draft behind", async (
   const at = await folderWith();
   const io = fakeIo({ columns: 80 });
   using transfer = new Transfer(
-    new Cli(io, { color: false, ascii: false, debug: false }),
+    new Cli(io, { noColor: true, ascii: false, debug: false }),
     skein.client,
   );
   const file = transfer.file(await transfer.put(large, { name: "a\nb" }));

@@ -372,7 +372,7 @@ const jobsRoutes: FakeRoutes = {
     { value: json(9) },
   ]),
   ...outcomes(encode, [{ code: exit.code, value: json(exit3) }]),
-  ...outcomes(ran, [{}]),
+  ...outcomes(ran, [{ value: json({ exitCode: 0, stdout: "", outputs: {} }) }]),
   "POST /v1/jobs:cancel": ({ body }) => bulk(body),
   "POST /v1/jobs:retry": ({ body }) => bulk(body),
 };
