@@ -161,7 +161,7 @@ async function* checked(read: () => Chunks, name: string) {
   } catch (cause) {
     if (cause instanceof SkeinError) throw cause;
     if (cause instanceof TarError)
-      throw new SkeinError("invalid", cause.message, { hint: cause.hint });
+      throw new SkeinError("invalid", cause.message, { hint: cause.hint, cause });
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
       cause,

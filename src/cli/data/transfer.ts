@@ -3,7 +3,9 @@
 import type { Client } from "../../client/index.ts";
 import type { PutSource } from "../../files/source.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
+import { TarError } from "../../lib/tar/format.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { filesOf } from "../../sdk/data/files.ts";
 import { put, type PutOptions, type PutProgress } from "../../sdk/data/put.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -44,7 +46,11 @@ export class Transfer implements Disposable {
       else if (done !== size) this.#show("Sending", name, done, size);
       else this.#cli.progress(`Waiting for the cluster to store ${oneLine(name)}`);
     };
-    const file = await put(this.#client, source, { ...options, signal: this.signal, onProgress });
+    const file = await put(this.#client, source, {
+      ...options,
+      signal: this.signal,
+      onProgress,
+    }).catch(suggestExclude);
     this.#cli.progress("");
     return file;
   }
@@ -77,6 +83,12 @@ export class Transfer implements Disposable {
     }
     cli.progress(`${title}: ${parts.join(", ")}`);
   }
+}
+
+function suggestExclude(error: unknown): never {
+  if (!(error instanceof SkeinError && error.cause instanceof TarError)) throw error;
+  const hint = `${error.hint} You can also leave it out with --exclude NAME.`;
+  throw new SkeinError(error.code, error.message, { hint });
 }
 
 /** The name of a file may contain newlines and escape sequences. */

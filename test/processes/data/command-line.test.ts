@@ -1,6 +1,6 @@
 // skein data, --in, --out, --dir and --scratch against a real cluster.
 
-import { chmod, readdir, readFile } from "node:fs/promises";
+import { chmod, readdir, readFile, symlink } from "node:fs/promises";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
@@ -46,6 +46,8 @@ test("a file is put, listed, fetched, replaced from stdin and removed", async ()
 
 test("a folder that is fetched twice lands in the same place", async () => {
   const at = await folderWith({ "photos/a/b": long, "photos/a/cache/c": "" });
+  await symlink(at(), at("photos/a/cache/link"));
+  expect((await attempt(`data put ${at("photos")}`)).stderr).toContain("--exclude");
   await skein(`data put ${at("photos")} --exclude cache`);
   for (let i = 0; i < 2; i++) await skein(`data get photos ${at("out")}`);
   expect(await readdir(at("out"), { recursive: true })).toEqual(["a", "a/b"]);
