@@ -15,9 +15,9 @@ export function runData(args: readonly string[]): Promise<void> {
     const sized = (mebibytes: number) => (mebibytes * mib) / (quick ? 8 : 1);
     // The rates keep all workers together below what two cores can check and write.
     return {
-      swarm: () => swarm(sized(1_024), 12e6),
-      growth: () => growth(sized(96), 2e6, quick ? 16 : 64),
-      hosts: () => onHosts(sized(128), 8e6),
+      swarm: () => swarm(sized(1_024), 10e6),
+      growth: () => growth(sized(64), 0.8e6, quick ? 16 : 64),
+      hosts: () => onHosts(sized(128), 6e6),
       result: () => resultRecorded(sized(1_024), 100e6),
       near: () => nearData(quick ? 40 : 200),
       pair: () => pair(sized(512), withPeers),

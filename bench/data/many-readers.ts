@@ -43,18 +43,19 @@ export async function swarm(size: number, rate: number): Promise<Row[]> {
   ];
 }
 
-export async function growth(size: number, rate: number, count: number): Promise<Row> {
-  const transfers = async (readers: number) => {
+/** Few workers get faster links, because the cores allow it and the run is shorter. */
+export async function growth(size: number, slowRate: number, count: number): Promise<Row> {
+  const transfers = async (readers: number, rate: number) => {
     await using workers = await startWorkers(readers, { rate });
     const file = await workers.skein.run(make, size, on(0));
     return ((await secondsToRead(workers.skein, file, workers.readers)) * rate) / size;
   };
-  const [many, few] = [await transfers(count), await transfers(8)];
+  const [many, few] = [await transfers(count, slowRate), await transfers(8, 5 * slowRate)];
   return {
-    what: `time to ${count} workers ÷ time to 8`,
+    what: `transfers until ${count} workers have it ÷ until 8 have it`,
     ...single(many / few),
     goal: { atMost: 1.25 },
-    note: `${figure(many)} and ${figure(few)} transfers; scaled down to ${sizeText(size)} at ${rate / 1e6} MB/s`,
+    note: `${figure(many)} and ${figure(few)} transfers; scaled down to ${sizeText(size)}, at ${slowRate / 1e6} and ${slowRate / 2e5} MB/s`,
   };
 }
 
