@@ -64,3 +64,14 @@ test("a blob that the journal never named stays while the worker's spool may sti
   await lookAfter(limits.lostWorkerMs);
   expect(existsSync(file)).toBe(false);
 });
+
+test("the blobs of a stopped worker of another cluster stay", async () => {
+  const { dir, file, lookAfter } = await stoppedWorker();
+  writeFileSync(join(dir, "blobs-owner"), "another");
+  await lookAfter(0);
+  await lookAfter(2 * limits.uploadKeptMs);
+  expect(existsSync(file)).toBe(true);
+  writeFileSync(join(dir, "blobs-owner"), "journal");
+  await lookAfter(60_000);
+  expect(existsSync(file)).toBe(false);
+});

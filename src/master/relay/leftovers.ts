@@ -4,6 +4,7 @@
 // - After the time that a restart may take, the leader links a needed blob that no worker serves into its own
 //   store. From there it is copied like any other.
 // - The leader deletes what nothing needs, and only while it holds the folder's lock.
+// - A data directory may also have a worker of another cluster. Its blobs are never deleted.
 
 import { readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -11,6 +12,7 @@ import { isAway } from "../../core/commands/worker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
 import { findBlobFile, listBlobFiles, removeBlobFile } from "../../payloads/blobs/blob-files.ts";
+import { ownerOf } from "../../payloads/blobs/owner.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { RelayParts } from "./relay-parts.ts";
@@ -148,11 +150,13 @@ export class Leftovers {
   }
 
   async #remove({ dir, sizes, named }: Folder, hashes: readonly string[]): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, loop } = this.#options;
     const lock = takeFileLock(join(dir, "worker.lock"));
     if (!lock.taken) return;
     const until = clock.now() + lockedMsMax;
     try {
+      const owner = await ownerOf(dir);
+      if (owner !== undefined && owner !== loop.peek(({ journalId }) => journalId)) return;
       for (const hash of hashes) {
         const size = sizes.get(hash);
         if (clock.now() > until) return;

@@ -69,6 +69,11 @@ export class BlobStore {
   constructor(options: BlobStoreOptions, found: readonly BlobId[]) {
     this.#options = options;
     this.#dir = options.dir;
+    this.adopt(found);
+  }
+
+  /** Counts files that are already in their places. They are checked when they are used. */
+  adopt(found: readonly BlobId[]): void {
     for (const blob of found) this.#count(blob);
   }
 

@@ -25,6 +25,9 @@ export class DataPort {
   /** Whether the last port that was asked for has TLS. */
   #hasTls: boolean | undefined;
   #opening: Promise<void> | undefined;
+  #isWelcomed = false;
+  /** The store may hold the blobs of another cluster, which this one would delete. */
+  #isForeign = false;
 
   constructor(thread: DataThread, loopbackPort: number, options: PortOptions) {
     this.#o = options;
@@ -33,7 +36,9 @@ export class DataPort {
     if (!options.port) this.#hasTls = false;
   }
 
-  welcomed({ listens = false }: MasterWelcome): void {
+  welcomed({ listens = false, journalId }: MasterWelcome): void {
+    if (!this.#isWelcomed) this.#extend(() => this.#workFor(journalId));
+    this.#isWelcomed = true;
     if (this.#hasTls === true || this.#hasTls === listens) return;
     this.#hasTls = listens;
     this.#extend(() => this.#open(listens));
@@ -57,6 +62,21 @@ export class DataPort {
     this.#opening = opening;
   }
 
+  async #workFor(journalId: string): Promise<void> {
+    try {
+      await this.#thread.calls.call("workFor", journalId);
+    } catch (error) {
+      this.#isForeign = true;
+      this.#o.log.warn(
+        "the worker cannot write to its folder, so its data goes through the leader",
+        {
+          reason: asError(error).message,
+          hint: "Look at its disk, and start it again.",
+        },
+      );
+    }
+  }
+
   async #open(tls: boolean): Promise<void> {
     const { listenHost, port = portDefault, log } = this.#o;
     const host = tls ? listenHost?.replace(/^\[(.*)\]$/, "$1") : "127.0.0.1";
@@ -74,6 +94,7 @@ export class DataPort {
   }
 
   offerTo(welcome: MasterWelcome | undefined): Omit<DataOffer, "room"> | undefined {
+    if (this.#isForeign) return undefined;
     if (!this.#place || !welcome || welcome.protocol < blobsProtocol) return undefined;
     const { listenHost = "" } = this.#o;
     // A session may come from another address than the only one on which this worker listens.

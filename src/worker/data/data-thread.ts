@@ -10,6 +10,7 @@ import { asError } from "../../lib/as-error.ts";
 import type { Log, LogFields, LogLevel } from "../../lib/log.ts";
 import { notifyParent, serveCalls } from "../../lib/thread-calls.ts";
 import { type BlobStore, openBlobStore } from "../../payloads/blobs/blob-store.ts";
+import { changeOwner } from "../../payloads/blobs/owner.ts";
 import { type BlobServer, serveBlobs } from "../../payloads/transfer/blob-server.ts";
 import { type Fetch, fetchBlob, fetchSlice } from "../../payloads/transfer/fetch-blob.ts";
 import { checkGrant } from "../../payloads/transfer/grants.ts";
@@ -46,6 +47,7 @@ serveCalls<DataCalls, DataFailure>(
   {
     open,
     listen,
+    workFor,
     trust: (key, wall) => void (grants = { key, wallAhead: wall - Date.now() }),
     put,
     hand,
@@ -75,6 +77,12 @@ async function open(given: ThreadSettings): Promise<Opened> {
   const { port } = await serve({ host: "127.0.0.1", port: 0, nextFree: false, tls: false });
   void watch();
   return { port, found: store.list(), disk: measure() };
+}
+
+async function workFor(journalId: string): Promise<void> {
+  const back = await changeOwner(settings.workerDir, journalId, log);
+  store.adopt(back);
+  for (const blob of back) notify({ kind: "stored", blob, disk });
 }
 
 /** The stores of the other workers and of the masters in this data directory. */

@@ -45,6 +45,8 @@ export interface DataCalls {
   open(settings: ThreadSettings): Opened;
   /** Opens the port that peers are told, in place of an earlier one. */
   listen(place: ListenPlace): { readonly port: number; readonly pin?: string };
+  /** Gives the store to this cluster. The blobs that were set aside for it are announced as stored. */
+  workFor(journalId: string): void;
   /** Sets the key that signs grants, and the masters' time. */
   trust(key: string, wall: number): void;
   /** The caller keeps its file, which shares its bytes with the store from then on. */
