@@ -82,3 +82,18 @@ it("the users of a blob and the largest jobs include retired ones", () => {
     { id: old.id, ended: true, bytes: 2 * blobBytes },
   ]);
 });
+
+it.each([0, limits.finishedMs + 1])("after %i ms, a large job is freed in slices (K7)", (ms) => {
+  const { cluster, ran, free } = setUp();
+  const job = ran(
+    1,
+    Array.from({ length: limits.sliceTasksMax + 5 }, (_, n) => n + 2),
+  );
+  const used = () => [...cluster.state.payloads.values()].filter((one) => one.copies).length;
+  cluster.wait(ms);
+  expect([free(job), used()]).toMatchObject([{ payloads: limits.sliceTasksMax, more: true }, 6]);
+  expect([free(job), used()]).toEqual([
+    { ok: true, payloads: 6, bytes: 6 * blobBytes, shared: 0 },
+    0,
+  ]);
+});

@@ -126,3 +126,15 @@ test("old results are asked to go only when the disks are full and no copy can b
   world.pass(20_000);
   expect(world.requests).toHaveLength(2);
 });
+
+test("a large old job makes room in several requests, and goes completely (K7)", () => {
+  const has = hashesOf(limits.sliceTasksMax + 1);
+  world.use(has);
+  world.core.state.kept.set(1, { id: "old", endedWall: 1, uses: has.map((one) => [one, 1]) });
+  const a = holder("a");
+  a.stock({ room: { bytes: 0, percent: 100 } });
+  a.spare([hash]);
+  world.pass(1_000);
+  expect(world.requests.slice(1)).toMatchObject([{ why: "room" }, { why: "room" }]);
+  expect(world.core.state.payloads.size).toBe(0);
+});

@@ -3,6 +3,7 @@
 // - A deletion is decided on a durable state. A batch in flight may remove a name and then be lost.
 // - A copy stops counting when its `free` is sent, so two workers cannot each rely on the other's.
 
+import type { ResultsFreed } from "../../core/entry.ts";
 import { inBlocks, packHashes } from "../../protocol/data/hash-block.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isSurplus } from "./copy-plan.ts";
@@ -100,7 +101,16 @@ export class Freeing {
     this.#oldResultsAt = ports.clock.now() + afterNothingMs;
     ports.loop.request({ kind: "freeOldResults", bytes }, 4_096, (answer) => {
       if (answer.ok && answer.jobs > 0) this.#oldResultsAt = ports.clock.now() + afterFreedMs;
+      if (answer.ok && answer.rest) this.#freeInSlices(answer.rest);
     });
+  }
+
+  #freeInSlices(jobs: ResultsFreed["jobs"]): void {
+    if (!jobs[0] || this.#ledger.isOver) return;
+    const [job, id] = jobs[0];
+    this.#ledger.ports.loop.request({ kind: "freeResults", job, id, why: "room" }, 256, (answer) =>
+      this.#freeInSlices(answer.ok && answer.more ? jobs : jobs.slice(1)),
+    );
   }
 
   get areDisksFull(): boolean {

@@ -14,6 +14,10 @@ export async function handleFreeResults(
   const idOf = ({ id }: { readonly id: string }) => id;
   const id = await seeJob(context, job, idOf, idOf);
   const request = { kind: "freeResults", job, id, asker: call.bearer } as const;
-  const { payloads, bytes, shared } = await ask(context.master, request);
-  return { job: id, payloads, bytes, shared };
+  const freed = { job: id, payloads: 0, bytes: 0, shared: 0 };
+  for (;;) {
+    const slice = await ask(context.master, request);
+    for (const field of ["payloads", "bytes", "shared"] as const) freed[field] += slice[field];
+    if (!slice.more) return freed;
+  }
 }
