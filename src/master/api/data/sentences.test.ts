@@ -6,7 +6,7 @@ import { createState } from "../../../core/state.ts";
 import type { BlobSummary, KeeperFacts } from "../../blobs/blobs.ts";
 import { noCounts } from "../../blobs/census.ts";
 import { sizeText } from "../../relay/words.ts";
-import { fetchText } from "../tasks/why-data.ts";
+import { fetchText, roomText } from "../tasks/why-data.ts";
 import { blobProblems } from "./problems.ts";
 
 /** The sentences read no other field. */
@@ -40,6 +40,14 @@ test("the status tells a repair that is coming from one that has no place", () =
 
 test("on full disks the status names the jobs that take the most room", () => {
   expect(said({ isFull: true }).join()).toContain("take the most room: 4f2a91c0 (2.1 GB).");
+});
+
+test("an input that fits on no worker is told apart from one that another worker can take", () => {
+  const [small, large] = [worker("w1", 1e9), worker("w2", 31e9)];
+  expect(roomText(8e9, small, [small, large])).toBe("It has 8 GB, and w1 has room for 1 GB.");
+  expect(roomText(80e9, small, [small, large])).toMatch(
+    /fits on no worker.*on w2: 31 GB.*skein data rm JOB/,
+  );
 });
 
 test("a transfer names two of many peers, and sizes are rounded", () => {

@@ -2,11 +2,13 @@
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
 import type { Reason } from "../../../core/explain/explain.ts";
+import { isSuitable } from "../../../core/placement/filters.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { partOf } from "../../../core/tasks.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
+import type { KeeperFacts } from "../../blobs/blobs.ts";
 import type { Master } from "../../parts.ts";
 import { numberText, sizeText, whereText } from "../../relay/words.ts";
 
@@ -56,7 +58,30 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
   const size = blobs.facts.size(hash);
   const worker = blobs.worker(found.job.data?.lacks.get(found.task)?.worker ?? 0);
   if (!worker || worker.room.bytes >= size) return `${waits} Its worker could not fetch it.`;
-  return `${waits} It has ${sizeText(size)}, and ${worker.id} has room for ${sizeText(worker.room.bytes)}.`;
+  const { state, job } = found;
+  const mayRun = ({ number, serves }: KeeperFacts) => {
+    const one = state.workers.get(number);
+    return serves && one !== undefined && isSuitable(state, job, one);
+  };
+  const isHeld = blobs.copiesOf(hash).some(mayRun);
+  return `${waits} ${roomText(size, worker, isHeld ? [] : blobs.summary().workers.filter(mayRun))}`;
+}
+
+/** `fetchers` are the workers that may run the task, if each of them would have to fetch the input. */
+export function roomText(
+  size: number,
+  last: KeeperFacts,
+  fetchers: readonly KeeperFacts[],
+): string {
+  const [best] = fetchers.toSorted((a, b) => b.room.bytes - a.room.bytes);
+  const has = `It has ${sizeText(size)}`;
+  if (!best || best.room.bytes >= size) {
+    return `${has}, and ${last.id} has room for ${sizeText(last.room.bytes)}.`;
+  }
+  const most = `The most room is on ${best.id}: ${sizeText(best.room.bytes)}.`;
+  const todo =
+    "Make room with `skein data rm JOB`, add a worker with a larger disk or --data-max, or cancel the job.";
+  return `${has}, which fits on no worker that may run the task. ${most} ${todo}`;
 }
 
 function isReadable({ blobs, payloads, relay }: Master, hash: string): boolean {
