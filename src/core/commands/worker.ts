@@ -97,12 +97,19 @@ export function isDraining(worker: Worker): boolean {
   return worker.state === "draining" || worker.state === "drained";
 }
 
-/** Marks draining workers as drained once they hold no attempts. */
+/** Marks draining workers as drained once they hold no attempts and their blobs are copied. */
 export function finishDrains(turn: Turn): void {
   for (const worker of turn.state.workers.values()) {
     const empty = worker.activeCount === 0 && worker.aheadCount === 0;
-    if (worker.state === "draining" && empty) change(turn, worker, "drained");
+    if (worker.state !== "draining" || !empty || waitsForCopies(turn, worker)) continue;
+    change(turn, worker, "drained");
   }
+}
+
+/** Scripts delete a machine as soon as it is called drained. A cordon causes no copying. */
+function waitsForCopies({ time, blobs }: Turn, worker: Worker): boolean {
+  const isInTime = worker.drainDeadline === 0 ? worker.drainExit : time < worker.drainDeadline;
+  return isInTime && blobs.handsOver?.(worker.number) === true;
 }
 
 export function applyWorkerChanged(state: State, entry: WorkerChanged, effects: Effect[]): void {

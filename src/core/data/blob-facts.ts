@@ -10,6 +10,8 @@ export interface BlobFacts {
   size(hash: PayloadHash): number;
   /** How long no copy has been reachable. It is 0 if one is, and while the leader cannot tell (B5). */
   awayMs(hash: PayloadHash): number;
+  /** Whether a draining worker may have blobs that still need a copy elsewhere (B11). */
+  handsOver?(worker: WorkerNumber): boolean;
 }
 
 export const noBlobs: BlobFacts = { holders: () => [], size: () => 0, awayMs: () => 0 };

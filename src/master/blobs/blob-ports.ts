@@ -8,7 +8,7 @@ import type { Loop } from "../loop/loop.ts";
 export interface BlobPorts {
   readonly clock: Clock;
   readonly log: Log;
-  readonly loop: Pick<Loop, "peek" | "read" | "request" | "time">;
+  readonly loop: Pick<Loop, "peek" | "read" | "request" | "time" | "poke">;
   readonly master: OwnCopies;
   /** Checks that a worker's port answers as that worker. An error says why it does not. */
   probe(port: OfferedPort, done: (found: Endpoint | Error) => void): void;

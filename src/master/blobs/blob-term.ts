@@ -60,7 +60,19 @@ export class BlobTerm {
     this.census.beginIfDue();
     this.#repair.soon();
     this.freeing.checkRoom();
+    this.#finishDrains();
     this.ledger.after(tickMs, () => this.#tick());
+  }
+
+  /** Only a turn ends a drain, and an idle leader has none. */
+  #finishDrains(): void {
+    const { roster, ports } = this.ledger;
+    const isDue = ports.loop.peek(({ workers }) =>
+      [...workers.values()].some(
+        (one) => one.state === "draining" && !roster.handsOver(one.number),
+      ),
+    );
+    if (isDue) ports.loop.poke();
   }
 
   #refresh(): void {

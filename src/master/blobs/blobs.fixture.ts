@@ -84,6 +84,7 @@ export class World {
       loop: {
         time: () => 1_000 + clock.now(),
         peek: (look) => look(core.state),
+        poke: () => {},
         read: (look, done) => {
           const read = () => done(look(core.state, core.time));
           if (this.heldReads) this.heldReads.push(read);

@@ -56,6 +56,7 @@ export class Blobs {
     holders: (hash) => this.#term?.ledger.sources(hash).map(({ number }) => number) ?? [],
     size: (hash) => this.sizeOf(hash) ?? 0,
     awayMs: (hash) => this.#term?.seeking.awayMs(hash) ?? 0,
+    handsOver: (worker) => this.#term?.ledger.roster.handsOver(worker) ?? true,
   };
 
   constructor(ports: BlobPorts) {

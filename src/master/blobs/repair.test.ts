@@ -145,3 +145,22 @@ test("20,000 blobs are counted in slices", { timeout: 60_000 }, () => {
   world.pass(500);
   expect(world.blobs.summary()).toMatchObject({ blobs: 20_000, single: 0, missing: 0 });
 });
+
+test.each(["copied", "overdue"])(
+  "a worker is not called drained before its blobs are %s",
+  (end) => {
+    const [a, , c] = three();
+    world.core.blobs = world.blobs.facts;
+    const stateAfter = (ms: number) => {
+      world.pass(ms);
+      world.core.wait(0);
+      return world.core.workerOf(a.number).state;
+    };
+    a.drain(false);
+    expect(stateAfter(1_000)).toBe("drained");
+    world.core.ask({ kind: "drain", worker: a.number, deadlineMs: 9_000, exit: true, undo: false });
+    expect(stateAfter(1_000)).toBe("draining");
+    if (end === "copied") c.have(c.ordered());
+    expect(stateAfter(end === "copied" ? 1_000 : 9_000)).toBe("drained");
+  },
+);

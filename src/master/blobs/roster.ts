@@ -54,6 +54,15 @@ export class Roster {
     return this.#takers;
   }
 
+  /** Whether the worker's drain has to wait for copies, or for the list that would tell. */
+  handsOver(number: number): boolean {
+    const keeper = this.#latest.get(number);
+    if (!keeper) return this.#awaited.has(number);
+    if (keeper.isLeaving || keeper.standing === "off") return false;
+    if (keeper.isListed && keeper.stored.blobs === 0) return false;
+    return keeper.standing !== "draining" || !keeper.isRelieved;
+  }
+
   on(link: BlobLink): Keeper | undefined {
     return this.#linked.get(link);
   }

@@ -158,7 +158,8 @@ async function drain(
   if (!worker || worker.state === "lost" || worker.state === "gone") return;
   worker = await client.drainWorker(name, { deadlineMs, exit: true, reason: "skein leave" });
   for (; worker?.state === "draining"; worker = await look()) {
-    cli.progress(`draining ${name}: ${plural(worker.assigned, "task")} left`);
+    const blobs = worker.copying ? ` and ${plural(worker.copying.blobs, "blob")}` : "";
+    cli.progress(`draining ${name}: ${plural(worker.assigned, "task")}${blobs} left`);
     await delay(lookMs, cli.io.signal);
   }
   cli.progress("");
