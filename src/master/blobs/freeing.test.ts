@@ -130,8 +130,10 @@ test("old results are asked to go only when the disks are full and no copy can b
 test("a large old job makes room in several requests, and goes completely (K7)", () => {
   const has = hashesOf(limits.sliceTasksMax + 1);
   world.use(has);
-  world.core.state.kept.set(1, { id: "old", endedWall: 1, uses: has.map((one) => [one, 1]) });
   const a = holder("a");
+  const { kept, wall } = world.core.state;
+  const endedWall = wall - limits.resultsKeptMs;
+  kept.set(1, { id: "old", endedWall, uses: has.map((one) => [one, 1]) });
   a.stock({ room: { bytes: 0, percent: 100 } });
   a.spare([hash]);
   world.pass(1_000);
