@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- data [--quick] [--no-peers] [--only swarm,growth,hosts,result,near,pair,array,memory]`
  *
- * Measures how large values move between real workers. It needs Linux, 25 GB of disk and 14 GB of memory. The
+ * Measures how large values move between real workers. It needs Linux, 20 GB of disk and 14 GB of memory. The
  * rows with TLS need root, and the comparison needs nginx and curl. `--quick` only shows that it all runs.
  */
 import { runSuite } from "../suite.ts";
@@ -15,8 +15,8 @@ export function runData(args: readonly string[]): Promise<void> {
     const sized = (mebibytes: number) => (mebibytes * mib) / (quick ? 8 : 1);
     // The rates keep all workers together below what two cores can check and write.
     return {
-      swarm: () => swarm(sized(1_024), 10e6),
-      growth: () => growth(sized(64), 0.8e6, quick ? 16 : 64),
+      swarm: () => swarm(sized(512), 6e6),
+      growth: () => growth(sized(64), 0.7e6, quick ? 16 : 64),
       hosts: () => onHosts(sized(128), 6e6),
       result: () => resultRecorded(sized(1_024), 100e6),
       near: () => nearData(quick ? 40 : 200),

@@ -26,7 +26,7 @@ export async function swarm(size: number, rate: number): Promise<Row[]> {
       what: `${sizeText(size)} to 16 workers, until the last has it ÷ one transfer`,
       ...single((seconds * rate) / size),
       goal: { atMost: 1.25 },
-      note: `${figure(seconds)} s at ${rate / 1e6} MB/s`,
+      note: `${figure(seconds)} s at ${rate / 1e6} MB/s; scaled down from 1 GiB`,
     },
     {
       what: "the same from one source, without peers",

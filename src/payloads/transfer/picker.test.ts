@@ -25,6 +25,11 @@ describe("a reader", () => {
     expect([0, 1, 2].map(() => leastSent(sent, [1, 3, 4]))).toEqual([3, 4, 1]);
   });
 
+  it("does not leave a common chunk to the end, where all after it would still need hashing", () => {
+    const { asks } = pickerOf(99, { a: [0, 98], b: [0] });
+    expect(shown(asks())).toEqual(["a 0", "a 98"]);
+  });
+
   it("has at most 16 requests open, and at most 8 at one peer", () => {
     const many = Array.from({ length: 10 }, (_, n) => [n, "complete"] as const);
     expect(pickerOf(99, Object.fromEntries(many)).asks()).toHaveLength(16);

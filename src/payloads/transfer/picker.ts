@@ -3,7 +3,7 @@
 // - From a peer that has only a part, the reader takes the chunk that the fewest peers have.
 // - Complete peers are asked for what no other reader has, and they choose among those chunks (`leastSent`).
 //   So different readers get different chunks, and about one copy leaves the source.
-// - Ties go to the earliest chunk, so that the hash can follow the transfer.
+// - A common chunk is put off only so far, so that the hash can follow the transfer.
 // - A late chunk is also requested elsewhere. A peer that fails rests, twice as long each time.
 
 import { limits } from "../../protocol/limits.ts";
@@ -33,6 +33,8 @@ interface Source {
   restsUntil: number;
 }
 
+/** Each peer that has a chunk moves it back by this many places in the order of requests. */
+const placesPerHolder = 8;
 const restMsFirst = 100;
 const restMsMax = 5_000;
 /** How many chunks a complete peer may choose from. It exceeds what is on its way in a large swarm. */
@@ -130,11 +132,12 @@ export class Picker {
 
   #rarest(chunks: Iterable<number>, coming: ReadonlySet<unknown>): number[] {
     let best: number | undefined;
+    let lowest = Infinity;
     for (const chunk of chunks) {
-      if (coming.has(chunk)) continue;
-      const order =
-        best === undefined ? -1 : this.#holdersOf(chunk) - this.#holdersOf(best) || chunk - best;
-      if (order < 0) best = chunk;
+      const place = chunk + placesPerHolder * this.#holdersOf(chunk);
+      if (place >= lowest || coming.has(chunk)) continue;
+      best = chunk;
+      lowest = place;
     }
     return best === undefined ? [] : [best];
   }

@@ -19,6 +19,7 @@ export async function secondsToRead(
   from = 0,
 ): Promise<number> {
   const began = performance.now();
-  await Promise.all(readers.map((n) => skein.run(receive, { file, from }, on(n))));
+  const tasks = await Promise.all(readers.map((n) => skein.submit(receive, { file, from }, on(n))));
+  for (const task of tasks) await task.result();
   return (performance.now() - began) / 1_000;
 }
