@@ -4,12 +4,15 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
 import type { Skein } from "skein";
+import { installFirstVersion } from "../released/first-version.ts";
 import { gatedLarge, gatedOutput } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
-import { ProcessCluster, until } from "./process-cluster.ts";
+import { cli, ProcessCluster, until } from "./process-cluster.ts";
+
+const withoutBlobs = { workers: 1, workerArgs: ["--data-max", "0"] };
 
 test("a large result whose only copy died with the leader is brought by its worker; nothing runs again (A1, P3)", async () => {
-  await using cluster = await ProcessCluster.start({ workers: 1 });
+  await using cluster = await ProcessCluster.start(withoutBlobs);
   onTestFailed(() => console.log(cluster.stderr));
   await using skein = await cluster.connect();
   const { ledger, gate } = at(cluster);
@@ -23,7 +26,7 @@ test("a large result whose only copy died with the leader is brought by its work
 });
 
 test("so is a command's output (K11)", async () => {
-  await using cluster = await ProcessCluster.start({ workers: 1 });
+  await using cluster = await ProcessCluster.start(withoutBlobs);
   onTestFailed(() => console.log(cluster.stderr));
   await using skein = await cluster.connect();
   const { ledger, gate } = at(cluster);
@@ -37,7 +40,7 @@ test("so is a command's output (K11)", async () => {
 });
 
 test("also when the worker died too: its next life brings what the one before it kept", async () => {
-  await using cluster = await ProcessCluster.start({ workers: 1 });
+  await using cluster = await ProcessCluster.start(withoutBlobs);
   onTestFailed(() => console.log(cluster.stderr));
   await using skein = await cluster.connect();
   const { ledger, gate } = at(cluster);
@@ -50,6 +53,32 @@ test("also when the worker died too: its next life brings what the one before it
   expect(await task.result()).toBe("large ".repeat(50_000));
   expect(readLedger(ledger).length).toBe(1);
 });
+
+test.for(["this version", "the first version"])(
+  "a worker that keeps blobs delivers an unrecorded result that %s left in its folder",
+  async (version) => {
+    using first = version === "this version" ? undefined : installFirstVersion();
+    let installed = first?.cli ?? cli;
+    await using cluster = await ProcessCluster.start({
+      workers: 1,
+      machines: !first,
+      cli: () => installed,
+    });
+    onTestFailed(() => console.log(cluster.stderr));
+    await using skein = await cluster.connect();
+    const { ledger, gate } = at(cluster);
+    const task = await skein.submit(gatedLarge, { gate, ledger });
+    await loseAfterUpload(cluster);
+    await cluster.killWorker("w1");
+    expect(keptBy(cluster)).toHaveLength(first ? 1 : 0);
+
+    installed = cli;
+    await cluster.startMaster();
+    cluster.startWorker("w1");
+    expect(await task.result()).toBe("large ".repeat(50_000));
+    expect(readLedger(ledger).length).toBe(1);
+  },
+);
 
 interface Outputs {
   readonly outputs: Readonly<Record<string, { readonly hash: string }>>;
@@ -74,7 +103,7 @@ async function loseAfterUpload(cluster: ProcessCluster): Promise<void> {
     writeFileSync(gate, "");
     await until(() => storedIn(payloads).some((name) => !before.has(name)));
     // Unrecorded reports are spooled, so a spool file shows that the upload succeeded and the report exists.
-    await until(() => existsSync(join(cluster.dir, "workers", "w1", "spool.skein")));
+    await until(() => existsSync(join(cluster.workerDir("w1"), "spool.skein")));
     await cluster.killMaster();
     rmSync(payloads, { recursive: true });
     journal.exec("ROLLBACK");
@@ -89,7 +118,7 @@ function storedIn(payloads: string): string[] {
 }
 
 function keptBy(cluster: ProcessCluster): string[] {
-  return readdirSync(join(cluster.dir, "workers", "w1", "results"));
+  return readdirSync(join(cluster.workerDir("w1"), "results"));
 }
 
 async function textOf(skein: Skein, hash: string): Promise<string> {

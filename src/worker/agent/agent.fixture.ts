@@ -88,6 +88,17 @@ export class FakeSlot implements Slot {
     this.#handlers.onOutcomes([item]);
   }
 
+  /** Runs the next attempt, whose outcome then waits for a copy of its result. */
+  runUntilCopy(): () => void {
+    this.begin();
+    const { task = 0, attempt = 0 } = this.running ?? {};
+    this.running = undefined;
+    this.#handlers.onCopying?.(task, attempt);
+    const value = new Uint8Array();
+    return () =>
+      this.#handlers.onOutcomes([{ task, attempt, code: 0, micros: 50_000, logBytes: 0, value }]);
+  }
+
   progress(percent: number): void {
     if (!this.running) return;
     this.#handlers.onProgress(this.running.task, this.running.attempt, percent);
@@ -186,6 +197,7 @@ export interface WorldOptions {
   readonly slotsMax?: number;
   readonly predecessor?: readonly WorkerReport[];
   readonly resolveInput?: ResolveInput;
+  readonly blobs?: (ports: AgentPorts) => NonNullable<AgentPorts["blobs"]>;
 }
 
 /** An agent, its slots, and what it sent. */
@@ -241,7 +253,8 @@ export class World {
     };
     const info = infoOf(options.amounts ?? { cpu: 1_000 });
     const { slotsMax = 16, predecessor = [] } = options;
-    this.agent = new Agent({ info, slotsMax, predecessor }, ports);
+    const blobs = options.blobs && { blobs: options.blobs(ports) };
+    this.agent = new Agent({ info, slotsMax, predecessor }, { ...ports, ...blobs });
   }
 
   later(fire: () => void): void {
