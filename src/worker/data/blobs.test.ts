@@ -165,6 +165,15 @@ describe("fetching", () => {
     expect(done.mock.calls).toEqual([[{ kind: "no room" }]]);
   });
 
+  test("a question about a size waits for its answer, or for the end of the session", () => {
+    const { world, blobs, fetch, done } = following();
+    for (const n of [1, 2]) blobs.askSize(blob(n).hash, done);
+    world.pass(2);
+    fetch(1, false);
+    blobs.end();
+    expect(done.mock.calls).toEqual([[100], [0]]);
+  });
+
   test("an input with a thousand blobs fetches a few at a time", () => {
     const { world, blobs, done } = following();
     for (let n = 0; n < 1_000; n++) blobs.need(blob(n), undefined, done);

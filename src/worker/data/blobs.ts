@@ -123,6 +123,7 @@ export class Blobs {
     this.#seen = 0;
     this.#hasVerdict = false;
     this.#lastStock = "";
+    for (const { done } of this.#sizeQuestions.splice(0)) done(0);
   }
 
   obey(session: SessionNumber, order: BlobOrder): void {
@@ -234,7 +235,7 @@ export class Blobs {
     };
   }
 
-  /** Asks the leader for a payload's size. The size is 0 if there is no answer by the next tick. */
+  /** Asks the leader for a payload's size. The size is 0 if the session ends first. */
   askSize(hash: string, done: (size: number) => void): void {
     if (!this.isOn || !this.#hasVerdict) return done(0);
     this.#sizeQuestions.push({ hash, done });
@@ -296,7 +297,6 @@ export class Blobs {
   tick({ disk, transfers, ...traffic }: Reading): void {
     this.#traffic = traffic;
     this.#disk = disk;
-    for (const { done } of this.#sizeQuestions.splice(0)) done(0);
     this.fetches.tick(transfers, this.#hasVerdict);
     this.#makeRoom();
     this.#sayStock();

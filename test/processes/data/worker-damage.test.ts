@@ -8,7 +8,7 @@ import { listBlobFiles, type BlobId } from "../../../src/payloads/blobs/blob-fil
 import { hasEnded, ProcessCluster, until } from "../process-cluster.ts";
 import { isText } from "./large-bundle-tasks.ts";
 import { hashOf, makeFile, makeText, measure, readFile, scribble } from "./worker-tasks.ts";
-import { fileOn, intactOn, keepers, mib, on, startNamed, Wire } from "./worker-tools.ts";
+import { fileOn, intactOn, keepers, mib, on, scratch, startNamed, Wire } from "./worker-tools.ts";
 
 const ids = ["w1", "w2", "w3"];
 const wire = new Wire();
@@ -37,7 +37,7 @@ async function freePort(): Promise<number> {
 }
 
 const holders = (blob: BlobId) => intactOn(cluster, ids, blob);
-const scratchOn = (id: string) => skein.run(makeFile, 3 * mib, { ...on(id), scratch: true });
+const scratchOn = (id: string) => skein.run(makeFile, 3 * mib, scratch(id));
 
 function flipBit(path: string): void {
   const { atime, mtime } = statSync(path);
@@ -68,12 +68,12 @@ test("a file stays on workers only above 64 KiB, and reads the same at each size
 
 test("a job's outputs come from the worker that made them, also after a bit has flipped", async () => {
   const lengths = [10, 30_000, 200_000];
-  const job = await skein.map(makeText, lengths, { ...on("w1"), scratch: true });
-  expect(await skein.run(measure, job.outputs, on("w2"))).toEqual(lengths);
+  const job = await skein.map(makeText, lengths, scratch("w1"));
+  expect(await skein.run(measure, job.outputs, scratch("w2"))).toEqual(lengths);
   const fetched = await listBlobFiles(join(cluster.workerDir("w2"), "blobs"));
   const blob = fetched.find(({ size }) => size === 200_002) ?? expect.unreachable();
   flipBit(fileOn(cluster, "w1", blob));
-  expect(await skein.run(measure, job.outputs, on("w1"))).toEqual(lengths);
+  expect(await skein.run(measure, job.outputs, scratch("w1"))).toEqual(lengths);
   expect(holders(blob)).toEqual(["w1", "w2"]);
 });
 
@@ -92,16 +92,16 @@ test.for(["bytes", "path", "slice"] as const)(
 
 test("a task that writes to its input harms neither the only copy nor the next task", async () => {
   const file = await scratchOn("w1");
-  await skein.run(scribble, file, on("w1"));
+  await skein.run(scribble, file, scratch("w1"));
   expect(holders(file)).toEqual(["w1"]);
-  expect(await skein.run(readFile, { file, by: "path" }, on("w1"))).toBe(file.hash);
+  expect(await skein.run(readFile, { file, by: "path" }, scratch("w1"))).toBe(file.hash);
 });
 
 test("the next task's file is fetched while the slot still works", async () => {
   const files = [await scratchOn("w1"), await scratchOn("w1")];
   const gate = join(cluster.dir, "gate");
   const inputs = files.map((file) => ({ file, gate }));
-  const job = await skein.map(readFile, inputs, on("w2"));
+  const job = await skein.map(readFile, inputs, scratch("w2"));
   try {
     await until(() => files.every((file) => holders(file).includes("w2")));
   } finally {
@@ -113,7 +113,7 @@ test("the next task's file is fetched while the slot still works", async () => {
 test("tasks that read slices fetch no file whole", async () => {
   const files = [await scratchOn("w1"), await scratchOn("w1"), await scratchOn("w1")];
   const inputs = files.map((file) => ({ file, by: "slice" as const }));
-  const job = await skein.map(readFile, inputs, on("w2"));
+  const job = await skein.map(readFile, inputs, scratch("w2"));
   const bytes = files.map((file) => readFileSync(fileOn(cluster, "w1", file)));
   expect(await job.results()).toEqual(bytes.map((all) => hashOf(all.subarray(1_000, 2_000))));
   expect(files.flatMap(holders)).toEqual(["w1", "w1", "w1"]);
@@ -124,7 +124,7 @@ test.for(["a wrong chunk", "half a chunk", "nothing after 99 %"] as const)(
   async (kind) => {
     const file = await scratchOn("w3");
     wire.fault = { kind, after: file.size * (kind === "nothing after 99 %" ? 0.99 : 0.5) };
-    expect(await skein.run(readFile, { file }, on("w1"))).toBe(file.hash);
+    expect(await skein.run(readFile, { file }, scratch("w1"))).toBe(file.hash);
     expect(wire.fault).toBeUndefined();
   },
 );

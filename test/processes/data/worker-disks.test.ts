@@ -7,10 +7,9 @@ import { mayMount, smallDisk } from "../../faults/tools.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { hashOf, makeFile, readFile } from "./worker-tasks.ts";
-import { intactOn, keepers, mib, on, startNamed } from "./worker-tools.ts";
+import { intactOn, keepers, mib, on, scratch, startNamed } from "./worker-tools.ts";
 
 const machines = { workers: 0, machines: true };
-const scratch = { ...on("w1"), scratch: true };
 
 describe.concurrent("a worker's disk", () => {
   test("at --data-max, fetched copies make room, and a larger result goes elsewhere", async ({
@@ -21,8 +20,11 @@ describe.concurrent("a worker's disk", () => {
     startNamed(cluster, "w1");
     startNamed(cluster, "w2", "--data-max", "5MiB");
     await keepers(skein, 2);
-    const files = await (await skein.map(makeFile, [3 * mib, 3 * mib, 3 * mib], scratch)).results();
-    for (const file of files) expect(await skein.run(readFile, { file }, on("w2"))).toBe(file.hash);
+    const files = await (
+      await skein.map(makeFile, [3 * mib, 3 * mib, 3 * mib], scratch("w1"))
+    ).results();
+    for (const file of files)
+      expect(await skein.run(readFile, { file }, scratch("w2"))).toBe(file.hash);
     const holders = () => files.map((file) => intactOn(cluster, ["w1", "w2"], file));
     await expect.poll(holders).toEqual([["w1"], ["w1"], ["w1", "w2"]]);
     const large = await skein.run(makeFile, 6 * mib, on("w2"));
@@ -41,10 +43,10 @@ describe.concurrent("a worker's disk", () => {
       startNamed(cluster, "w1");
       startNamed(cluster, "w2");
       await keepers(skein, 2);
-      const file = await skein.run(makeFile, 12 * mib, scratch);
+      const file = await skein.run(makeFile, 12 * mib, scratch("w1"));
       // The worker measures the disk of its own folder, so it learns of this only from a write.
       writeFileSync(join(blobs, "fill"), Buffer.alloc(10 * mib));
-      const job = await skein.map(readFile, [{ file }], on("w2"));
+      const job = await skein.map(readFile, [{ file }], scratch("w2"));
       const task = async () => JSON.stringify(await skein.client.task(job.id, 0));
       await expect.poll(task).toContain("the worker has no room for made.bin (13 MB)");
       await expect.poll(task).toContain("no_input");

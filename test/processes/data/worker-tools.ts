@@ -6,12 +6,16 @@ import { join } from "node:path";
 import type { Skein } from "skein";
 import { blobFile, type BlobId } from "../../../src/payloads/blobs/blob-files.ts";
 import { type ProcessCluster, until } from "../process-cluster.ts";
+import { on as onWorker } from "./machines.ts";
 import { hashOf } from "./worker-tasks.ts";
 
 export const mib = 2 ** 20;
 
 /** The options of a job that runs on one worker, and fails at its first failure. */
-export const on = (name: string) => ({ require: { name }, retry: { attempts: 1 } });
+export const on = (name: string) => ({ ...onWorker(name), retry: { attempts: 1 } });
+
+/** A reader must be a scratch job too, or its input gets a second copy. */
+export const scratch = (name: string) => ({ ...on(name), scratch: true });
 
 export function startNamed(cluster: ProcessCluster, id: string, ...more: string[]): void {
   cluster.startWorker(id, ["--label", `name=${id}`, ...more]);
