@@ -120,6 +120,7 @@ export class Checker {
       this.#world.tokens.before(entry);
       apply(shadow, entry, effects);
       this.#after(entry, batch);
+      this.#world.data?.checker.applied(entry);
       for (const effect of effects.splice(0)) this.#effect(effect);
     }
     if (entries.some(({ kind }) => kind !== "renewed")) this.newsIndex = batch.index;

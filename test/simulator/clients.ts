@@ -76,7 +76,8 @@ export class SimClient {
   #submit(): void {
     const { random, knobs } = this.#world;
     const known = this.#world.clients.flatMap((client) => client.acked.map(({ id }) => id));
-    const plan = drawPlan(random.clients, knobs, known.slice(-6));
+    const plain = drawPlan(random.clients, knobs, known.slice(-6));
+    const plan = this.#world.data?.withBlobs(plain) ?? plain;
     const key = this.#key(plan);
     const id = random.ids.hex(16);
     const made = this.#world.submitted(id, plan);
@@ -206,5 +207,6 @@ function submitRequest(
 
 function partInput(inputs: readonly SimInput[]): PartInput {
   const bytes = partBytes(inputs);
-  return { bytes, count: inputs.length, sum: crc32(bytes), payloads: [] };
+  const payloads = [...new Set(inputs.flatMap(({ reads }) => reads ?? []))];
+  return { bytes, count: inputs.length, sum: crc32(bytes), payloads };
 }

@@ -5,6 +5,7 @@ import { endReasons } from "../../src/protocol/model.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
+import type { WorkerBlobs } from "./data/worker-blobs.ts";
 import type { Process } from "./process.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
@@ -17,6 +18,9 @@ export interface SimInput {
   readonly final?: boolean;
   /** The task kills its worker. */
   readonly kill?: boolean;
+  /** The hashes of a file in the input, and of a file in the result. */
+  readonly reads?: string | undefined;
+  readonly makes?: string | undefined;
 }
 
 const text = new TextEncoder();
@@ -27,7 +31,7 @@ export function inputLine(input: SimInput): string {
 
 /** The result that a client must find. */
 export function resultOf(job: string, task: number, input: SimInput): string {
-  return JSON.stringify({ job, task, n: input.n, square: input.n * input.n });
+  return JSON.stringify({ job, task, n: input.n, square: input.n * input.n, file: input.makes });
 }
 
 export class SimExecutor implements Executor {
@@ -35,8 +39,10 @@ export class SimExecutor implements Executor {
   readonly world: World;
   readonly process: Process;
   readonly plan: WorkerPlan;
+  readonly data: WorkerBlobs | undefined;
 
-  constructor(world: World, process: Process, plan: WorkerPlan) {
+  constructor(world: World, process: Process, plan: WorkerPlan, data?: WorkerBlobs) {
+    this.data = data;
     this.world = world;
     this.process = process;
     this.plan = plan;
@@ -75,6 +81,7 @@ export class SimExecutor implements Executor {
 interface Running extends SlotAttempt {
   readonly startedAt: number;
   cancelCode?: number;
+  releaseInput?: () => void;
 }
 
 export class SimSlot implements Slot {
@@ -84,6 +91,8 @@ export class SimSlot implements Slot {
   running: Running | undefined;
   #queue: SlotAttempt[] = [];
   #done: OutcomeItem[] = [];
+  /** The attempts whose results wait for their copies, each with the function that gives up. */
+  readonly #copying = new Map<SlotAttempt, () => void>();
   #ready = false;
   #alive = true;
   #stopping = false;
@@ -135,6 +144,8 @@ export class SimSlot implements Slot {
         this.#cancelEnd = this.#executor.process.clock.after(wait, () => this.#end(code));
         return;
       }
+      const copying = [...this.#copying.keys()].find(is);
+      if (copying && code !== endReasons.drained.code) return this.#giveUp(copying, code);
       const at = this.#queue.findIndex(is);
       if (at < 0) return;
       this.#queue.splice(at, 1);
@@ -145,7 +156,8 @@ export class SimSlot implements Slot {
   stop(force: boolean): void {
     this.#stopping = true;
     this.#soon(0.3, "stops", () => {
-      if (force || (!this.running && this.#queue.length === 0)) this.crash("stopped");
+      if (force || (!this.running && this.#queue.length + this.#copying.size === 0))
+        this.crash("stopped");
     });
   }
 
@@ -155,8 +167,10 @@ export class SimSlot implements Slot {
     if (this.running) {
       const { task, attempt, cancelCode } = this.running;
       this.#report(task, attempt, cancelCode ?? endReasons.crashed.code, 1, `"crashed"`);
+      this.running.releaseInput?.();
       this.running = undefined;
     }
+    for (const copying of this.#copying.keys()) this.#giveUp(copying, endReasons.crashed.code);
     this.#flush();
     this.#cancelEnd();
     this.#alive = false;
@@ -193,6 +207,20 @@ export class SimSlot implements Slot {
       process.later(5, "killed by its task", () => world.killWorker(plan.id));
       return;
     }
+    const { running } = this;
+    const { data } = this.#executor;
+    if (!data || input.reads === undefined) return this.#run(next, input);
+    running.releaseInput = data.read(input.reads, (isHere) =>
+      this.#soon(0.3, "has its input", () => {
+        if (this.running !== running || running.cancelCode !== undefined) return;
+        if (isHere) this.#run(next, input);
+        else this.#end(endReasons.noInput.code);
+      }),
+    );
+  }
+
+  #run(next: SlotAttempt, input: SimInput): void {
+    const { process } = this.#executor;
     const { runMs } = this.job.timeouts;
     const late = runMs > 0 && input.run > runMs;
     const code = late ? endReasons.runTimeout.code : codeOf(input, next.attempt);
@@ -205,15 +233,44 @@ export class SimSlot implements Slot {
     const input = JSON.parse(new TextDecoder().decode(running.input)) as SimInput;
     const { clock } = this.#executor.process;
     const micros = Math.max(1, Math.round((clock.now() - running.startedAt) * 1_000));
-    const value = code === 0 ? resultOf(this.job.id, running.task, input) : `"failed ${code}"`;
+    const error =
+      code === endReasons.noInput.code ? `{"hash":"${input.reads}"}` : `"failed ${code}"`;
+    const value = code === 0 ? resultOf(this.job.id, running.task, input) : error;
     this.running = undefined;
-    this.#report(running.task, running.attempt, code, micros, value);
+    running.releaseInput?.();
+    if (code === 0 && input.makes !== undefined) this.#store(running, input.makes, micros, value);
+    else this.#report(running.task, running.attempt, code, micros, value);
     this.#begin();
   }
 
+  #store(running: Running, hash: string, micros: number, value: string): void {
+    const { task, attempt } = running;
+    const giveUp = this.#executor.data?.store(hash, this.job.scratch === true, () => {
+      this.#copying.delete(running);
+      const item = { task, attempt, code: 0, micros, logBytes: 0, value: text.encode(value) };
+      this.#add({ ...item, payloads: [hash] });
+      if (this.#stopping) this.stop(false);
+    });
+    if (giveUp) this.#copying.set(running, giveUp);
+    this.#soon(0.1, "copies", () => {
+      if (this.#copying.has(running)) this.#handlers.onCopying?.(task, attempt);
+    });
+  }
+
+  #giveUp(copying: SlotAttempt, code: number): void {
+    this.#copying.get(copying)?.();
+    this.#copying.delete(copying);
+    this.#report(copying.task, copying.attempt, code, 1, `"not stored"`);
+    if (this.#stopping) this.stop(false);
+  }
+
   #report(task: number, attempt: number, code: number, micros: number, value: string): void {
-    this.#executor.world.checker.ended(this.job.number, task, attempt, code);
-    this.#done.push({ task, attempt, code, micros, logBytes: 0, value: text.encode(value) });
+    this.#add({ task, attempt, code, micros, logBytes: 0, value: text.encode(value) });
+  }
+
+  #add(item: OutcomeItem): void {
+    this.#executor.world.checker.ended(this.job.number, item.task, item.attempt, item.code);
+    this.#done.push(item);
     if (this.#flushing) return;
     this.#flushing = true;
     this.#soon(this.#queue.length === 0 ? 0.1 : 3, "outcomes", () => this.#flush());

@@ -1,6 +1,7 @@
 // The parts of a master, wired as wiring.ts does it, but synchronously and over the simulated journal and network:
 // the real loop, tail, leadership, peers, sessions and client watch.
 
+import { noBlobs } from "../../src/core/data/blob-facts.ts";
 import { silentLog, type Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import { handOverIfCutOff } from "../../src/master/hand-over.ts";
@@ -8,6 +9,7 @@ import { Hub } from "../../src/master/hub.ts";
 import { Absences } from "../../src/master/leading/absences.ts";
 import { Disputes } from "../../src/master/leading/disputes.ts";
 import { Leadership } from "../../src/master/leading/leadership.ts";
+import { admit } from "../../src/master/loop/admission.ts";
 import type { Durable } from "../../src/master/loop/loop-ports.ts";
 import { Loop } from "../../src/master/loop/loop.ts";
 import { ReadGate } from "../../src/master/loop/read-gate.ts";
@@ -16,9 +18,11 @@ import { Peers } from "../../src/master/peers/peers.ts";
 import { adopted, perform as performDurable } from "../../src/master/performing.ts";
 import type { LoadedState } from "../../src/master/replica/replica.ts";
 import { WorkerSessions } from "../../src/master/workers/sessions.ts";
+import { masterBlobs } from "./data/master-blobs.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
+import { bundle } from "./plans.ts";
 import type { World } from "./world.ts";
 
 /** The wait for an address that never answers. Other addresses refuse at once. */
@@ -52,6 +56,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     survivesStopped: () => true,
   });
   const headTerm = headTermFor(life);
+  const withBlobs = world.data && { blobs: masterBlobs(world.data, life, loop) };
   const sessions: WorkerSessions = new WorkerSessions({
     clock,
     log,
@@ -64,14 +69,11 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     onBraked: (silent) => handOverIfCutOff(parts, silent),
     onLogChunk: () => {},
     onWorkerGone: () => {},
+    ...withBlobs,
   });
   const peers = createPeers(world, life, () => parts);
   void new Absences({ clock, loop, own: identity.id, live: () => peers.live() });
-  const gate = new ReadGate({
-    clock,
-    loop,
-    headTerm,
-  });
+  const gate = new ReadGate({ clock, loop, headTerm });
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
     life.journal.follow(() => tail.look());
@@ -79,7 +81,8 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     loop.peek((state) => adopted(parts, state));
   };
   const parts: Parts = {
-    ...simulatedStores(life),
+    ...simulatedStores(world, life),
+    ...withBlobs,
     loop,
     tail,
     leadership,
@@ -111,14 +114,17 @@ function createTail(life: MasterLife, loop: Loop, log: Log): JournalTail {
   });
 }
 
-/** Payloads and history are not simulated; snapshots are made by the world (disk.ts). */
-function simulatedStores({ journal, master }: MasterLife) {
+/** Copies between masters and history are not simulated; snapshots are made by the world (disk.ts). */
+function simulatedStores(world: World, { journal, master }: MasterLife) {
+  const freed = async (_index: number, hashes: readonly string[]) => {
+    if (world.leader === master) for (const hash of hashes) world.data?.withMasters.delete(hash);
+  };
   return {
     journal: { trim: async (below: number) => journal.trim(below) },
     archive: master.disk.archive,
     history: { add: () => {} },
     snapshots: { appended: () => {} },
-    copies: { elected: () => {}, freed: () => Promise.resolve() },
+    copies: { elected: () => {}, freed },
     hub: new Hub(),
   };
 }
@@ -159,8 +165,15 @@ function createLoop(
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
-    // Bundles and stored inputs are always there.
-    admit: (request) => request,
+    admit(request, turn) {
+      const { data } = world;
+      if (!data) return request;
+      const isStored = (hash: string) => hash === bundle || data.withMasters.has(hash);
+      return admit(request, turn, isStored, (hash) => parts().blobs?.has(hash) === true);
+    },
+    get blobs() {
+      return parts().blobs?.facts ?? noBlobs;
+    },
     dispatchMax: () => world.dispatchMax,
     recalling: () => parts().sessions.recalls.recalling(),
     resting: () => parts().sessions.recalls.resting(),

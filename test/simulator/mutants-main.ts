@@ -1,12 +1,13 @@
 // tsx test/simulator/mutants-main.ts [seeds] [part of a name]: which bugs are caught, and how soon.
 
+import { dataMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
 
 const seeds = Number(process.argv[2] ?? 200);
 const part = process.argv[3] ?? "";
-for (const mutant of [...mutants, ...masterMutants]) {
+for (const mutant of [...mutants, ...masterMutants, ...dataMutants]) {
   if (!mutant.name.includes(part)) continue;
   const began = performance.now();
   const { caught, seeds: run } = await huntMutant(mutant, seeds, 120_000);

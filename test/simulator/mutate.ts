@@ -5,6 +5,7 @@ import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
+import { firstDataSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { workedMs } from "./worked.ts";
 
@@ -25,8 +26,9 @@ const lookMs = 500;
  */
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
   const code = await bundle(mutant);
+  const first = (mutant.seed ?? 1) < firstDataSeed ? 1 : firstDataSeed;
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
-  const numbers = Array.from({ length: seeds }, (_, i) => i + 1);
+  const numbers = Array.from({ length: seeds }, (_, i) => first + i);
   if (mutant.seed !== undefined) numbers.unshift(mutant.seed);
   const worker = new Worker(code, { eval: true, workerData: { numbers, limitMs } });
   return new Promise((resolve, reject) => {

@@ -52,8 +52,9 @@ export class Obedience {
 }
 
 /** The parts of the agent's state that an order would change. */
-function traits({ agent }: WorkerLife): string {
+function traits({ agent, data }: WorkerLife): string {
   const { held, known } = agent.attempts;
   const { unrecorded, draining, term, leader } = agent;
-  return [held, known, unrecorded.length, draining, term, leader].join();
+  const blobs = [data?.blobs.room.bytes, data?.transfers.size];
+  return [held, known, unrecorded.length, draining, term, leader, ...blobs].join();
 }

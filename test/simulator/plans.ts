@@ -7,6 +7,8 @@ import type { Random } from "./random.ts";
 
 export const queueNames = ["films", "proofs", "nightly"] as const;
 
+export const bundle = "b".repeat(64);
+
 export interface JobPlan {
   readonly spec: JobSpec;
   readonly parts: readonly (readonly SimInput[])[];
@@ -105,7 +107,7 @@ export function partBytes(inputs: readonly SimInput[]): Uint8Array {
 
 const plainSpec: JobSpec = {
   task: "plain",
-  code: { kind: "function", bundle: "b".repeat(64) },
+  code: { kind: "function", bundle },
   queue: "films",
   priority: 0,
   needs: { amounts: { cpu: 1_000 }, required: {}, preferred: {} },

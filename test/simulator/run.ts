@@ -20,6 +20,8 @@ export interface RunResult {
   readonly reads: number;
   /** Frames of orders that workers refused, because they were of an old term. */
   readonly staleOrders: number;
+  /** How often each situation with blobs arose. */
+  readonly blobs: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
 }
 
@@ -53,6 +55,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     damaged: world.damage?.met === true,
     reads: world.replicas.reads,
     staleOrders: world.obedience.refused,
+    blobs: world.data?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };
 }

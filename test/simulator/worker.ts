@@ -1,12 +1,14 @@
 // A simulated worker: the real agent, with simulated sessions, slots and spool around it.
 
 import { protocolVersion } from "../../src/protocol/messages.ts";
-import type { MasterMessage, WorkerReport } from "../../src/protocol/messages.ts";
+import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import type { JournalPosition, WorkerInfo } from "../../src/protocol/model.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
 import type { Spool } from "../../src/worker/reports/reports.ts";
 import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
 import { Seen } from "../../src/worker/sessions/seen.ts";
+import { BlobDisk } from "./data/disk.ts";
+import { WorkerBlobs } from "./data/worker-blobs.ts";
 import { SimExecutor } from "./executor.ts";
 import { Dialled } from "./dialled.ts";
 import type { SimMaster } from "./master.ts";
@@ -23,6 +25,7 @@ export class SimWorker {
   /** Nothing answers here, not even a refusal. */
   machineDown = false;
   readonly clockRate: number;
+  readonly disk = new BlobDisk();
   /** The reports on its disk. */
   spool: WorkerReport[] = [];
   /** The journal position that it had seen when it wrote the last report. */
@@ -76,6 +79,7 @@ export class WorkerLife {
   readonly process: Process;
   readonly agent: Agent;
   readonly executor: SimExecutor;
+  readonly data: WorkerBlobs | undefined;
   readonly incarnation: string;
   readonly #world: World;
   readonly #worker: SimWorker;
@@ -95,7 +99,10 @@ export class WorkerLife {
     const startedAt = world.random.clock.between(0, 1_000_000);
     this.process = new Process(name, world.timeline, { startedAt, rate: worker.clockRate });
     this.incarnation = world.random.ids.hex(16);
-    this.executor = new SimExecutor(world, this.process, worker.plan);
+    const send = (session: number, messages: readonly WorkerMessage[]) =>
+      this.#sessions.get(session)?.send(messages);
+    this.data = world.data && new WorkerBlobs(world.data, worker, this.process, send);
+    this.executor = new SimExecutor(world, this.process, worker.plan, this.data);
     const predecessor = worker.spool.map((report, i) => ({ ...report, n: i + 1 }));
     worker.spool = [...predecessor];
     this.#seen = new Seen(predecessor.length > 0 ? worker.reached : null);
@@ -114,10 +121,11 @@ export class WorkerLife {
         clock: this.process.clock,
         executor: this.executor,
         spool: this.spool,
-        results: inlineOnly,
+        results: this.data?.results ?? inlineOnly,
+        ...(this.data && { blobs: this.data.blobs }),
         resolveInput: () => () => {},
         log: world.log(name),
-        send: (session, messages) => this.#sessions.get(session)?.send(messages),
+        send,
         close: (session, reason) => this.#sessions.get(session)?.end(reason),
         defer: (fire) => this.process.later(0, "agent turn", fire),
         machine: () => ({ memoryFreeMiB: 1_000, diskFreeBytes: 10 ** 9 }),
@@ -150,6 +158,8 @@ export class WorkerLife {
   /** Exits after a permanent refusal or a drain. */
   #exited(reason: string): void {
     this.#world.timeline.trace(`${this.process.name} ends: ${reason}`);
+    const { data } = this.#world;
+    if (data && reason === "drained" && this.#worker.disk.files.size > 0) data.counts.drains++;
     // A goodbye has 200 ms to leave the socket.
     this.process.later(200, "exit", () => {
       if (this.#worker.life !== this) return;
@@ -206,11 +216,12 @@ export class WorkerLife {
 
   #receive(session: number, messages: readonly MasterMessage[]): void {
     if (session === this.agent.leader) this.#seen.follow(this.agent.term, messages);
+    this.data?.beforeReceiving(messages);
     this.#world.obedience.receive(this, messages, () => this.agent.receive(session, messages));
   }
 }
 
-/** Simulated results travel inline. */
+/** In seeds without blobs, results travel inline. */
 const inlineOnly: ResultKeeper = {
   bytes: 0,
   begin: () => {},

@@ -9,6 +9,8 @@ import { SimClient } from "./clients.ts";
 import type { SimInput } from "./executor.ts";
 import { planCorruption, type Corruption } from "./corruption.ts";
 import { planDamage, type Damage } from "./damage.ts";
+import { SimData } from "./data/data.ts";
+import { firstDataSeed, withData } from "./data/knobs.ts";
 import { beginFaults } from "./faults.ts";
 import { finalChecks, isSettled, stuckText, unsettledText } from "./finish.ts";
 import { drawKnobs, type Knobs } from "./knobs.ts";
@@ -28,10 +30,14 @@ import { Watchdog } from "./watchdog.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
+export type { SimData };
+
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
 /** After the faults, everything has this long to end. */
 const settleMs = 1_200_000;
+/** After that, blobs have this long to be repaired and freed. */
+const blobsSettleMs = 300_000;
 
 export class SimulationFailure extends Error {
   override readonly name = "SimulationFailure";
@@ -51,6 +57,7 @@ const streams = [
   "faults",
   "copies",
   "tokens",
+  "data",
 ] as const;
 
 export class World {
@@ -67,6 +74,8 @@ export class World {
   readonly clients: SimClient[] = [];
   readonly operator: Operator;
   readonly tokens = new Tokens(this);
+  /** Set in the seeds that have blobs. */
+  readonly data: SimData | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -81,7 +90,8 @@ export class World {
     const root = new Random(`seed ${seed}`);
     const forks = streams.map((stream) => [stream, root.fork(stream)] as const);
     this.random = Object.fromEntries(forks) as World["random"];
-    this.knobs = drawKnobs(this.random.knobs);
+    const knobs = drawKnobs(this.random.knobs);
+    this.knobs = seed < firstDataSeed ? knobs : withData(knobs, this.random.data);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -94,6 +104,7 @@ export class World {
       this.workers.push(new SimWorker(this, plan));
     }
     this.operator = new Operator(this);
+    this.data = seed < firstDataSeed ? undefined : new SimData(this);
   }
 
   /** Runs the seed to its end, and throws on a violation. */
@@ -105,7 +116,8 @@ export class World {
     beginFaults(this);
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
-    planOlderCopy(this);
+    // An older journal names blobs that were rightly deleted since.
+    if (!this.data) planOlderCopy(this);
     this.tokens.begin();
     this.#snapshots();
     this.#supervise();
@@ -116,6 +128,10 @@ export class World {
     const settled = this.#until(this.timeline.now + settleMs, () => isSettled(this));
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
+    const { data } = this;
+    if (data && !this.#until(this.timeline.now + blobsSettleMs, () => data.settle() === "")) {
+      this.fail(`liveness: ${data.settle()}`);
+    }
   }
 
   /** The first master starts at once. The others find it leading, or compete with it. */
@@ -169,6 +185,7 @@ export class World {
     this.calm = true;
     this.store.stalledUntil = 0;
     this.network.heal();
+    this.data?.heal();
     for (const { engine, life } of this.masters) {
       engine.heal();
       life?.process.wake();

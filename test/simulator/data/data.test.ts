@@ -1,0 +1,30 @@
+// Seeds with blobs, and the mutants that they must catch.
+
+import { describe, expect, it } from "vitest";
+import { mutantTests } from "../mutant-tests.ts";
+import { failureText, runSeed } from "../run.ts";
+import { firstDataSeed } from "./knobs.ts";
+import { dataMutants } from "./mutants.ts";
+
+describe("the simulator with blobs", () => {
+  it("finds nothing wrong in 40 seeds, which meet every situation that it counts", () => {
+    const totals = new Map<string, number>();
+    for (let seed = firstDataSeed; seed < firstDataSeed + 40; seed++) {
+      const result = runSeed(seed);
+      if (result.failure) throw new Error(failureText(result));
+      for (const [name, count] of Object.entries(result.blobs)) {
+        totals.set(name, (totals.get(name) ?? 0) + count);
+      }
+    }
+    expect(totals.get("outcomes")).toBeGreaterThan(500);
+    expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
+  }, 300_000);
+
+  it("repeats a seed exactly", () => {
+    expect(runSeed(firstDataSeed).traceHash).toBe(runSeed(firstDataSeed).traceHash);
+  });
+
+  describe("notices that", () => {
+    mutantTests(dataMutants);
+  });
+});
