@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { WorkerView } from "../../client/index.ts";
 import { parseDuration } from "../../sdk/units.ts";
 import { delay } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -179,10 +180,11 @@ function defineDrain(drain: Command, cli: Cli): void {
     };
     const workers = await forEach(ids, cli, async (id) => {
       if (options.dryRun) return planned(id, await find(id), options, cli);
+      const overdueAt = performance.now() + (body.deadlineMs || Infinity);
       const worker = await client.drainWorker(id, body, { signal });
       if (!options.json) sayDrained(worker, options, cli);
       if (!options.wait || body.undo) return worker;
-      return waitDrained(worker, find, cli);
+      return waitDrained(worker, overdueAt, find, cli);
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: workers });
   });
@@ -221,17 +223,29 @@ function copyingText({ copying }: WorkerView): string {
 
 async function waitDrained(
   worker: WorkerView,
+  overdueAt: number,
   find: (id: string) => Promise<WorkerView | undefined>,
   cli: Cli,
 ): Promise<WorkerView> {
   let now = worker;
+  let uncopied = 0;
   while (now.state === "draining" || now.copying) {
+    uncopied = now.copying?.blobs ?? 0;
     const blobs = now.copying ? ` and ${plural(now.copying.blobs, "blob")}` : "";
     cli.progress(`draining ${now.id}: ${plural(now.assigned, "task")}${blobs} left`);
     await delay(lookMs, cli.io.signal);
     now = (await find(now.id)) ?? { ...now, state: "gone", copying: undefined };
   }
   cli.progress("");
+  // A worker that stays up goes on copying after its deadline.
+  const wasCutShort =
+    now.state === "lost" || (now.state === "gone" && performance.now() >= overdueAt);
+  if (uncopied > 0 && wasCutShort) {
+    const message = `Worker ${now.id} is ${now.state}, but it still had ${plural(uncopied, "blob")} to copy.`;
+    throw new SkeinError("wait_expired", message, {
+      hint: "Keep its disk until `skein status` shows no blob without a copy.",
+    });
+  }
   cli.say(`${cli.err.symbols.ok} Worker ${now.id} is ${now.state}: safe to remove.`);
   return now;
 }

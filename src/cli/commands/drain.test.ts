@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { fakeCluster, fakeWorker, page, run } from "../fakes.fixture.ts";
+
+test.each([
+  ["1h", 0, "safe to remove"],
+  ["1ms", 6, "Keep its disk"],
+])(
+  "a drain with blobs to copy and a deadline of %s exits with %i and says: %s",
+  async (deadline, code, text) => {
+    const copying = { blobs: 3, bytes: 1e9 };
+    await using cluster = await fakeCluster({
+      "POST /v1/workers/laptop/drain": () => fakeWorker({ state: "draining", copying }),
+      "GET /v1/workers": () => page([fakeWorker({ state: "gone" })]),
+    });
+    const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+    const ran = await run(`worker drain laptop --wait --deadline ${deadline}`, { env });
+    expect(ran).toMatchObject({ code, stderr: expect.stringContaining(text) });
+  },
+);
