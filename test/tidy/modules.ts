@@ -44,6 +44,7 @@ function entryPoints(sources: readonly Source[]): readonly string[] {
 /** Programs that are started by hand, and files that are loaded without an import. */
 const byHand = [
   /^examples\/[\w-]+\.ts$/,
+  /^examples\/data\/(samples|dataset|shuffle|sql)\.ts$/,
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,
