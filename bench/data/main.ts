@@ -1,11 +1,11 @@
 /**
  * `npm run bench -- data [--quick] [--no-peers] [--only swarm,growth,hosts,result,near,pair,array,memory]`
  *
- * Measures how large values move between real workers. It needs Linux, 20 GB of disk and 14 GB of memory. The
+ * Measures how large values move between real workers. It needs Linux, 20 GB of disk and 8 GB of memory. The
  * rows with TLS need root, and the comparison needs nginx and curl. `--quick` only shows that it all runs.
  */
 import { runSuite } from "../suite.ts";
-import { growth, onHosts, swarm } from "./many-readers.ts";
+import { growth, modelledGrowth, onHosts, swarm } from "./many-readers.ts";
 import { memory, pair } from "./one-reader.ts";
 import { nearData, resultRecorded, typedArray } from "./results.ts";
 import { mib } from "./workers.ts";
@@ -16,7 +16,10 @@ export function runData(args: readonly string[]): Promise<void> {
     // The rates keep all workers together below what two cores can check and write.
     return {
       swarm: () => swarm(sized(512), 6e6),
-      growth: () => growth(sized(64), 0.7e6, quick ? 16 : 64),
+      growth: async () => [
+        await growth(sized(64), 1e6, quick ? 16 : 32),
+        modelledGrowth(sized(1_024)),
+      ],
       hosts: () => onHosts(sized(128), 6e6),
       result: () => resultRecorded(sized(1_024), 100e6),
       near: () => nearData(quick ? 40 : 200),

@@ -1,4 +1,6 @@
 /** One file goes to many workers. Times are multiples of one transfer: the size divided by a link's rate. */
+import { chunksOf } from "../../src/payloads/blobs/blocks.ts";
+import { Swarm } from "../../src/payloads/transfer/swarm.fixture.ts";
 import { spreadOn, startSpreadHosts } from "../../test/fleet/data/spread-hosts.ts";
 import { make } from "../../test/fleet/data/spread-tasks.ts";
 import { on, secondsToRead } from "../../test/fleet/data/spread.ts";
@@ -57,6 +59,14 @@ export async function growth(size: number, slowRate: number, count: number): Pro
     goal: { atMost: 1.25 },
     note: `${figure(many)} and ${figure(few)} transfers; scaled down to ${sizeText(size)}, at ${slowRate / 1e6} and ${slowRate / 2e5} MB/s`,
   };
+}
+
+/** Two cores cannot keep the links of 64 real workers busy. */
+export function modelledGrowth(size: number): Row {
+  const transfers = (readers: number) => new Swarm({ readers, chunks: chunksOf(size) }).run().time;
+  const [many, few] = [transfers(64), transfers(8)];
+  const note = `${figure(many)} and ${figure(few)} transfers of ${sizeText(size)}; the real choice of chunks, in virtual time`;
+  return { what: "the same for 64 workers, in a model", ...single(many / few), note };
 }
 
 export async function onHosts(size: number, rate: number): Promise<Row[]> {
