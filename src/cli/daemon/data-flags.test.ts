@@ -10,7 +10,8 @@ test("sizes and rates have units, except for 0", () => {
   expect(() => dataWords({ dataRate: "0" })).toThrow("too slow");
 });
 
-const check = (advertise: string) => checkWorkerAddress({ advertise, pool: "default" });
+const check = (advertise: string) =>
+  checkWorkerAddress({ advertise, pool: "default", logLevel: "info" });
 
 test("a worker advertises a host, with or without a port", async () => {
   for (const right of ["atlas", "10.0.0.6:7421", "fd00::5", "[fd00::5]:1"]) await check(right);
