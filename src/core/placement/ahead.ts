@@ -34,6 +34,7 @@ export function getsOneAhead(job: Job): boolean {
 /** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
 export function roomForOneAhead(state: State, job: Job, worker: Worker): number {
   if (worker.aheadCount >= worker.activeCount) return 0;
+  if (worker.ahead.some((run) => state.jobs.get(run.job)?.classKey !== job.classKey)) return 0;
   let count = -worker.aheadCount;
   for (const [number, active] of worker.active) {
     if (state.jobs.get(number)?.classKey === job.classKey) count += active;
@@ -48,12 +49,15 @@ export function roomForOneAhead(state: State, job: Job, worker: Worker): number 
 function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
   const others = state.classes.size - (state.classes.has(job.classKey) ? 1 : 0);
   if (others >= stuckClassesMax) return true;
-  if (worker.ahead.some((run) => state.jobs.get(run.job)?.classKey !== job.classKey)) return true;
+  for (const run of worker.ahead) {
+    const { classKey, spec } = present(state.jobs.get(run.job), "job of attempts ahead");
+    // Less urgent attempts give way to this job. If it gave way to them too, both would bounce.
+    if (classKey !== job.classKey && !isLessUrgent(spec, job)) return true;
+  }
   for (const other of state.classes.values()) {
     const first = other.key === job.classKey ? undefined : waitingFor(state, other, worker);
     if (!first) continue;
-    const isLessUrgent = other.queue === job.spec.queue && other.priority < job.spec.priority;
-    if (!isLessUrgent || fitCount(worker, first.amounts, 1) > 0) return true;
+    if (!isLessUrgent(other, job) || fitCount(worker, first.amounts, 1) > 0) return true;
   }
   return false;
 }
@@ -132,6 +136,10 @@ export function isRecalled(
   }
   const urgent = stuck.slice(0, stuckClassesMax).filter((other) => isMoreUrgent(other, job));
   return urgent.length > 0 && givesWay(state, job, worker, urgent);
+}
+
+function isLessUrgent(other: Pick<TaskClass, "queue" | "priority">, job: Job): boolean {
+  return other.queue === job.spec.queue && other.priority < job.spec.priority;
 }
 
 function isMoreUrgent(other: TaskClass, job: Job): boolean {

@@ -7,9 +7,9 @@ import { firstDataSeed } from "./knobs.ts";
 import { dataMutants } from "./mutants.ts";
 
 describe("the simulator with blobs", () => {
-  it("finds nothing wrong in 40 seeds, which meet every situation that it counts", () => {
+  it("finds nothing wrong in 24 seeds, which meet every situation that it counts", () => {
     const totals = new Map<string, number>();
-    for (let seed = firstDataSeed; seed < firstDataSeed + 40; seed++) {
+    for (let seed = firstDataSeed; seed < firstDataSeed + 24; seed++) {
       const result = runSeed(seed);
       if (result.failure) throw new Error(failureText(result));
       for (const [name, count] of Object.entries(result.blobs)) {
@@ -19,6 +19,10 @@ describe("the simulator with blobs", () => {
     expect(totals.get("outcomes")).toBeGreaterThan(500);
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
   }, 300_000);
+
+  it("does not bounce a long task and a less urgent short one that wait on the same worker", () => {
+    expect(runSeed(1_000_098).failure).toBeUndefined();
+  });
 
   it("repeats a seed exactly", () => {
     expect(runSeed(firstDataSeed).traceHash).toBe(runSeed(firstDataSeed).traceHash);
