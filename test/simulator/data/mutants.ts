@@ -22,7 +22,7 @@ export const dataMutants: readonly Mutant[] = [
     "src/master/blobs/blob-term.ts",
     "ledger.claim(keeper, news.hash, wanted);",
     "",
-    1_000_007,
+    1_000_016,
   ),
   one(
     "a copy is deleted without counting the others",
