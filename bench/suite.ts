@@ -1,5 +1,8 @@
-/** Runs named measurements and prints their rows. A whole run also writes bench/results and the manual. */
-import { writeFile } from "node:fs/promises";
+/**
+ * Runs named measurements and prints their rows. A whole run also writes bench/results and the manual, after each
+ * measurement. With `--only NAMES --save`, a run replaces only the rows of those measurements.
+ */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { writeSection } from "./document.ts";
 import { describeMachine } from "./machine.ts";
@@ -9,7 +12,7 @@ type Measures = Readonly<Record<string, () => Promise<Row | readonly Row[]>>>;
 
 const document = new URL("../docs/performance.md", import.meta.url);
 const flag = { type: "boolean", default: false } as const;
-const options = { quick: flag, "no-peers": flag, only: { type: "string" } } as const;
+const options = { quick: flag, "no-peers": flag, save: flag, only: { type: "string" } } as const;
 
 export async function runSuite(
   suite: string,
@@ -30,12 +33,25 @@ export async function runSuite(
     const measured = [await measure()].flat();
     console.error(formatRows(measured));
     rows.push(...measured);
+    if (args.length === 0 || (values.save && !values.quick))
+      save(suite, Object.keys(all), name, measured);
   }
-  const [date, machine] = [new Date().toISOString(), describeMachine()];
-  console.log(`\n${formatRows(rows)}\n\nMachine: ${machine}. Compare timings only within one run.`);
-  if (args.length > 0) return;
-  const text = JSON.stringify({ date, machine, rows }, null, 2);
-  await writeFile(new URL(`./results/${suite}.json`, import.meta.url), `${text}\n`);
-  const when = `Measured on ${date.slice(0, 10)}. Machine: ${machine}.`;
-  writeSection(document, suite, `${when}\n\n${rowsAsMarkdown(rows)}`);
+  console.log(
+    `\n${formatRows(rows)}\n\nMachine: ${describeMachine()}. Compare timings only within one run.`,
+  );
+}
+
+type Saved = Record<string, { date: string; machine: string; rows: readonly Row[] }>;
+
+function save(suite: string, names: readonly string[], name: string, rows: readonly Row[]): void {
+  const file = new URL(`./results/${suite}.json`, import.meta.url);
+  const saved = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Saved) : {};
+  saved[name] = { date: new Date().toISOString(), machine: describeMachine(), rows };
+  writeFileSync(file, `${JSON.stringify(saved, null, 2)}\n`);
+  const parts = names.flatMap((one) => saved[one] ?? []);
+  const when = parts.map(
+    ({ date, machine }) => `Measured on ${date.slice(0, 10)}. Machine: ${machine}.`,
+  );
+  const table = rowsAsMarkdown(parts.flatMap((part) => part.rows));
+  writeSection(document, suite, `${[...new Set(when)].join(" ")}\n\n${table}`);
 }
