@@ -199,7 +199,7 @@ export const errorKinds = {
     9,
     false,
     "No worker has room for this",
-    "Add a worker, or free the results of a job: skein data rm JOB",
+    "Add a worker, or free the results of a job with `skein data rm JOB`.",
   ),
   unreachable: kind(
     503,
