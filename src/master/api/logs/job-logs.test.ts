@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { systemClock } from "../../../lib/clock.ts";
 import type { JobLogsView } from "../../../protocol/views.ts";
 import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
 import { encodeLogRecord } from "../../../protocol/log-record.ts";
@@ -55,6 +56,18 @@ async function look(query = ""): Promise<JobLogsView> {
 }
 
 const textsOf = ({ items }: JobLogsView) => items.map(({ text }) => text);
+
+test("the log of a job that has just ended waits for output that is on its way", async () => {
+  await push("hello\n");
+  await world.work(await world.register(), job, () => ({ text: "1", logBytes: 11 }));
+  const { keptLogs } = world.master;
+  const lines = keptLogs.lines.bind(keptLogs);
+  vi.spyOn(keptLogs, "lines").mockImplementationOnce((ask) => lines({ ...ask, grep: "not yet" }));
+  // However slow this machine is, the job has only just ended.
+  const ended = Date.parse(String((await world.get(`/v1/jobs/${job}`)).json["ended"]));
+  using _now = vi.spyOn(systemClock, "wall").mockReturnValue(ended);
+  expect(textsOf(await look())).toEqual(["hello"]);
+});
 
 describe("a follower, by cursor,", () => {
   const next = ({ cursor }: JobLogsView) => look(`?cursor=${cursor}`);

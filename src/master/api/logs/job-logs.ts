@@ -1,5 +1,6 @@
 // GET /v1/jobs/:job/logs: lines of all attempts of a job, merged by the time they were printed (docs/logs.md).
 
+import type { JobLogsView } from "../../../protocol/views.ts";
 import { lineId, type LogLine } from "../../logs/log-calls.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
@@ -13,18 +14,45 @@ const lateMs = 2_000;
 /** The most missing parts that are named. The rest are counted. */
 const namedMax = 3;
 
+/** How often an empty log is read again while its output is on the way. */
+const againMs = 50;
+
 export async function handleJobLogs(
   context: ApiContext,
   { params, query }: Call<"jobLogs">,
 ): Promise<RouteResponse<"jobLogs">> {
-  const { clock, master } = context;
+  const { clock } = context;
   const number = await findJob(context, params.job);
-  const job = await seeJob(
+  const { id, ended } = await seeJob(
     context,
     number,
-    ({ id }) => id,
-    ({ id }) => id,
+    (job) => ({ id: job.id, ended: job.ended === "" ? null : job.endedWall }),
+    (row) => ({ id: row.id, ended: row.ended }),
   );
+  let page = await readPage(context, id, query);
+  const isWhole =
+    (query.cursor ?? query.grep ?? query.since) === undefined && query.stream === "both";
+  if (page.items.length > 0 || !isWhole || ended === null) return page;
+  // A short job ends before its output arrives, and its caller should not conclude that it printed nothing.
+  const until = clock.now() + Math.min(lateMs, ended + lateMs - clock.wall());
+  while (page.items.length === 0 && clock.now() < until && (await hasPrinted(context, number))) {
+    await new Promise<void>((resolve) => clock.after(againMs, resolve));
+    page = await readPage(context, id, query);
+  }
+  return page;
+}
+
+/** Looks only at the first tasks, because a job with many runs long enough for its output to arrive. */
+async function hasPrinted({ master }: ApiContext, job: number): Promise<boolean> {
+  const { items } = await master.archive.results(job, { from: 0, count: 256, values: false });
+  return items.some(({ logBytes }) => logBytes > 0);
+}
+
+async function readPage(
+  { clock, master }: ApiContext,
+  job: string,
+  query: Call<"jobLogs">["query"],
+): Promise<JobLogsView> {
   const { grep = "", since = 0, stream, limit, cursor } = query;
   const of = nameOf(job, grep, since, stream);
   const items = new Map<string, LogLine>();
