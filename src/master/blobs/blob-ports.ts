@@ -54,7 +54,7 @@ export interface BlobLink {
   send(messages: readonly BlobOrder[]): void;
 }
 
-/** Whoever is told a `Peer`. */
+/** A worker or master that gets a peer's address in order to read a blob. */
 export interface Reader extends Pick<Peer, "id"> {
   /** It runs on this master's machine. */
   readonly isLocal: boolean;
