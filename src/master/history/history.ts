@@ -15,12 +15,13 @@
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
+import { writeAt } from "../../lib/files/write-at.ts";
 import { systemClock, type CancelTimer, type Clock } from "../../lib/clock.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
 import { syncFolder } from "../../lib/files/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 import { openFolder } from "./history-folder.ts";
-import { headerBytes, plainName, readSegment, recordHeader, seal, writeAt } from "./segment.ts";
+import { headerBytes, plainName, readSegment, recordHeader, seal } from "./segment.ts";
 import type { HistoryRecord, Segment } from "./segment.ts";
 
 export type { HistoryRecord } from "./segment.ts";

@@ -6,7 +6,7 @@
 //
 // A sealed segment's name describes its contents, so opening a history reads only the plain segments.
 
-import { open, rm, stat, type FileHandle } from "node:fs/promises";
+import { open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
@@ -177,16 +177,6 @@ async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
     return raw.subarray(0, length);
   } finally {
     await handle.close();
-  }
-}
-
-/** Writes all the bytes at `position`, continuing after partial writes. */
-export async function writeAt(handle: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  let done = 0;
-  while (done < bytes.length) {
-    const left = bytes.length - done;
-    const { bytesWritten } = await handle.write(bytes, done, left, position + done);
-    done += bytesWritten;
   }
 }
 

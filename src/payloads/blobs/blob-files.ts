@@ -129,13 +129,6 @@ export async function readAt(handle: FileHandle, into: Buffer, position: number)
   return into.subarray(0, filled);
 }
 
-/** On a disk that is nearly full, a write takes only a part and reports no error. */
-export async function writeAt(handle: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  for (let at = 0; at < bytes.length;) {
-    at += (await handle.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
-  }
-}
-
 /** Converts a file system error to a SkeinError, and throws it. */
 export function throwDiskError(cause: unknown): never {
   if (cause instanceof SkeinError) throw cause;

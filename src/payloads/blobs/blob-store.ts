@@ -8,13 +8,14 @@
 import { constants, createReadStream } from "node:fs";
 import { copyFile, link, mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { writeAt } from "../../lib/files/write-at.ts";
 import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { PayloadRange, PayloadSource } from "../payload-store.ts";
 import { blobFile, isUntouched, listBlobFiles, loadSums, measureFile } from "./blob-files.ts";
 import { removeBlobFile, saveSums, stamp, throwDiskError, unlessMissing } from "./blob-files.ts";
-import { writeAt, type BlobId } from "./blob-files.ts";
+import { type BlobId } from "./blob-files.ts";
 import { blockBytes, inBuffers, Measurer, type Measured } from "./blocks.ts";
 import { Draft } from "./draft.ts";
 import { readChecked, unlessUnreadable, type OpenBlob } from "./open-blob.ts";

@@ -1,7 +1,8 @@
 // A file in `incoming` that may become a blob.
 
 import { rm, type FileHandle } from "node:fs/promises";
-import { stamp, throwDiskError, writeAt } from "./blob-files.ts";
+import { writeAt } from "../../lib/files/write-at.ts";
+import { stamp, throwDiskError } from "./blob-files.ts";
 
 /** The disk works while more bytes arrive, so that the last fsync has little left to do. */
 const unsyncedBytesMax = 32 * 1024 * 1024;
