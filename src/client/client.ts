@@ -33,6 +33,7 @@ import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
+import { serviceCalls, type ServiceClient } from "./service-calls.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
@@ -127,7 +128,8 @@ export interface LogsOptions extends CallOptions {
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
  * `retryMs`. Failures are SkeinErrors with a `code`.
  */
-export interface Client extends PictureClient, PayloadClient, DataClient, TokenClient {
+export interface Client
+  extends PictureClient, PayloadClient, DataClient, ServiceClient, TokenClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
   /** Sends and receives padding, to test the network. */
@@ -266,6 +268,7 @@ export function createClient(options: ClientOptions): Client {
     ...streamCalls(caller),
     ...payloadCalls(ask, caller),
     ...dataCalls(ask, caller, keys),
+    ...serviceCalls(ask, keys),
   };
 }
 

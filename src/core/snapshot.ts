@@ -49,6 +49,7 @@ export function encodeState(state: State): Plain {
     pin,
     moved,
     names,
+    services: _services,
     ...rest
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);

@@ -4,6 +4,7 @@
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
+import type { Service } from "./service.ts";
 import { createTimers, type Timers } from "./timers.ts";
 
 export interface State {
@@ -47,6 +48,7 @@ export interface State {
   readonly kept: Map<JobNumber, KeptPayloads>;
   /** Kept values. Use `findName`, which leaves out those that have just expired. */
   readonly names: Map<string, KeptValue>;
+  readonly services: Map<string, Service>;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
@@ -411,6 +413,7 @@ export function createState(journalId: string): State {
     payloads: new Map(),
     kept: new Map(),
     names: new Map(),
+    services: new Map(),
     brakeUntil: 0,
     snapshotIndex: 0,
     trimIndex: 0,

@@ -77,6 +77,18 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   worker_away:
     "The requested data is on the disk of a disconnected worker, and no master has a copy yet.",
   wait_expired: "The work is taking longer than you asked to wait. It has not been cancelled.",
+  unknown_service:
+    "No service has this name, route, or function. It may have been removed, or its first version may not have started yet.",
+  start_failed:
+    "The first replica of the version was not ready in time, its replicas ended three times, or no worker had room for it. The version before it, if there is one, keeps running.",
+  service_full:
+    "Every replica has as many calls as its concurrency allows, and the line of waiting calls is full or did not move for 10 seconds. The call has not reached a replica.",
+  service_down:
+    "No replica became ready while the call waited. The call has not reached a replica.",
+  call_broken:
+    "The connection to the replica broke before a response began. The replica may have carried the call out, so a gateway sends it again only if that is safe, and only once.",
+  call_timeout:
+    "The replica got the whole request, but no response began within the service's timeout. The call may still have been carried out.",
   protocol_version: "The versions of the two sides are too far apart for them to communicate.",
   foreign_journal:
     "Workers and masters remember the id of their cluster, and this cluster has a different id. It may have been recreated or restored from a backup.",

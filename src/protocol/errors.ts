@@ -236,6 +236,49 @@ export const errorKinds = {
     "The wait timed out, but the job continues",
     "Wait again, or check the job with `skein job get`.",
   ),
+  // Services
+  unknown_service: kind(
+    404,
+    3,
+    false,
+    "No service answers to this name",
+    "Start one with `skein serve FILE`; `skein service list` shows what is there.",
+  ),
+  start_failed: kind(
+    409,
+    1,
+    false,
+    "The new version did not start",
+    "Read its output with `skein logs SERVICE --version N`.",
+  ),
+  service_full: kind(
+    503,
+    9,
+    true,
+    "All replicas of the service are busy",
+    "Allow more replicas: `skein service set SERVICE --replicas 1..20`.",
+  ),
+  service_down: kind(
+    503,
+    1,
+    true,
+    "The service has no replica that takes calls",
+    "`skein why SERVICE` gives the reason.",
+  ),
+  call_broken: kind(
+    502,
+    1,
+    false,
+    "The replica ended while it had this call",
+    "If the call may be repeated, send it with an Idempotency-Key header.",
+  ),
+  call_timeout: kind(
+    504,
+    6,
+    false,
+    "The replica did not answer in time",
+    "Look at `skein logs SERVICE`, or raise the limit: `skein service set SERVICE --timeout 5m`.",
+  ),
   // Worker sessions
   protocol_version: kind(426, 2, false, "No common protocol version", "Upgrade the older side."),
   foreign_journal: kind(

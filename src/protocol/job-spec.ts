@@ -5,7 +5,7 @@ import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
 
-const needsSchema = z.strictObject({
+export const needsSchema = z.strictObject({
   /** Thousandths: {cpu: 1000, memory: 512000 (MiB), gpu: 1000}. */
   amounts: z
     .record(
@@ -31,7 +31,7 @@ const commandFileSchema = z.strictObject({
   shared: z.boolean().optional(),
 });
 
-const codeSchema = z.discriminatedUnion("kind", [
+export const codeSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("function"), bundle: hash }),
   z.strictObject({
     kind: z.literal("command"),

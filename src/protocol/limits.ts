@@ -282,4 +282,42 @@ export const limits = {
   filterValuesMax: 64,
   /** Jobs that one bulk request changes. */
   bulkJobsMax: 10_000,
+
+  // Services: the rules of the core.
+  servicesMax: 1_000,
+  /** The replicas of one service. */
+  replicasMax: 1_000,
+  routesMax: 32,
+  /** The versions that a service keeps beside its current and its next one. */
+  oldVersionsMax: 5,
+  /** A new version becomes the current one when all its replicas have been ready for this long. */
+  versionProvenMs: 30_000,
+  /** A new version has failed when its replicas have ended this often. */
+  versionEndsMax: 3,
+  /** A new version has failed when there has been no room for it for this long. */
+  versionRoomMs: 15 * 60_000,
+  /** The first and the longest delay before a replica that keeps ending starts again. */
+  restartMs: 1_000,
+  restartMaxMs: 30_000,
+  /** After this time of service, the delays of a replica's restarts begin anew. */
+  restartsForgottenMs: 60_000,
+  /** A replica is replaced after it was sick for this long. Each further one waits twice as long. */
+  sickMs: 60_000,
+  sickMaxMs: 3_600_000,
+
+  // Services: what the leader knows of gateways.
+  /** The leader forgets a gateway that has been silent for this long. */
+  gatewayForgottenMs: 60_000,
+
+  // Services: replicas on a worker.
+  /** A worker checks each replica this often. */
+  healthCheckMs: 5_000,
+
+  // Services: gateways.
+  /** A gateway speaks to the leader at least this often. */
+  gatewayBeatMs: 1_000,
+
+  // Services: scaling.
+  /** A service whose range begins at 0 sleeps after this time without a call. */
+  sleepAfterMs: 5 * 60_000,
 } as const;

@@ -7,7 +7,8 @@
 
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
-import type { Code, JournalPosition, Labels, Needs, Timeouts, WorkerInfo } from "./model.ts";
+import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
+import type { WorkerInfo } from "./model.ts";
 
 export const protocolVersion = 2;
 export const protocolVersionMin = 1;
@@ -215,6 +216,8 @@ export interface JobDescriptor {
   readonly traceparent?: string;
   /** One copy of each result is enough. */
   readonly scratch?: boolean;
+  /** Set if the attempts are replicas. The values of its `env` are open. */
+  readonly serves?: Serves;
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */

@@ -127,7 +127,75 @@ export interface JobSpec {
   readonly group: string | null;
   /** If true, workers keep one copy of each large result instead of two. */
   readonly scratch?: boolean | undefined;
+  /** Set if the job is a version of a service. Its tasks are then replicas, and they never end. */
+  readonly serves?: Serves | undefined;
 }
+
+// ── services ─────────────────────────────────────────────────────────────────────────────
+
+/** The queue of all replicas. No user can name it, because a name cannot begin with a colon. */
+export const servicesQueue = ":services";
+
+/** The first version of the session protocol whose workers run replicas. */
+export const replicasProtocol = 3;
+
+/** How the replicas of one version run. */
+export interface Serves {
+  readonly service: string;
+  readonly version: number;
+  /** The calls that one replica has at a time. */
+  readonly concurrency: number;
+  /** The longest wait between the end of a request and the beginning of its response. */
+  readonly timeoutMs: number;
+  /** How long a replica may take to become ready. */
+  readonly startMs: number;
+  /** How long the calls of a leaving replica may take to end. */
+  readonly drainMs: number;
+  /** A path that answers 2xx while the replica is healthy. If it is empty, an open port is enough. */
+  readonly health: string;
+  /** All replicas of other versions end before the first of this version starts. */
+  readonly stopFirst: boolean;
+  /** False if the memory in `needs` is only the default, which counts for placement but is not a limit. */
+  readonly limitsMemory: boolean;
+  /** The values are sealed in the journal, and open in the order to a worker. */
+  readonly env: Labels;
+}
+
+/** Where browsers reach a service. An empty host means `localhost` and the gateway's own addresses. */
+export interface ServiceRoute {
+  readonly host: string;
+  /** It begins with a slash. Only "/" also ends with one. */
+  readonly path: string;
+}
+
+/** A task that a module exports, and that `skein.call` can run. */
+export interface ServedFunction {
+  readonly name: string;
+  /** Its `retry.attempts` is above 1, so a gateway may send a broken call again. */
+  readonly repeatable: boolean;
+}
+
+/** Where a replica takes calls. */
+export interface ReplicaPlace {
+  /** On its own machine: "127.0.0.1:PORT" for a command, or the absolute path of a module's Unix socket. */
+  readonly local: string;
+  /** For other machines: its worker's port, as http(s)://host:port. Empty if the worker has none. */
+  readonly via: string;
+  /** The pin of that port's certificate. Empty without TLS. */
+  readonly pin: string;
+}
+
+/** A replica is `waiting` for room or for its restart, and `starting` until its worker calls it ready. */
+export const replicaStates = [
+  "waiting",
+  "starting",
+  "ready",
+  "sick",
+  "replacing",
+  "leaving",
+  "stopping",
+] as const;
+export type ReplicaState = (typeof replicaStates)[number];
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
 
@@ -228,6 +296,8 @@ export const endReasons = {
   drained: end(66, "drained", "failed", true, false, "its worker was drained"),
   resultLost: end(67, "result_lost", "failed", true, false, "its stored result was lost"),
   noInput: end(68, "no_input", "failed", true, false, "its worker could not get its input"),
+  notReady: end(69, "not_ready", "failed", true, true, "it did not become ready in time"),
+  unwanted: end(70, "unwanted", "cancelled", true, false, "its service no longer needed it"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(

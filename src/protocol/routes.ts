@@ -10,6 +10,7 @@ import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage }
 import { limits } from "./limits.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
+import { serviceRoutes } from "./services/service-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
 import {
   eventSchema,
@@ -450,6 +451,7 @@ export const routes = {
     answer: queueSchema,
   },
   ...dataRoutes,
+  ...serviceRoutes,
   ...pictureRoutes,
   ...tokenRoutes,
 } as const satisfies Record<string, Route>;

@@ -108,6 +108,8 @@ export function createHandlers(
     overview: () => handleOverview(overview),
     series: handleSeries,
 
+    ...serviceHandlers,
+
     whoami: handleWhoami,
     join: handleJoin,
     leave: handleLeave,
@@ -134,4 +136,15 @@ const dataHandlers = {
   keep: handleKeep,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,
+};
+
+const notServed = () => Promise.reject(new Error("This master does not serve services yet."));
+const serviceHandlers = {
+  services: notServed,
+  service: notServed,
+  serviceWhy: notServed,
+  setService: notServed,
+  removeService: notServed,
+  gateways: notServed,
+  gatewayBeat: notServed,
 };

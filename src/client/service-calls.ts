@@ -1,0 +1,64 @@
+// The calls that deploy services and read about them. Calls to a service itself go to a gateway, not here.
+
+import type { Beat, GatewaysView, Table } from "../protocol/services/gateway-views.ts";
+import type { ServiceChangeInput } from "../protocol/services/service-routes.ts";
+import type { ServiceChangedView, ServiceDetailView } from "../protocol/services/service-views.ts";
+import type { ServiceView, ServiceWhyView } from "../protocol/services/service-views.ts";
+import type { AskRoute } from "./ask.ts";
+import type { CallOptions } from "./calls.ts";
+import type { IdempotencyKeys } from "./keys.ts";
+
+export interface WaitOptions extends CallOptions {
+  /** How long the master may wait before it answers. */
+  readonly waitMs?: number | undefined;
+}
+
+export interface ServiceClient {
+  services(options?: CallOptions): Promise<{ readonly items: readonly ServiceView[] }>;
+  service(name: string, options?: CallOptions): Promise<ServiceDetailView>;
+  serviceWhy(name: string, options?: CallOptions): Promise<ServiceWhyView>;
+  /** Creates, deploys, scales or rolls back a service. All retries use the same idempotency key. */
+  setService(
+    name: string,
+    change: ServiceChangeInput,
+    options?: WaitOptions,
+  ): Promise<ServiceChangedView>;
+  /** Waits for a deploy. It rejects with `start_failed`, or with `conflict` if another deploy took its place. */
+  waitForVersion(name: string, version: number, options?: WaitOptions): Promise<ServiceChangedView>;
+  removeService(
+    name: string,
+    options?: WaitOptions,
+  ): Promise<{ readonly name: string; readonly done: boolean }>;
+  gateways(options?: WaitOptions): Promise<GatewaysView>;
+  /** What a gateway says each second. The table is null if the gateway has the newest. */
+  gatewayBeat(
+    gateway: string,
+    beat: Beat,
+    options?: WaitOptions,
+  ): Promise<{ readonly table: Table | null }>;
+}
+
+export function serviceCalls(ask: AskRoute, keys: IdempotencyKeys) {
+  const waiting = ({ waitMs }: WaitOptions = {}) => ({ query: { wait: waitMs }, waitMs });
+  return {
+    services: (options) => ask("services", {}, options),
+    service: (service, options) => ask("service", { params: { service } }, options),
+    serviceWhy: (service, options) => ask("serviceWhy", { params: { service } }, options),
+    setService: (service, json, options) => {
+      const request = { params: { service }, json, ...waiting(options) };
+      return keys.use(options?.signal, (key) => ask("setService", { ...request, key }, options));
+    },
+    waitForVersion: (service, version, options = {}) => {
+      const { waitMs } = options;
+      const query = { wait: waitMs, for: version };
+      return ask("setService", { params: { service }, json: {}, query, waitMs }, options);
+    },
+    removeService: (service, options) => {
+      const request = { params: { service }, ...waiting(options) };
+      return keys.use(options?.signal, (key) => ask("removeService", { ...request, key }, options));
+    },
+    gateways: (options) => ask("gateways", waiting(options), options),
+    gatewayBeat: (gateway, json, options) =>
+      ask("gatewayBeat", { params: { gateway }, json, ...waiting(options) }, options),
+  } satisfies ServiceClient;
+}

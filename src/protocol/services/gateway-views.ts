@@ -1,0 +1,132 @@
+// What a gateway says to the leader each second, and the table that it gets back (G1, G2).
+
+import { z } from "zod";
+import { limits } from "../limits.ts";
+import { callBucketsMs, callOutcomes } from "./calls.ts";
+
+const count = z.int().min(0);
+
+/** Counters run from the start of the gateway's process, so a beat that is lost or repeated does no harm. */
+export const serviceLoadSchema = z.object({
+  /** The calls at replicas now, without WebSockets. */
+  calls: count,
+  waiting: count,
+  sockets: count,
+  /** A counter: the time that calls have spent at replicas or in line. Its slope is their average number. */
+  busyMs: z.number().min(0),
+  /** Counters of the calls that have ended. */
+  outcomes: z.partialRecord(z.enum(callOutcomes), count),
+  /** Counters, one for each of `callBucketsMs` and one for the rest. They do not include each other. */
+  buckets: z.array(count).max(callBucketsMs.length + 1),
+  /** A counter: the sum of the times in `buckets`. */
+  sumMs: z.number().min(0),
+});
+export type ServiceLoad = z.infer<typeof serviceLoadSchema>;
+
+export const beatSchema = z.object({
+  incarnation: z.string().min(1).max(64),
+  /** It rises with each beat of an incarnation. The leader ignores an older one. */
+  n: count,
+  /** The table that the gateway uses. Null and 0 before the first. */
+  journalId: z.string().max(256).nullable(),
+  have: count,
+  port: z.int().min(1).max(65_535),
+  /** The host, or host:port, that others dial. The default is the host that the beat comes from. */
+  advertise: z.string().max(300).optional(),
+  /** `loopback`: plain HTTP on its machine only. `pinned`: also TLS by `pin`. `trusted`: also TLS by --cert. */
+  listens: z.enum(["loopback", "pinned", "trusted"]),
+  pin: z.string().max(64).optional(),
+  /** Its kernel and network (lib/network-id.ts). */
+  network: z.string().max(512),
+  /** `stopping`: programs must not be sent here anymore. `gone`: its last beat, with no call left. */
+  state: z.enum(["serving", "stopping", "gone"]),
+  /** By `replicaId`: the calls that a replica has now, without WebSockets. Replicas without any are left out. */
+  calls: z.record(z.string().max(64), count),
+  /** By name. Services that have never had a call are left out. */
+  services: z
+    .record(z.string().max(128), serviceLoadSchema)
+    .refine((all) => Object.keys(all).length <= 2 * limits.servicesMax, "too many services"),
+});
+export type Beat = z.infer<typeof beatSchema>;
+
+const tableReplicaSchema = z.object({
+  /** See `replicaId`. */
+  id: z.string(),
+  task: z.int(),
+  version: z.int(),
+  /** `sick` and `silent` are the last resort, in this order. The worker of a `silent` one is silent or lost. */
+  state: z.enum(["ready", "sick", "silent"]),
+  /** An id in `workers`. */
+  worker: z.string(),
+  /** See `ReplicaPlace`. */
+  local: z.string(),
+});
+
+const tableServiceSchema = z.object({
+  name: z.string(),
+  routes: z.array(z.object({ host: z.string(), path: z.string() })),
+  /** The versions that have replicas or may get some, newest first. */
+  versions: z.array(
+    z.object({
+      number: z.int(),
+      concurrency: z.int(),
+      timeoutMs: z.int(),
+      startMs: z.int(),
+      functions: z.array(z.object({ name: z.string(), repeatable: z.boolean() })),
+    }),
+  ),
+  /** A replica that is leaving is not listed. */
+  replicas: z.array(tableReplicaSchema),
+  replicasMax: z.int(),
+  /** It sleeps, or its first replica is starting. A call may then wait for `startMs`. */
+  wakes: z.boolean(),
+  /** For `service_down`: the first sentence of `why`. Empty while a replica is ready. */
+  why: z.string(),
+});
+
+const tableWorkerSchema = z.object({
+  id: z.string(),
+  /** A gateway with the same, non-empty value dials `local` itself. */
+  network: z.string(),
+  /** See `ReplicaPlace`. */
+  via: z.string(),
+  pin: z.string(),
+  /** What this gateway shows at `via`. It ends with the worker's process. */
+  grant: z.string(),
+});
+
+export const tableSchema = z.object({
+  journalId: z.string(),
+  index: z.int(),
+  /** An older copy of the journal was put back, so this table counts although its index is lower. */
+  rewound: z.boolean().optional(),
+  /** The value of `Skein-Key`. */
+  key: z.string(),
+  services: z.array(tableServiceSchema),
+  workers: z.array(tableWorkerSchema),
+});
+export type Table = z.infer<typeof tableSchema>;
+export type TableService = z.infer<typeof tableServiceSchema>;
+export type TableReplica = z.infer<typeof tableReplicaSchema>;
+export type TableWorker = z.infer<typeof tableWorkerSchema>;
+
+export const gatewaysSchema = z.object({
+  /** The value of `Skein-Key`. */
+  key: z.string(),
+  items: z.array(
+    z.object({
+      id: z.string(),
+      /** Plain HTTP for programs whose network is `network`. */
+      localUrl: z.string(),
+      network: z.string(),
+      /** https://… for other machines, or null if the gateway listens on loopback only. */
+      url: z.string().nullable(),
+      /** Null if `url` has a certificate that clients trust by themselves. */
+      pin: z.string().nullable(),
+      /** It has the leader's newest table. */
+      upToDate: z.boolean(),
+      silentMs: z.number(),
+    }),
+  ),
+});
+export type GatewaysView = z.infer<typeof gatewaysSchema>;

@@ -1,0 +1,128 @@
+// The routes for services and gateways.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { labels, milliseconds, name } from "../fields.ts";
+import { codeSchema } from "../job-spec.ts";
+import { limits } from "../limits.ts";
+import type { Route } from "../route.ts";
+import { beatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
+import { serviceChangedSchema, serviceDetailSchema } from "./service-views.ts";
+import { serviceSchema, serviceWhySchema } from "./service-views.ts";
+
+const servicePath = z.object({ service: z.string().max(128) });
+const wait = z.coerce.number().int().min(0).max(300_000).optional();
+const ownServices = "A submitter may change only the services of its own name.";
+const replicaCount = z.int().min(0).max(limits.replicasMax);
+const envName = z.string().regex(/^[A-Za-z_]\w{0,255}$/, "letters, digits and _");
+const thousandths = z
+  .int()
+  .min(0)
+  .max(10 ** 12);
+
+/** What is left out stays as it was. */
+export const serviceChangeSchema = z.strictObject({
+  // Each of these makes a new version, if it differs.
+  code: codeSchema.optional(),
+  /** A value of null removes the variable. The others stay. */
+  env: z.record(envName, z.string().max(32_768).nullable()).optional(),
+  /** Each of the three is replaced as a whole. */
+  needs: z
+    .strictObject({
+      amounts: z.record(name, thousandths).optional(),
+      required: labels.optional(),
+      preferred: labels.optional(),
+    })
+    .optional(),
+  concurrency: z.int().min(1).max(1_000_000).optional(),
+  timeoutMs: milliseconds.min(1).optional(),
+  startMs: milliseconds.min(1).optional(),
+  drainMs: milliseconds.optional(),
+  /** An empty path removes the check. */
+  health: z
+    .string()
+    .regex(/^(\/[!-~]{0,1023})?$/, "a path such as /healthz")
+    .optional(),
+  stopFirst: z.boolean().optional(),
+  /** Makes a new version although nothing differs. */
+  restart: z.boolean().optional(),
+
+  // These make no version.
+  replicas: z
+    .strictObject({ min: replicaCount, max: replicaCount })
+    .refine(({ min, max }) => min <= max, "min must not be above max")
+    .optional(),
+  /** "HOST/PATH", "HOST" or "/PATH". The list is replaced as a whole. */
+  routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
+  /** Goes back to a kept version. It cannot be combined with what makes a new one. */
+  version: z.int().min(1).optional(),
+});
+export type ServiceChangeInput = z.input<typeof serviceChangeSchema>;
+
+export const serviceRoutes = {
+  services: {
+    method: "GET",
+    path: "/v1/services",
+    may: may.view,
+    summary: "All services, sorted by name",
+    answer: z.object({ items: z.array(serviceSchema) }),
+  },
+  service: {
+    method: "GET",
+    path: "/v1/services/:service",
+    may: may.view,
+    summary: "One service with its versions and replicas",
+    params: servicePath,
+    answer: serviceDetailSchema,
+  },
+  serviceWhy: {
+    method: "GET",
+    path: "/v1/services/:service/why",
+    may: may.view,
+    summary: "What a service is doing or waiting for, in words",
+    params: servicePath,
+    answer: serviceWhySchema,
+  },
+  setService: {
+    method: "PATCH",
+    path: "/v1/services/:service",
+    may: may.submit,
+    only: ownServices,
+    summary:
+      "Create, deploy, scale or roll back a service; ?wait=MS waits up to that long until it is done, and &for=N waits for version N without changing anything",
+    params: servicePath,
+    query: z.strictObject({ wait, for: z.coerce.number().int().min(1).optional() }),
+    body: serviceChangeSchema,
+    answer: serviceChangedSchema,
+  },
+  removeService: {
+    method: "DELETE",
+    path: "/v1/services/:service",
+    may: may.submit,
+    only: ownServices,
+    summary: "Remove a service; ?wait=MS waits up to that long until its replicas have stopped",
+    params: servicePath,
+    query: z.strictObject({ wait }),
+    answer: z.object({ name: z.string(), done: z.boolean() }),
+  },
+  gateways: {
+    method: "GET",
+    path: "/v1/gateways",
+    may: may.submit,
+    summary: "Where to send calls, and the key for them; ?wait=MS waits for a first gateway",
+    query: z.strictObject({ wait }),
+    answer: gatewaysSchema,
+  },
+  gatewayBeat: {
+    method: "POST",
+    path: "/v1/gateways/:gateway",
+    may: may.replicate,
+    only: "A gateway's token is good only for the gateway of its name.",
+    summary: "Say what a gateway does; ?wait=MS waits up to that long for a newer table",
+    params: z.object({ gateway: name }),
+    query: z.strictObject({ wait }),
+    body: beatSchema,
+    /** Null if the gateway has the newest table. */
+    answer: z.object({ table: tableSchema.nullable() }),
+  },
+} as const satisfies Record<string, Route>;
