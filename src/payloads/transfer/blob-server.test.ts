@@ -38,6 +38,13 @@ describe("access", () => {
     await expect(client.read(forUploads, hash)).rejects.toHaveProperty("code", "forbidden");
   });
 
+  it("a grant for calls neither reads nor writes", async () => {
+    const { client, peer, key } = await startNode({ has: bytes });
+    const gateway = { ...peer, grant: makeGrant(key, { to: "gw", what: "calls" }) };
+    await expect(client.read(gateway, hash)).rejects.toHaveProperty("code", "forbidden");
+    await expect(client.push(gateway, pieces())).rejects.toHaveProperty("code", "forbidden");
+  });
+
   it("a worker that has no key yet accepts no grant", () => {
     expect(checkGrant("", makeGrant("", { to: "w", what: "data" }), 0)).toBeUndefined();
   });

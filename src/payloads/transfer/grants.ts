@@ -5,11 +5,13 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 
+const grantKinds = ["data", "store", "calls"] as const;
+
 export interface Grant {
-  /** The id of the worker or master that shows the grant. */
+  /** The id of the worker, master or gateway that shows the grant. */
   readonly to: string;
-  /** `data` reads blobs, and `store` uploads them. Neither includes the other. */
-  readonly what: "data" | "store";
+  /** `data` reads blobs, `store` uploads them, and `calls` reaches replicas. None includes another. */
+  readonly what: (typeof grantKinds)[number];
   /** In the leader's time. Without it, the grant ends with the worker's process. */
   readonly until?: number;
 }
@@ -27,17 +29,18 @@ export function makeGrant(key: string, { to, what, until }: Grant): string {
   return `${claim}.${signatureOf(key, claim)}`;
 }
 
-const grantPattern = /^((data|store)\.(\d{0,16})\.([\w-]{0,1024}))\.([\w-]{43})$/;
+const grantPattern = /^(([a-z]{1,16})\.(\d{0,16})\.([\w-]{0,1024}))\.([\w-]{43})$/;
 
 /** Returns undefined unless the text was signed with `key` and is still valid at the leader's time `now`. */
 export function checkGrant(key: string, text: string, now: number): Grant | undefined {
-  const [, claim, what, end, to = "", signature = ""] = grantPattern.exec(text) ?? [];
-  if (claim === undefined || key === "") return undefined;
+  const [, claim, kind, end, to = "", signature = ""] = grantPattern.exec(text) ?? [];
+  const what = grantKinds.find((one) => one === kind);
+  if (claim === undefined || what === undefined || key === "") return undefined;
   const isSigned = timingSafeEqual(Buffer.from(signature), Buffer.from(signatureOf(key, claim)));
   if (!isSigned || (end !== "" && Number(end) < now)) return undefined;
   return {
     to: Buffer.from(to, "base64url").toString(),
-    what: what === "store" ? "store" : "data",
+    what,
     ...(end !== "" && { until: Number(end) }),
   };
 }
