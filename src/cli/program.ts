@@ -78,6 +78,18 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/map.ts")).defineMap,
     },
   ],
+  "Serve requests:": [
+    {
+      name: "serve",
+      summary: "run a web server or functions, or deploy their next version",
+      load: async () => (await import("./commands/services/serve.ts")).defineServe,
+    },
+    {
+      name: "service",
+      summary: "list, get, set, restart, roll back, remove services",
+      load: async () => (await import("./commands/services/service.ts")).defineService,
+    },
+  ],
   "Inspect and manage:": [
     {
       name: "job",
@@ -303,6 +315,7 @@ function calledOf(program: Command, argv: readonly string[]): string {
 /** Suggestions for commands that users know from other tools, or that are subcommands here. */
 const suggestions: Readonly<Record<string, string>> = {
   cancel: "job cancel",
+  deploy: "serve",
   down: "Ctrl-C, where `skein up` runs",
   drain: "worker drain",
   exec: "run",
@@ -315,6 +328,9 @@ const suggestions: Readonly<Record<string, string>> = {
   ps: "job list",
   queues: "queue list",
   retry: "job retry",
+  rollback: "service rollback",
+  scale: "service set",
+  services: "service list",
   start: "up",
   stop: "job cancel",
   submit: "run",

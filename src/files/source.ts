@@ -3,7 +3,7 @@
 import type { BigIntStats } from "node:fs";
 import { createReadStream } from "node:fs";
 import { open, stat } from "node:fs/promises";
-import { basename, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { TarError } from "../lib/tar/format.ts";
 import { packFolder } from "../lib/tar/pack.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -23,6 +23,8 @@ export interface SourceOptions {
   readonly name?: string | undefined;
   /** The names of entries to leave out of a folder, at any depth. */
   readonly without?: readonly string[] | undefined;
+  /** Leaves out the folders inside a folder for which it returns true. It gets absolute paths. */
+  readonly skipFolder?: ((folder: string) => boolean) | undefined;
 }
 
 export interface Source {
@@ -94,7 +96,7 @@ function holdErrors(stream: object): void {
   if ("on" in stream && typeof stream.on === "function") stream.on("error", () => {});
 }
 
-async function findAt(given: string, { without = [] }: SourceOptions): Promise<Found> {
+async function findAt(given: string, { without = [], skipFolder }: SourceOptions): Promise<Found> {
   const path = resolve(given);
   const name = basename(path) || "root";
   const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
@@ -105,7 +107,11 @@ async function findAt(given: string, { without = [] }: SourceOptions): Promise<F
     });
   });
   if (stats.isDirectory()) {
-    const read = () => packFolder(path, { skip: (entry) => without.includes(basename(entry)) });
+    const read = () =>
+      packFolder(path, {
+        skip: (entry) => without.includes(basename(entry)),
+        skipFolder: skipFolder && ((entry) => skipFolder(join(path, entry))),
+      });
     return { name, encoding: "tar", isRepeatable: true, read };
   }
   // A pipe, as from the shell's <(…), can be read only once.

@@ -317,6 +317,14 @@ export const limits = {
   /** A gateway speaks to the leader at least this often. */
   gatewayBeatMs: 1_000,
 
+  // Services: programs that call them.
+  /** A call or a deploy waits this long for a gateway, if none takes connections. */
+  gatewayWaitMs: 10_000,
+  /** Programs avoid a gateway that the leader has not heard for this long. */
+  gatewaySilentMs: 3_000,
+  /** A program that makes calls asks this often which gateways there are. */
+  gatewayListMs: 5_000,
+
   // Services: scaling.
   /** A service whose range begins at 0 sleeps after this time without a call. */
   sleepAfterMs: 5 * 60_000,

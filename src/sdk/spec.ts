@@ -123,9 +123,17 @@ export function checkNames(where: string, given: object, names: readonly string[
 }
 
 function toNeeds(needs: TaskNeeds): NonNullable<JobSpecInput["needs"]> {
+  const amounts = amountsOf({ ...needs, cpu: needs.cpu ?? 1 });
+  const { required, preferred } = needs.labels ?? {};
+  return { amounts, ...(required && { required }), ...(preferred && { preferred }) };
+}
+
+/** Returns only the amounts that are given. */
+export function amountsOf(needs: TaskNeeds): Record<string, number> {
   checkNames("needs.", needs, needNames);
   checkNames("needs.labels.", needs.labels ?? {}, ["required", "preferred"]);
-  const amounts: Record<string, number> = { cpu: thousandths(needs.cpu ?? 1, "needs.cpu") };
+  const amounts: Record<string, number> = {};
+  if (needs.cpu !== undefined) amounts["cpu"] = thousandths(needs.cpu, "needs.cpu");
   if (needs.memory !== undefined) {
     const mib = parseMemoryMiB(needs.memory, "needs.memory");
     amounts["memory"] = thousandths(mib, "needs.memory");
@@ -134,8 +142,7 @@ function toNeeds(needs: TaskNeeds): NonNullable<JobSpecInput["needs"]> {
   for (const [name, amount] of Object.entries(needs.custom ?? {})) {
     amounts[name] = thousandths(amount, `needs.custom.${name}`);
   }
-  const { required, preferred } = needs.labels ?? {};
-  return { amounts, ...(required && { required }), ...(preferred && { preferred }) };
+  return amounts;
 }
 
 /** Amounts travel as whole thousandths, rounded up: a task never gets less than it asked for. */
@@ -146,7 +153,7 @@ function thousandths(amount: number, what: string): number {
   });
 }
 
-function ms(value: Duration | undefined, what: string): number | undefined {
+export function ms(value: Duration | undefined, what: string): number | undefined {
   return value === undefined ? undefined : parseDuration(value, what);
 }
 
@@ -156,7 +163,7 @@ function isSet(fields: object): boolean {
 
 type Defined<T> = { [Key in keyof T]?: Exclude<T[Key], undefined> };
 
-function defined<T extends object>(fields: T): Defined<T> {
+export function defined<T extends object>(fields: T): Defined<T> {
   const set = Object.entries(fields).filter(([, value]) => value !== undefined);
   // Object.fromEntries loses the types of the keys.
   return Object.fromEntries(set) as Defined<T>;

@@ -111,6 +111,20 @@ const asked: Readonly<
   },
   namesAndJobs: async (...call) =>
     (await Promise.all([asked.names(...call), asked.jobs(...call)])).flat(),
+  services: async (client, signal) => {
+    const { items } = await client.services({ signal });
+    return items.map(({ name, state }) => ({ value: name, text: `service, ${state}` }));
+  },
+  jobsAndServices: async (...call) =>
+    // An older master has no services.
+    (await Promise.all([asked.jobs(...call), asked.services(...call).catch(() => [])])).flat(),
+  callables: async (client, signal) => {
+    const { items } = await client.services({ signal });
+    return items.flatMap(({ name, functions }) => [
+      ...(functions.includes(name) ? [] : [{ value: name, text: "service" }]),
+      ...functions.map((value) => ({ value, text: `function of ${name}` })),
+    ]);
+  },
   tokens: async (client, signal) => {
     const { items } = await client.tokens({}, { signal });
     const roles = new Map(items.map(({ name, role }) => [name, role]));

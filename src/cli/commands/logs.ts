@@ -1,9 +1,10 @@
-// skein logs JOB[/TASK]: prints task output, keeping stdout and stderr apart.
+// skein logs JOB[/TASK]|SERVICE: prints task output, keeping stdout and stderr apart.
 
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
+import { parseServiceName, versionNumber } from "../services/service-name.ts";
 import { usageError } from "../text/errors.ts";
 import { followTask, isMissing, printedNothing, writeRecord } from "../task-output/follow-task.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
@@ -14,6 +15,7 @@ import { clusterOptions, described, taskArgument, wholeNumber } from "../invocat
 interface LogsOptions extends ClusterOptions {
   readonly follow?: boolean;
   readonly attempt?: number;
+  readonly version?: number;
   readonly stdout?: boolean;
   readonly stderr?: boolean;
   readonly grep?: string;
@@ -28,12 +30,19 @@ export function defineLogs(logs: Command, cli: Cli): void {
     "skein logs 4f2a/17 --attempt 1",
     "skein logs 4f2a --grep error --since 10m",
     "skein logs 4f2a/17 --stderr --tail 20",
+    "skein logs web -f               a service, through its deploys",
+    "skein logs web --version 4",
   ]);
   clusterOptions(
     logs
-      .argument("<job[/task]>", "a task, or a job to merge the lines of all its tasks by time")
+      .argument("<job[/task]>", "a task, or a job or a service to merge all its lines by time")
       .option("-f, --follow", "keep printing until the task or job ends")
       .option("--attempt <n>", "show this attempt (default: the latest)", wholeNumber(1))
+      .option(
+        "--version <n>",
+        "show this version of a service (default: those that run)",
+        versionNumber,
+      )
       .option("--stdout", "only the task's stdout")
       .option("--stderr", "only the task's stderr, printed on stdout")
       .option("--grep <text>", "only lines that contain this exact text (case-sensitive)")
@@ -44,7 +53,21 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const since = options.since === undefined ? undefined : timeOf(options.since, cli.io.now());
     const client = await cli.client(options);
     const { signal } = cli.io;
+    const { attempt, follow = false, grep, limit, tail, version } = options;
+    const lines = { attempt, follow, grep, limit, tail, since, stream: streamOf(options) };
+    const service = parseServiceName(text);
+    if (service) {
+      const { showServiceLines } = await import("../services/service-logs.ts");
+      return showServiceLines(
+        client,
+        { ...service, version: version ?? service.version },
+        lines,
+        cli,
+      );
+    }
     const name = taskArgument(text);
+    if (version !== undefined)
+      throw usageError("A job has no versions.", "Leave out --version, or name a service.");
     if (name.task !== undefined) {
       return showOne(client, { job: name.job, task: name.task }, { ...options, since }, cli);
     }
@@ -52,8 +75,6 @@ export function defineLogs(logs: Command, cli: Cli): void {
     if (job.tasks === 1) {
       return showOne(client, { job: job.id, task: 0 }, { ...options, since }, cli);
     }
-    const { attempt, follow = false, grep, limit, tail } = options;
-    const lines = { attempt, follow, grep, limit, tail, since, stream: streamOf(options) };
     await showJobLines(client, job.id, lines, cli);
   });
 }

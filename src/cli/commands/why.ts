@@ -1,29 +1,39 @@
-// skein why JOB[/TASK]: prints the cluster's explanation of a task's state.
+// skein why JOB[/TASK]|SERVICE: prints the cluster's explanation of the state of a task or a service.
 
 import type { Command } from "commander";
 import type { WhyView } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
+import { parseServiceName } from "../services/service-name.ts";
 import { count, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { widthOf, type Style } from "../text/style.ts";
 import { countsText } from "../text/job-text.ts";
-import { stepsText, wrapped, type Step } from "../text/wrap.ts";
+import { adviceText, linesOf, stepsText, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
 
 export function defineWhy(why: Command, cli: Cli): void {
-  described(why, "Explain why a task is waiting, is running or has failed.", [
+  described(why, "Explain why a task or a service is waiting, is running or has failed.", [
     "skein why 4f2a",
     "skein why 4f2a/17",
+    "skein why web          a service",
+    "skein why web@3        one of its versions",
   ]);
   clusterOptions(
-    jsonOption(why).argument("<job[/task]>", "a task, or a job to pick its most relevant task"),
+    jsonOption(why).argument(
+      "<job[/task]>",
+      "a task, a job to pick its most relevant task, or a service",
+    ),
   ).action(async (text: string, options: ClusterOptions) => {
     const client = await cli.client(options);
     const { signal } = cli.io;
+    const service = parseServiceName(text);
+    if (service) {
+      const { showServiceWhy } = await import("../services/service-why.ts");
+      return showServiceWhy(client, service, options, cli);
+    }
     const name = taskArgument(text);
     let number = name.task;
     let head = "";
@@ -107,18 +117,8 @@ function attempts(why: WhyView, cli: Cli): string {
 /** Describes the work ahead of the task, its expected start, and the changes that would let it run. */
 function ahead({ line, forecast, change }: WhyView, cli: Cli): string {
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
-  const changes = change.map(({ text, command }) => {
-    const whole = `${text}   ${command}`;
-    if (widthOf(whole) <= cli.out.width) return `${text}   ${cli.out.bold(command)}\n`;
-    return `${linesOf(text, cli.out)}  ${cli.out.bold(command)}\n`;
-  });
+  const changes = change.map((one) => adviceText(one, cli.out));
   return [...said.map((text) => linesOf(text, cli.out)), ...changes].join("");
-}
-
-function linesOf(text: string, style: Style): string {
-  return wrapped(text, style.width)
-    .map((line) => `${line}\n`)
-    .join("");
 }
 
 function workers(ids: readonly string[]): string {

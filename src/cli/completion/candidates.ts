@@ -8,7 +8,17 @@ export interface Candidate {
 }
 
 /** Names that only the cluster knows, and those of the joined clusters. */
-export type Kind = "jobs" | "workers" | "queues" | "tokens" | "names" | "namesAndJobs" | "clusters";
+export type Kind =
+  | "jobs"
+  | "workers"
+  | "queues"
+  | "tokens"
+  | "names"
+  | "namesAndJobs"
+  | "clusters"
+  | "services"
+  | "jobsAndServices"
+  | "callables";
 
 export interface Candidates {
   readonly items: readonly Candidate[];
@@ -111,6 +121,7 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
   const words = wordsOf(argument);
   if (words) return { items: [...items, ...words.map((value) => ({ value, text: "" }))] };
   const name = argument.name();
+  if (["logs", "why"].includes(command.name())) return { items, kind: "jobsAndServices" };
   const kind = name.startsWith("job") ? "jobs" : kinds.get(name);
   if (kind) return { items, kind };
   if (command.parent?.name() === "data" && name !== "path")
@@ -126,6 +137,8 @@ const kinds: ReadonlyMap<string, Kind> = new Map([
   ["worker", "workers"],
   ["queue", "queues"],
   ["cluster", "clusters"],
+  ["service", "services"],
+  ["function|service", "callables"],
 ]);
 
 const optionKinds: ReadonlyMap<string, Kind> = new Map([

@@ -1,13 +1,13 @@
 // Runs uploads and downloads for a command: it shows their progress, and lets Ctrl-C clean up after them.
 
 import type { Client } from "../../client/index.ts";
-import type { PutSource } from "../../files/source.ts";
+import type { PutSource, SourceOptions } from "../../files/source.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
 import { TarError } from "../../lib/tar/format.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesOf } from "../../sdk/data/files.ts";
-import { put, type PutOptions, type PutProgress } from "../../sdk/data/put.ts";
+import { put, type PutProgress } from "../../sdk/data/put.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
@@ -37,10 +37,7 @@ export class Transfer implements Disposable {
     stop.signal.addEventListener("abort", () => this[Symbol.dispose]());
   }
 
-  async put(
-    source: PutSource,
-    options: Pick<PutOptions, "name" | "without"> = {},
-  ): Promise<FileRef> {
+  async put(source: PutSource, options: SourceOptions = {}): Promise<FileRef> {
     const onProgress = ({ name, step, bytes: done, size }: PutProgress) => {
       if (step === "hashing") this.#show("Reading", name, done, size);
       else if (done !== size) this.#show("Sending", name, done, size);

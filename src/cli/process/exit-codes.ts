@@ -20,9 +20,12 @@ export const exitCodes = {
 
 export const exitCodeTexts: readonly (readonly [code: number, text: string])[] = [
   [exitCodes.ok, "done"],
-  [exitCodes.failed, "a task or job failed; `skein run` gives the command's own exit code instead"],
+  [
+    exitCodes.failed,
+    "a task, job, deploy or call failed; `skein run` gives the command's own exit code instead",
+  ],
   [exitCodes.usage, "the command line or its input is wrong"],
-  [exitCodes.notFound, "there is no such job, task, worker or queue"],
+  [exitCodes.notFound, "there is no such job, task, worker, queue or service"],
   [exitCodes.unauthorized, "no valid token, or its role does not allow this"],
   [exitCodes.conflict, "the current state does not allow the change"],
   [exitCodes.timeout, "the wait timed out; the work continues"],

@@ -76,7 +76,11 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
   };
 }
 
-function needsOf({ needs = {}, require, prefer }: JobOptions): TaskNeeds | undefined {
+export function needsOf({
+  needs = {},
+  require,
+  prefer,
+}: Pick<JobOptions, "needs" | "require" | "prefer">): TaskNeeds | undefined {
   const { cpu, memory, gpu, ...others } = needs;
   const custom: Record<string, number> = {};
   for (const [name, text] of Object.entries(others)) custom[name] = number(name, text);

@@ -14,6 +14,12 @@ export interface JobLinesOptions {
   readonly tail: number | undefined;
   /** The maximum number of lines. */
   readonly limit: number;
+  /** Set if the job is a version of a service. */
+  readonly replicas?: {
+    readonly title: string;
+    readonly label: (task: number) => string;
+    readonly only: number | undefined;
+  };
 }
 
 const pageLines = 1_000;
@@ -41,7 +47,7 @@ export async function showJobLines(
   lines.end();
 }
 
-class JobLines {
+export class JobLines {
   readonly #client: Client;
   readonly #job: string;
   readonly #o: JobLinesOptions;
@@ -64,6 +70,10 @@ class JobLines {
   /** Whether there are more lines than the limit allows. */
   get full(): boolean {
     return this.#more;
+  }
+
+  get isEmpty(): boolean {
+    return this.#count === 0;
   }
 
   /** Fetches and prints the lines that arrived since the last call. */
@@ -92,18 +102,21 @@ class JobLines {
 
   end(): void {
     const say = (text: string) => this.#cli.say(this.#cli.err.dim(text));
-    const { grep, since, stream, tail, attempt } = this.#o;
+    const { grep, since, stream, tail, attempt, replicas } = this.#o;
     const isSearch =
       stream !== "both" || [grep, since, tail, attempt].some((one) => one !== undefined);
-    const name = shortId(this.#job);
+    const name = replicas?.title ?? shortId(this.#job);
     // A power failure may have lost the lines. Only a single task's log records how much the task printed.
-    const nothing = `no lines are stored. \`skein logs ${name}/0\` says whether its first task printed any`;
+    const nothing = replicas
+      ? "it has printed nothing"
+      : `no lines are stored. \`skein logs ${name}/0\` says whether its first task printed any`;
     if (this.#count === 0) say(`${name}: ${isSearch ? "no line matches" : nothing}.`);
     if (this.#more) say(`${plural(this.#count, "line")} are shown; --limit shows more.`);
     if (this.#partial) say(`Lines may be missing: ${this.#partial}.`);
   }
 
-  #isNew({ id, attempt }: LogLineView): boolean {
+  #isNew({ id, task, attempt }: LogLineView): boolean {
+    if (task !== (this.#o.replicas?.only ?? task)) return false;
     if (this.#o.attempt !== undefined && attempt !== this.#o.attempt) return false;
     if (this.#known.has(id)) return false;
     this.#known.add(id);
@@ -119,7 +132,8 @@ class JobLines {
     }
     this.#count++;
     const to = this.#o.stream === "both" ? stream : "stdout";
-    const name = attempt > 1 ? `${task}.${attempt}` : String(task);
+    const name =
+      this.#o.replicas?.label(task) ?? (attempt > 1 ? `${task}.${attempt}` : String(task));
     const bytes = Buffer.from(`${name.padStart(4)} | ${text}\n`);
     if (!this.#cli.output(to, bytes)) await this.#cli.io[to].drained();
   }

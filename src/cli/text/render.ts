@@ -143,6 +143,14 @@ export function state(word: string, style: Style): string {
     cordoned: style.yellow,
     cancelled: style.yellow,
     paused: style.yellow,
+    current: style.green,
+    next: style.cyan,
+    starting: style.cyan,
+    deploying: style.cyan,
+    short: style.yellow,
+    sick: style.yellow,
+    replacing: style.yellow,
+    removing: style.yellow,
   };
   return (paints[word] ?? ((text: string) => text))(word);
 }

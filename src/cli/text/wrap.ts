@@ -38,3 +38,19 @@ export function stepsText(steps: readonly Step[], style: Style): string {
     .map((line) => `${line}\n`)
     .join("");
 }
+
+/** Like `wrapped`, joined into newline-terminated text. */
+export function linesOf(text: string, style: Style): string {
+  return wrapped(text, style.width)
+    .map((line) => `${line}\n`)
+    .join("");
+}
+
+/** Puts a sentence and its command on one line if they fit. */
+export function adviceText(
+  { text, command }: { readonly text: string; readonly command: string },
+  style: Style,
+): string {
+  if (widthOf(`${text}   ${command}`) <= style.width) return `${text}   ${style.bold(command)}\n`;
+  return `${linesOf(text, style)}  ${style.bold(command)}\n`;
+}

@@ -32,6 +32,8 @@ import {
 export interface PackOptions {
   /** Leaves out an entry and everything below it. The path is relative to the folder. */
   readonly skip?: ((path: string) => boolean) | undefined;
+  /** Like `skip`, but it is asked only about folders, so it may take longer. */
+  readonly skipFolder?: ((path: string) => boolean) | undefined;
 }
 
 const chunkBytes = 256 * 1_024;
@@ -40,11 +42,11 @@ const readAsync = promisify(read);
 /** Yields the archive in chunks that are not reused. @throws TarError if an entry cannot be packed. */
 export async function* packFolder(
   folder: string,
-  { skip }: PackOptions = {},
+  options: PackOptions = {},
 ): AsyncGenerator<Uint8Array> {
   let pieces: Uint8Array[] = [];
   let length = 0;
-  for await (const piece of entriesOf(folder, skip)) {
+  for await (const piece of entriesOf(folder, options)) {
     pieces.push(piece);
     length += piece.length;
     if (length < chunkBytes) continue;
@@ -56,7 +58,10 @@ export async function* packFolder(
   yield Buffer.concat([...pieces, Buffer.alloc(2 * blockBytes)]);
 }
 
-async function* entriesOf(folder: string, skip: PackOptions["skip"]): AsyncGenerator<Uint8Array> {
+async function* entriesOf(
+  folder: string,
+  { skip, skipFolder }: PackOptions,
+): AsyncGenerator<Uint8Array> {
   const root = realpathSync.native(folder);
   const stack = childrenOf(root, "");
   for (let path = stack.pop(); path !== undefined; path = stack.pop()) {
@@ -67,6 +72,7 @@ async function* entriesOf(folder: string, skip: PackOptions["skip"]): AsyncGener
       const found = lstatSync(join(root, path));
       if (found.isFile()) yield* fileEntry(root, path, shown);
       else if (found.isDirectory()) {
+        if (skipFolder?.(path)) continue;
         yield encodeHeader({ ...bare, type: entryType.folder, path: `${path}/` });
         for (const child of childrenOf(root, path)) stack.push(child);
       } else if (found.isSymbolicLink()) {

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
 import { isStream, openSource, sourceChanged } from "../../files/source.ts";
-import type { PutSource, Source } from "../../files/source.ts";
+import type { PutSource, Source, SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { Turns } from "./turns.ts";
@@ -38,7 +38,11 @@ const heldBytesMax = 64 * 1024;
 /** Before it hashes a file of this size, `put` checks that the cluster has room. */
 const askFirstBytes = 2 ** 30;
 
-export function put(client: Client, given: PutSource, options: PutOptions = {}): Promise<FileRef> {
+export function put(
+  client: Client,
+  given: PutSource,
+  options: PutOptions & SourceOptions = {},
+): Promise<FileRef> {
   const store = async () => {
     const source = await openSource(given, options);
     const { hash, size } = await (source.isRepeatable ? putTwice : putOnce)(

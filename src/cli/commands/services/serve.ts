@@ -1,0 +1,105 @@
+// skein serve FILE, skein serve --name NAME -- CMD…: creates a service, or deploys its next version.
+
+import type { Command } from "commander";
+import type { Client } from "../../../client/index.ts";
+import { commandLine, shellWord } from "../../../protocol/command-line.ts";
+import { checkServiceName } from "../../../protocol/services/names.ts";
+import { commandCode, moduleCode, nameOfModule } from "../../../sdk/services/code.ts";
+import type { CommandFolder, ServedCode } from "../../../sdk/services/code.ts";
+import { Transfer } from "../../data/transfer.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { described, excludeOption } from "../../invocation/options.ts";
+import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
+import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
+import { usageError } from "../../text/errors.ts";
+
+interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder {
+  readonly name?: string;
+}
+
+type Served = { readonly name: string } & (
+  | { readonly kind: "module"; readonly file: string }
+  | { readonly kind: "command"; readonly argv: readonly string[] }
+);
+
+const about = `Run a web server or functions on the cluster, and wait until they take calls.
+
+A module that exports fetch(request) answers HTTP, and its tasks can be called.
+Any other module, and a command after --, must listen on $PORT.
+Serving a name again deploys its next version, without a failed call.
+Ctrl-C ends only the wait. The service runs until you remove it.`;
+
+export function defineServe(serve: Command, cli: Cli): void {
+  described(serve, about, [
+    "skein serve ./web.ts --route /",
+    "skein serve ./square.ts --replicas 0..8",
+    "skein serve --name shop --route / --dir . -- npm start",
+    "skein serve --name ml --dir . -- sh -c 'uvicorn app:api --port $PORT'",
+    "skein serve ./web.ts --env DATABASE_URL --health /healthz --replicas 2..10",
+  ]);
+  serve
+    .usage("[options] <file>\n       skein serve --name <name> [options] -- <command...>")
+    .argument("[file...]", "a module, or after -- a program and its arguments")
+    .option("--name <name>", "name of the service (default: the name of the file)")
+    .option(
+      "--dir <dir>",
+      "run the command in a copy of this folder, without .git and Skein's data",
+    );
+  changeOptions(serviceOptions(excludeOption(serve))).action(
+    async (words: readonly string[], options: ServeOptions) => {
+      const served = servedOf(words, options, cli.flags.behindDashes ?? []);
+      const { name } = served;
+      checkServiceName(name);
+      const change = changeOf(options, cli.io.env);
+      const client = await cli.client(options);
+      const { code, ...uploads } = await codeOf(served, client, options, cli);
+      await followChange(client, { name, change: { ...change, code }, ...uploads }, options, cli);
+    },
+  );
+}
+
+function servedOf(
+  words: readonly string[],
+  options: ServeOptions,
+  argv: readonly string[],
+): Served {
+  const { name, dir, exclude } = options;
+  const [file, ...more] = words.slice(0, words.length - argv.length);
+  const asCommand = (line: string) => `skein serve --name ${name ?? "web"} --dir . -- ${line}`;
+  if (file === undefined) {
+    if (argv.length === 0) {
+      throw usageError(
+        "There is nothing to serve.",
+        "Name a module, or a command after --. To change only settings, use `skein service set`.",
+      );
+    }
+    if (name !== undefined) return { kind: "command", name, argv };
+    throw usageError("A command needs a --name.", `\`${asCommand(commandLine(argv))}\``);
+  }
+  if (argv.length > 0) {
+    const hint = `Leave out ${shellWord(file)}. The name of a command is given with --name.`;
+    throw usageError("A service is either a module or a command after --.", hint);
+  }
+  if (more.length > 0) {
+    const hint = `A command comes after --: \`${asCommand(commandLine(words))}\``;
+    throw usageError("A service has only one module.", hint);
+  }
+  if (dir !== undefined || exclude !== undefined) {
+    throw usageError(
+      "--dir and --exclude are for commands. A module is bundled with its imports.",
+      `If it needs other files, serve it as a command: \`${asCommand(commandLine(["node", file]))}\``,
+    );
+  }
+  return { kind: "module", name: name ?? nameOfModule(file), file };
+}
+
+async function codeOf(
+  served: Served,
+  client: Client,
+  folder: CommandFolder,
+  cli: Cli,
+): Promise<ServedCode> {
+  if (served.kind === "module") return moduleCode(served.file);
+  using transfer = new Transfer(cli, client);
+  return await commandCode(served.argv, folder, (dir, options) => transfer.put(dir, options));
+}

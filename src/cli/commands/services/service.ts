@@ -1,0 +1,159 @@
+// skein service list|get|set|restart|rollback|remove
+
+import type { Command } from "commander";
+import type { Client } from "../../../client/index.ts";
+import { delay } from "../../../lib/abort.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { ServiceDetailView } from "../../../protocol/services/service-views.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { fromLeader } from "../../invocation/from-leader.ts";
+import { clusterOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";
+import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
+import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
+import { versionNumber } from "../../services/service-name.ts";
+import { servicePage, serviceTable } from "../../services/service-text.ts";
+import { usageError } from "../../text/errors.ts";
+import { plural } from "../../text/format.ts";
+
+interface DryRunOptions extends ChangeOptions {
+  readonly dryRun?: boolean;
+}
+
+const lookMs = 1_000;
+
+export function defineService(service: Command, cli: Cli): void {
+  described(service, "Inspect and manage the services that `skein serve` has started.", [
+    "skein service list",
+    "skein service set web --replicas 2..10",
+    "skein service rollback web",
+  ]);
+  defineList(service.command("list"), cli);
+  defineGet(service.command("get"), cli);
+  defineSet(service.command("set"), cli);
+  defineRestart(service.command("restart"), cli);
+  defineRollback(service.command("rollback"), cli);
+  defineRemove(service.command("remove"), cli);
+}
+
+function defineList(list: Command, cli: Cli): void {
+  described(list, "List services with their replicas and calls.", []);
+  clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
+    const client = await cli.client(options);
+    const page = await fromLeader(cli, (call) => client.services(call));
+    if (options.json) return cli.json(page);
+    if (page.items.length > 0) return void cli.print(serviceTable(page.items, cli));
+    cli.sayNext("No services yet.", ["start one", "skein serve FILE"]);
+  });
+}
+
+function defineGet(get: Command, cli: Cli): void {
+  described(get, "Show a service with its settings, versions and replicas.", [
+    "skein service get web",
+  ]);
+  clusterOptions(jsonOption(get.argument("<service>"))).action(
+    async (name: string, options: ClusterOptions) => {
+      const client = await cli.client(options);
+      const service = await fromLeader(cli, (call) => client.service(name, call));
+      if (options.json) return cli.json(service);
+      cli.print(servicePage(service, cli));
+    },
+  );
+}
+
+function defineSet(set: Command, cli: Cli): void {
+  const about = `Change the settings of a service.
+
+Replicas and routes change at once. Any other setting deploys a new version.`;
+  described(set, about, [
+    "skein service set web --replicas 2..10",
+    "skein service set web --route example.com --route www.example.com",
+    "skein service set web --env DATABASE_URL --env OLD_KEY=",
+  ]);
+  changeOptions(serviceOptions(set.argument("<service>"))).action(
+    async (name: string, options: ChangeOptions & ServiceFlags) => {
+      const change = changeOf(options, cli.io.env);
+      if (Object.keys(change).length === 0) {
+        throw usageError("Nothing to set.", "`skein service set --help` lists the settings.");
+      }
+      await followChange(await cli.client(options), { name, change }, options, cli);
+    },
+  );
+}
+
+function defineRestart(restart: Command, cli: Cli): void {
+  described(restart, "Replace all replicas, by deploying the same code as a new version.", [
+    "skein service restart web",
+  ]);
+  changeOptions(restart.argument("<service>")).action(
+    async (name: string, options: ChangeOptions) =>
+      followChange(await cli.client(options), { name, change: { restart: true } }, options, cli),
+  );
+}
+
+function defineRollback(rollback: Command, cli: Cli): void {
+  const about = `Take back a deploy, or return to the version before the current one.
+
+Nothing is built or uploaded. The version comes back with its files and settings.`;
+  described(rollback, about, ["skein service rollback web", "skein service rollback web --to 3"]);
+  rollback.argument("<service>").option("--to <version>", "return to this version", versionNumber);
+  changeOptions(dryRunOption(rollback)).action(
+    async (name: string, options: DryRunOptions & { readonly to?: number }) => {
+      const client = await cli.client(options);
+      // The request names the version, so sending it twice does not go back twice.
+      const service = await client.service(name, { signal: cli.io.signal, strong: true });
+      const version = options.to ?? service.rollbackTo ?? refuseRollback(service);
+      if (!options.dryRun) return followChange(client, { name, change: { version } }, options, cli);
+      if (options.json) return cli.json({ dryRun: true, name, version });
+      cli.say(`Would return ${name} to v${version}.`);
+    },
+  );
+}
+
+function refuseRollback({ name, versions }: ServiceDetailView): never {
+  const hint =
+    versions.length > 1
+      ? `\`skein service get ${name}\` lists its versions. Choose one with --to.`
+      : `Deploy another version, or stop it with \`skein service remove ${name}\`.`;
+  throw new SkeinError("conflict", `${name} has no earlier version that has proven itself.`, {
+    hint,
+  });
+}
+
+function defineRemove(remove: Command, cli: Cli): void {
+  described(remove, "Stop a service, and forget its versions, settings and secrets.", [
+    "skein service remove web",
+  ]);
+  changeOptions(dryRunOption(remove.argument("<service>"))).action(
+    async (name: string, options: DryRunOptions) => {
+      const client = await cli.client(options);
+      const { signal } = cli.io;
+      if (options.dryRun) {
+        const service = await client.service(name, { signal });
+        if (options.json) return cli.json({ dryRun: true, service });
+        const replicas = plural(service.replicaList.length, "replica");
+        return cli.say(
+          `Would remove ${name} with ${replicas} and ${plural(service.versions.length, "version")}.`,
+        );
+      }
+      let { done } = await client.removeService(name, {
+        signal,
+        waitMs: options.detach ? 0 : lookMs,
+      });
+      while (!done && !options.detach) {
+        cli.progress(`${name} gets no more calls. Waiting for its replicas to stop`);
+        done = await isGone(client, name, signal);
+      }
+      cli.progress("");
+      if (options.json) return cli.json({ name, done });
+      cli.say(done ? `${cli.err.symbols.ok} ${name} is removed.` : `${name} is being removed.`);
+    },
+  );
+}
+
+/** It only reads, because a second removal could hit a new service of the same name. */
+async function isGone(client: Client, name: string, signal: AbortSignal): Promise<boolean> {
+  await delay(lookMs / 4, signal);
+  const { items } = await client.services({ signal });
+  return !items.some((one) => one.name === name && one.state === "removing");
+}

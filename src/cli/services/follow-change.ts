@@ -1,0 +1,143 @@
+// Sends a change of a service, shows what it waits for, and says how it ended.
+
+import type { Command } from "commander";
+import type { Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
+import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
+import { informedGateways, routeUrls, sendChange, untilDone } from "../../sdk/services/deploy.ts";
+import type { Payloads } from "../../sdk/submit/uploads.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { clusterOptions, jsonOption } from "../invocation/options.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { Quit } from "../text/errors.ts";
+import { duration, plural } from "../text/format.ts";
+import { truncate } from "../text/render.ts";
+import type { Step } from "../text/wrap.ts";
+
+export interface ChangeOptions extends ClusterOptions {
+  readonly detach?: boolean;
+}
+
+export interface Change {
+  readonly name: string;
+  readonly change: ServiceChangeInput;
+  readonly bundle?: Payloads;
+}
+
+/** A log, as of CI, gets the reason of a wait only if the wait is this long, and then at most this often. */
+const noteMs = 5_000;
+
+export function changeOptions(command: Command): Command {
+  return clusterOptions(jsonOption(command.option("-d, --detach", "do not wait until it is done")));
+}
+
+export async function followChange(
+  client: Client,
+  { name, change, ...uploads }: Change,
+  options: ChangeOptions,
+  cli: Cli,
+): Promise<void> {
+  const sent = await sendChange(client, name, change, { ...uploads, signal: cli.io.signal });
+  if (options.detach) return options.json ? cli.json(sent) : sayDetached(sent, cli);
+  const service = await waitFor(client, sent, cli).catch((error: unknown) => {
+    throw withFolderHint(error, change);
+  });
+  cli.progress("Waiting for a gateway");
+  const gateways = await informedGateways(client, cli.io.signal);
+  cli.progress("");
+  const urls = routeUrls(service.routes, gateways);
+  if (options.json) cli.json({ ...service, urls });
+  else sayDone(service, urls, cli);
+  if (gateways.length > 0) return;
+  const warning = `${cli.err.symbols.warn} No gateway runs, so no call can reach ${name}.`;
+  cli.sayNext(warning, ["start one", "skein gateway"]);
+}
+
+function sayDetached({ name, version, changed }: ServiceChangedView, cli: Cli): void {
+  const text = changed
+    ? `${name} v${version} is on its way.`
+    : `Nothing differs from ${name} v${version}.`;
+  cli.sayNext(text, ["state", `skein why ${name}`], ["output", `skein logs ${name} -f`]);
+}
+
+/** Ctrl-C ends only the wait. To take a deploy back is a decision of its own, because it may be half done. */
+async function waitFor(
+  client: Client,
+  sent: ServiceChangedView,
+  cli: Cli,
+): Promise<ServiceChangedView> {
+  const stop = new AbortController();
+  const restore = cli.io.onInterrupt(() => stop.abort(new Quit(exitCodes.interrupted)));
+  const signal = AbortSignal.any([stop.signal, cli.io.signal]);
+  try {
+    return await untilDone(client, sent, { signal, onProgress: progressOf(cli) });
+  } catch (error) {
+    if (stop.signal.aborted) sayGoesOn(sent, cli);
+    throw error;
+  } finally {
+    restore();
+  }
+}
+
+function progressOf(cli: Cli): (service: ServiceChangedView) => void {
+  const began = cli.io.now();
+  let noted = { verdict: "", at: began };
+  return ({ name, verdict }) => {
+    const now = cli.io.now();
+    if (cli.canShowProgress) {
+      const spent = now - began < 1_000 ? "" : ` (${duration(now - began)})`;
+      return cli.progress(truncate(`${name}${spent}: ${verdict}`, cli.err.width - 1, cli.err));
+    }
+    if (verdict === noted.verdict || now - noted.at < noteMs) return;
+    noted = { verdict, at: now };
+    cli.say(`${name}: ${verdict}`);
+  };
+}
+
+function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli: Cli): void {
+  const back: Step =
+    rollbackTo === null
+      ? ["stop it", `skein service remove ${name}`]
+      : ["take it back", `skein service rollback ${name}`];
+  const isDeploy = next === version;
+  cli.progress("");
+  cli.sayNext(
+    `\nThe ${isDeploy ? `deploy of ${name} v${version}` : `change of ${name}`} goes on without you.`,
+    ["state", `skein why ${name}`],
+    ...(isDeploy ? [back] : []),
+  );
+}
+
+/** A forgotten --dir is the likeliest reason why a first command does not start. */
+function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
+  if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
+  if (code?.kind !== "command" || code.files !== undefined) return error;
+  const hint = `${error.hint} The command ran in an empty folder. To send your files along, add \`--dir .\``;
+  return new SkeinError(error.code, error.message, { ...error.details, hint });
+}
+
+function sayDone(service: ServiceChangedView, urls: readonly string[], cli: Cli): void {
+  const { name, version, changed, state, replicas, functions } = service;
+  const head = `${cli.err.symbols.ok} ${changed ? "" : "Nothing differs. "}${name} v${version}`;
+  const [first] = functions;
+  const call = first === undefined ? `skein call ${name} /` : `skein call ${first} INPUT`;
+  const [reach = call, ...more] = urls;
+  if (replicas.max === 0) {
+    return cli.sayNext(`${head} has no replicas.`, [
+      "start",
+      `skein service set ${name} --replicas 1`,
+    ]);
+  }
+  const many = replicas.ready > 1 ? ` with ${plural(replicas.ready, "replica")}` : "";
+  const is = state === "asleep" ? "works. It sleeps until somebody calls it" : `is ready${many}`;
+  cli.say(`${head} ${is}: ${reach}`);
+  for (const url of more) cli.say(`  It also answers at ${url}`);
+  if (replicas.ready < replicas.wanted) {
+    const short = `${replicas.ready} of ${plural(replicas.wanted, "replica")} found room.`;
+    cli.sayNext(`${cli.err.symbols.warn} Only ${short}`, ["why", `skein why ${name}`]);
+  }
+  if (changed && version === 1 && service.next === 1)
+    cli.say(cli.err.dim(`  It runs until you type: skein service remove ${name}`));
+}

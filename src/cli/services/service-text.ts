@@ -1,0 +1,149 @@
+// Renders services, their versions and their replicas for the terminal.
+
+import type { ReplicaView, ServiceDetailView } from "../../protocol/services/service-views.ts";
+import type { ServiceVersionView, ServiceView } from "../../protocol/services/service-views.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { ago, amount, between, count, duration, labelText } from "../text/format.ts";
+import { fieldList, state, table } from "../text/render.ts";
+
+export function serviceTable(services: readonly ServiceView[], cli: Cli): string {
+  const right = { align: "right", spare: true } as const;
+  return table<ServiceView>(
+    [
+      { title: "SERVICE", cell: ({ name }) => name, shrinks: true },
+      { title: "STATE", cell: (one) => state(one.state, cli.out) },
+      { title: "VERSION", cell: (one) => versionText(one, cli) },
+      { title: "REPLICAS", cell: replicasText },
+      { title: "CALLS/S", cell: ({ calls }) => rate(calls?.perSecond), align: "right" },
+      { title: "P50", cell: ({ calls }) => latency(calls?.p50Ms), ...right },
+      { title: "P99", cell: ({ calls }) => latency(calls?.p99Ms), ...right },
+      { title: "FAILED/S", cell: ({ calls }) => rate(calls?.failedPerSecond), ...right },
+    ],
+    services,
+    cli.out,
+  );
+}
+
+export function servicePage(service: ServiceDetailView, cli: Cli): string {
+  const { calls, versions, replicaList } = service;
+  const shown = newestVersion(service);
+  const load = calls && [
+    `${rate(calls.perSecond)} a second, ${rate(calls.failedPerSecond)} of them failed`,
+    ...(calls.p50Ms === null ? [] : [`p50 ${latency(calls.p50Ms)}, p99 ${latency(calls.p99Ms)}`]),
+    `${count(calls.running)} running, ${count(calls.waiting)} waiting`,
+    ...(calls.sockets === 0 ? [] : [`WebSockets: ${count(calls.sockets)}`]),
+  ];
+  const fields = fieldList(
+    [
+      ["service", cli.out.bold(service.name)],
+      ["state", `${state(service.state, cli.out)}: ${service.verdict}`],
+      ["version", versionText(service, cli)],
+      ["replicas", replicasText(service)],
+      ["routes", service.routes.join("  ") || "none, so only programs of the cluster can call it"],
+      ["functions", service.functions.join(", ")],
+      ["calls", load?.join("; ")],
+      ["env", shown?.env.join(", ")],
+      ["needs", shown && needsText(shown)],
+      ["settings", shown && settingsText(shown)],
+      ["owner", service.by],
+    ],
+    cli.out,
+  );
+  return [fields, versionTable(versions, cli), replicaTable(replicaList, cli)]
+    .filter((part) => part !== "")
+    .join("\n");
+}
+
+/** The version that is being deployed, or else the current one, or else the last that was tried. */
+export function newestVersion(service: ServiceDetailView): ServiceVersionView | undefined {
+  const { next, current, versions } = service;
+  return versions.find(({ number }) => number === (next ?? current)) ?? versions[0];
+}
+
+function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string {
+  const code = ({ command, bundle }: ServiceVersionView) =>
+    command ?? `module ${bundle?.slice(0, 8)}`;
+  return table<ServiceVersionView>(
+    [
+      { title: "VERSION", cell: ({ number }) => `v${number}` },
+      { title: "STATE", cell: (one) => state(one.state, cli.out) },
+      { title: "DEPLOYED", cell: ({ created }) => ago(created, cli.io.now()) },
+      { title: "BY", cell: ({ by }) => by, shrinks: true },
+      {
+        title: "CODE",
+        cell: (one) => [code(one), one.failure ?? []].flat().join(": "),
+        prose: true,
+      },
+    ],
+    versions,
+    cli.out,
+  );
+}
+
+/** Returns "" if there are none. */
+export function replicaTable(replicas: readonly ReplicaView[], cli: Cli): string {
+  if (replicas.length === 0) return "";
+  const place = ({ worker, zone }: ReplicaView) => (worker ?? "-") + (zone ? ` (${zone})` : "");
+  const ends = { title: "LAST END", cell: (one: ReplicaView) => one.lastEnd ?? "", prose: true };
+  return table<ReplicaView>(
+    [
+      { title: "REPLICA", cell: ({ version, task }) => replicaLabel(version, task) },
+      { title: "STATE", cell: (one) => state(one.state, cli.out) },
+      { title: "FOR", cell: ({ since }) => between(since, null, cli.io.now()), align: "right" },
+      { title: "WORKER", cell: place, shrinks: true },
+      {
+        title: "CALLS",
+        cell: ({ calls }) => (calls === null ? "-" : count(calls)),
+        align: "right",
+      },
+      ...(replicas.some(({ lastEnd }) => lastEnd) ? [ends] : []),
+    ],
+    replicas,
+    cli.out,
+  );
+}
+
+export function replicaLabel(version: number, task: number): string {
+  return `v${version}/${task}`;
+}
+
+function versionText({ current, next }: ServiceView, cli: Cli): string {
+  const running = [current, next].filter((number) => number !== null);
+  return running.map((number) => `v${number}`).join(` ${cli.out.symbols.arrow} `) || "-";
+}
+
+function replicasText({ replicas: { min, max, wanted, ready } }: ServiceView): string {
+  return `${ready}/${wanted}${min === max ? "" : ` (${min}..${max})`}`;
+}
+
+function needsText({ needs: { amounts, required, preferred } }: ServiceVersionView): string {
+  const labels = (verb: string, all: Record<string, string>) =>
+    Object.keys(all).length === 0 ? [] : [`${verb} ${labelText(all)}`];
+  return [
+    ...Object.entries(amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
+    ...labels("requires", required),
+    ...labels("prefers", preferred),
+  ].join(", ");
+}
+
+function settingsText(version: ServiceVersionView): string {
+  return [
+    `concurrency ${count(version.concurrency)}`,
+    `timeout ${duration(version.timeoutMs)}`,
+    `start ${duration(version.startMs)}`,
+    `drain ${duration(version.drainMs)}`,
+    ...(version.health === "" ? [] : [`health ${version.health}`]),
+    ...(version.stopFirst ? ["stop first"] : []),
+  ].join(", ");
+}
+
+function rate(perSecond: number | undefined): string {
+  if (perSecond === undefined) return "-";
+  return perSecond > 0 && perSecond < 9.95 ? perSecond.toFixed(1) : count(Math.round(perSecond));
+}
+
+/** Calls are often faster than the millisecond to which `duration` rounds. */
+function latency(ms: number | null | undefined): string {
+  if (ms === null || ms === undefined) return "-";
+  return ms < 9.95 ? `${ms.toFixed(1)} ms` : ms < 999.5 ? `${Math.round(ms)} ms` : duration(ms);
+}

@@ -1,0 +1,55 @@
+// Prints the explanation for `skein why SERVICE`.
+
+import type { Client } from "../../client/index.ts";
+import type {
+  ServiceDetailView,
+  ServiceVersionView,
+} from "../../protocol/services/service-views.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { fromLeader } from "../invocation/from-leader.ts";
+import { state } from "../text/render.ts";
+import { adviceText, linesOf } from "../text/wrap.ts";
+import { keptVersion, type ServiceName } from "./service-name.ts";
+import { replicaTable } from "./service-text.ts";
+
+export async function showServiceWhy(
+  client: Client,
+  name: ServiceName,
+  { json }: { readonly json?: boolean | undefined },
+  cli: Cli,
+): Promise<void> {
+  const style = cli.out;
+  const [why, service] = await Promise.all([
+    fromLeader(cli, (call) => client.serviceWhy(name.service, call)),
+    fromLeader(cli, (call) => client.service(name.service, call)),
+  ]);
+  const version = name.version === undefined ? undefined : keptVersion(service, name.version);
+  if (json) return cli.json({ ...why, ...(version && { version }) });
+  const head = `service ${style.bold(why.service)}, ${state(why.state, style)}: ${why.verdict}`;
+  const replicas = service.replicaList.filter(
+    (one) =>
+      one.version === (name.version ?? one.version) && one.task === (name.replica ?? one.task),
+  );
+  // Replicas that are simply ready explain nothing, unless they were asked about.
+  const isAsked = name.version !== undefined || name.replica !== undefined;
+  const telling = replicas.filter((one) => isAsked || one.state !== "ready" || one.ends > 0);
+  const parts = [
+    version ? linesOf(versionSentence(service, version), style) : "",
+    [head, ...why.reasons].map((text) => linesOf(text, style)).join(""),
+    replicaTable(telling, cli),
+    why.change.map((one) => adviceText(one, style)).join(""),
+  ];
+  cli.print(parts.filter((part) => part !== "").join("\n"));
+}
+
+function versionSentence({ name }: ServiceDetailView, version: ServiceVersionView): string {
+  const { number, failure } = version;
+  const output = `Its output: \`skein logs ${name} --version ${number}\``;
+  const is = {
+    current: "is the current version.",
+    next: "is the version that was deployed last.",
+    old: `is kept for a rollback${failure === null ? "" : `: ${failure}`}.`,
+    failed: `did not start: ${failure ?? "its reason is not known"}. ${output}`,
+  };
+  return `v${number} ${is[version.state]}`;
+}

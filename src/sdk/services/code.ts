@@ -1,0 +1,77 @@
+// Prepares the code of a version: the bundle of a module, or a command with a copy of its folder.
+//
+// A module is never run here, because it may be a server that listens as soon as it is loaded. Its first
+// replica finds out what it exports.
+
+import { existsSync } from "node:fs";
+import { stat } from "node:fs/promises";
+import { basename, join, parse, resolve } from "node:path";
+import type { SourceOptions } from "../../files/source.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
+import { bundleFile } from "../bundling/bundle.ts";
+import { configDir, workerFile } from "../locate.ts";
+import type { Payloads } from "../submit/uploads.ts";
+
+export interface ServedCode {
+  readonly code: NonNullable<ServiceChangeInput["code"]>;
+  /** It is uploaded only if the cluster lacks it. */
+  readonly bundle?: Payloads;
+}
+
+export interface CommandFolder {
+  /** The command runs in a copy of this folder. By default, its folder is empty. */
+  readonly dir?: string | undefined;
+  /** The names of entries to leave out of `dir`, at any depth. */
+  readonly exclude?: readonly string[] | undefined;
+}
+
+type Put = (source: { readonly path: string }, options: SourceOptions) => Promise<FileRef>;
+
+/** The name of a module's service, unless one is given. */
+export function nameOfModule(file: string): string {
+  return parse(file).name;
+}
+
+export async function moduleCode(file: string): Promise<ServedCode> {
+  const { hash, bytes } = await bundleFile(resolve(file));
+  return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]) };
+}
+
+/** Stores the folder. Equal folders have equal hashes, so deploying one again changes nothing. */
+export async function commandCode(
+  argv: readonly string[],
+  { dir, exclude = [] }: CommandFolder,
+  put: Put,
+): Promise<ServedCode> {
+  const code = { kind: "command" as const, argv: [...argv] };
+  if (dir === undefined) return { code };
+  await checkFolder(dir);
+  const { hash, size } = await put(
+    { path: dir },
+    { without: [".git", ...exclude], skipFolder: holdsTokens },
+  );
+  return { code: { ...code, files: [{ hash, size, encoding: "tar", name: "." }] } };
+}
+
+async function checkFolder(dir: string): Promise<void> {
+  const stats = await stat(dir).catch(() => undefined);
+  if (!stats?.isDirectory()) {
+    throw new SkeinError("invalid", `${dir} is not a folder.`, {
+      hint: "Name the folder that has the program's files.",
+    });
+  }
+  if (!holdsTokens(resolve(dir))) return;
+  throw new SkeinError("invalid", `${dir} holds the tokens of a cluster, so it was not sent.`, {
+    hint: "Keep the program's files and the cluster's data directory in different folders.",
+  });
+}
+
+/** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
+function holdsTokens(folder: string): boolean {
+  if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
+  const has = (name: string) => existsSync(join(folder, name));
+  if (has("token")) return has("masters") || has("journal.db") || has("joined-master");
+  return existsSync(workerFile(folder)) && has("workers");
+}

@@ -1,0 +1,82 @@
+// Sends a change of a service, and waits until it has taken effect.
+
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { networkId } from "../../lib/network-id.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { GatewaysView } from "../../protocol/services/gateway-views.ts";
+import { parseRoute } from "../../protocol/services/names.ts";
+import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
+import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
+import { Uploads, type Payloads } from "../submit/uploads.ts";
+
+export interface DeployOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Called about once a second while the deploy waits. */
+  readonly onProgress?: ((service: ServiceChangedView) => void) | undefined;
+}
+
+const lookMs = 1_000;
+const gatewayLookMs = 25;
+
+/** Resolves when the cluster has stored the change. */
+export function sendChange(
+  client: Client,
+  name: string,
+  change: ServiceChangeInput,
+  { signal, bundle = new Map() }: Pick<DeployOptions, "signal"> & { readonly bundle?: Payloads },
+): Promise<ServiceChangedView> {
+  const send = () => client.setService(name, change, { signal });
+  return new Uploads(client).sendWith(bundle, signal, send, bundle);
+}
+
+/**
+ * The master ends this wait, because a version that does not start fails after a time.
+ *
+ * @throws SkeinError `start_failed`, or `conflict` if another deploy took its place
+ */
+export async function untilDone(
+  client: Client,
+  sent: ServiceChangedView,
+  { signal, onProgress }: DeployOptions,
+): Promise<ServiceChangedView> {
+  let service = sent;
+  while (!service.done) {
+    onProgress?.(service);
+    service = await client.waitForVersion(sent.name, sent.version, { signal, waitMs: lookMs });
+  }
+  return { ...service, changed: sent.changed };
+}
+
+/**
+ * Waits briefly until the gateways know what the leader knows, so that the next call finds the new version.
+ * The list is empty if no gateway has come in time.
+ */
+export async function informedGateways(
+  client: Client,
+  signal: AbortSignal | undefined,
+): Promise<GatewaysView["items"]> {
+  let { items } = await client.gateways({ signal, waitMs: limits.gatewayWaitMs });
+  const end = performance.now() + limits.gatewaySilentMs;
+  const heard = () => items.filter(({ silentMs }) => silentMs < limits.gatewaySilentMs);
+  while (heard().some(({ upToDate }) => !upToDate) && performance.now() < end) {
+    await delay(gatewayLookMs, signal);
+    ({ items } = await client.gateways({ signal }));
+  }
+  return heard();
+}
+
+/** Returns an address for each route, at the gateway that is best reached from here. */
+export function routeUrls(routes: readonly string[], gateways: GatewaysView["items"]): string[] {
+  const network = networkId();
+  const base =
+    gateways.find((one) => network !== "" && one.network === network)?.localUrl ??
+    gateways.find((one) => one.url !== null)?.url ??
+    gateways[0]?.localUrl;
+  if (base === undefined) return [];
+  return routes.map(parseRoute).map(({ host, path }) => {
+    const url = new URL(path, base);
+    if (host !== "") url.hostname = host;
+    return url.href;
+  });
+}

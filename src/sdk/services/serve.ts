@@ -1,0 +1,69 @@
+// `skein.serve`: deploys a module or a command, and waits until it takes calls.
+
+import { fileURLToPath } from "node:url";
+import type { Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { checkServiceName } from "../../protocol/services/names.ts";
+import { put } from "../data/put.ts";
+import { checkNames } from "../spec.ts";
+import { commandCode, moduleCode, nameOfModule, type CommandFolder } from "./code.ts";
+import { informedGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
+import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
+
+/** The path or URL of a module, or a program with its arguments. */
+export type Servable = string | URL | readonly [program: string, ...args: string[]];
+
+export interface ServeOptions extends ServiceSettings, CommandFolder {
+  /** A command needs a name. A module's default is the name of its file, without the extension. */
+  readonly name?: string | undefined;
+  /** Aborting it ends the wait. A deploy that the cluster has stored goes on. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Served {
+  readonly name: string;
+  readonly version: number;
+  /** False if nothing differed from what was running. */
+  readonly changed: boolean;
+  /** An address for each route. It is empty if no gateway runs. */
+  readonly urls: readonly string[];
+  /** The names of the tasks that `call` can run. */
+  readonly functions: readonly string[];
+}
+
+export async function serve(
+  client: Client,
+  what: Servable,
+  options: ServeOptions,
+): Promise<Served> {
+  checkNames("", options, [...settingNames, "name", "dir", "exclude", "signal"]);
+  const { signal } = options;
+  const given = what instanceof URL ? fileURLToPath(what) : what;
+  const name = nameOf(given, options);
+  const change = toChange(options);
+  const { code, ...uploads } =
+    typeof given === "string"
+      ? await moduleCode(given)
+      : await commandCode(given, options, (dir, more) => put(client, dir, { ...more, signal }));
+  const sent = await sendChange(client, name, { ...change, code }, { ...uploads, signal });
+  const { version, changed, routes, functions } = await untilDone(client, sent, { signal });
+  const urls = routeUrls(routes, await informedGateways(client, signal));
+  return { name, version, changed, urls, functions };
+}
+
+function nameOf(given: string | readonly string[], options: ServeOptions): string {
+  const isModule = typeof given === "string";
+  if (isModule && (options.dir !== undefined || options.exclude !== undefined)) {
+    throw new SkeinError("invalid", "A module is bundled with its imports, so it has no folder.", {
+      hint: `Leave out dir and exclude, or serve it as a command: ["node", "${given}"].`,
+    });
+  }
+  const name = options.name ?? (isModule ? nameOfModule(given) : undefined);
+  if (name === undefined) {
+    throw new SkeinError("invalid", "A command that is served needs a name.", {
+      hint: 'Add the option { name: "web" }.',
+    });
+  }
+  checkServiceName(name);
+  return name;
+}

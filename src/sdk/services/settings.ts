@@ -1,0 +1,89 @@
+// Turns the settings of a service, as people write them, into the body of a request. Defaults are left to the
+// master, because a setting that is not given stays as it was.
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { parseRoute } from "../../protocol/services/names.ts";
+import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
+import type { TaskNeeds } from "../define-task.ts";
+import { amountsOf, defined, ms } from "../spec.ts";
+import type { Duration } from "../units.ts";
+
+/** The settings of a service. What is left out stays as it was. */
+export interface ServiceSettings {
+  /** A number, or a range such as "1..10" that follows the load. A new service has 1. */
+  readonly replicas?: number | `${number}..${number}` | undefined;
+  /** Where browsers reach it: "/", "api.example.com", "example.com/v1". The list is replaced as a whole. */
+  readonly routes?: readonly string[] | undefined;
+  /** The calls that one replica has at a time. A new service has 100. */
+  readonly concurrency?: number | undefined;
+  /** The longest wait between the end of a request and the beginning of its response. "60s" at first. */
+  readonly timeout?: Duration | undefined;
+  /** How long a replica may take to become ready. "60s" at first. */
+  readonly start?: Duration | undefined;
+  /** How long the calls of a replica may take to end before it is stopped. "30s" at first. */
+  readonly drain?: Duration | undefined;
+  /** A path that answers 2xx while a replica is healthy. With "", an open port is enough. */
+  readonly health?: string | undefined;
+  /** Environment variables. Every value is kept secret, and null removes a variable. */
+  readonly env?: Readonly<Record<string, string | null>> | undefined;
+  /** Stops the old version before the new one starts. */
+  readonly stopFirst?: boolean | undefined;
+  /** What each replica needs. Unlike a task, a replica takes no `cpu` unless it asks for some. */
+  readonly needs?: TaskNeeds | undefined;
+}
+
+export const settingNames: readonly string[] = [
+  "replicas",
+  "routes",
+  "concurrency",
+  "timeout",
+  "start",
+  "drain",
+  "health",
+  "env",
+  "stopFirst",
+  "needs",
+] satisfies (keyof ServiceSettings)[];
+
+/** `prefix` comes before the name of a setting in messages. @throws SkeinError `invalid` */
+export function toChange(settings: ServiceSettings, prefix = ""): ServiceChangeInput {
+  const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;
+  routes?.forEach(parseRoute);
+  if (health && !health.startsWith("/")) {
+    throw new SkeinError("invalid", `${prefix}health: ${JSON.stringify(health)} is not a path.`, {
+      hint: "Write a path such as /healthz.",
+    });
+  }
+  return defined({
+    replicas: replicas === undefined ? undefined : rangeOf(String(replicas), `${prefix}replicas`),
+    routes: routes && [...routes],
+    concurrency,
+    timeoutMs: ms(settings.timeout, `${prefix}timeout`),
+    startMs: ms(settings.start, `${prefix}start`),
+    drainMs: ms(settings.drain, `${prefix}drain`),
+    health,
+    env,
+    stopFirst,
+    needs: needs && needsOf(needs),
+  });
+}
+
+function rangeOf(text: string, what: string): { min: number; max: number } {
+  const [, from, to = from] = /^(\d+)(?:\.\.(\d+))?$/.exec(text) ?? [];
+  const [min, max] = [Number(from), Number(to)];
+  if (min <= max && max <= limits.replicasMax) return { min, max };
+  throw new SkeinError("invalid", `${what}: ${JSON.stringify(text)} is not a number or a range.`, {
+    hint: `Write a number such as 3, or a range such as 1..10. The most is ${limits.replicasMax}.`,
+  });
+}
+
+function needsOf(needs: TaskNeeds): ServiceChangeInput["needs"] {
+  const amounts = amountsOf(needs);
+  const { required, preferred } = needs.labels ?? {};
+  return defined({
+    amounts: Object.keys(amounts).length > 0 ? amounts : undefined,
+    required,
+    preferred,
+  });
+}
