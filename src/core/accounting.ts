@@ -30,7 +30,8 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
-  const fit = worker.aheadCount > 0 ? 0 : fitCount(worker, job.amounts, count);
+  // Replicas have a line of their own on the worker, and it goes first.
+  const fit = worker.aheadCount > 0 && !job.spec.serves ? 0 : fitCount(worker, job.amounts, count);
   if (fit > 0) activate(state, worker, job, fit);
   if (fit < count) {
     const last = worker.ahead[worker.ahead.length - 1];

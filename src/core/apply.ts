@@ -3,14 +3,14 @@
 
 import { applyBraked } from "./commands/brake.ts";
 import { applyAsked } from "./commands/audit.ts";
-import { applyKeyed } from "./commands/cluster-key.ts";
+import { applyKeyed } from "./fleet/cluster-key.ts";
 import { applyRetired } from "./commands/end-job.ts";
 import { applyWorkerForgotten } from "./commands/forget-worker.ts";
 import { applyResultsFreed } from "./commands/free-results.ts";
 import { applyKeysForgotten } from "./commands/keys.ts";
 import { applyLeading } from "./commands/lead.ts";
 import { applyWorkerLost } from "./commands/lose-worker.ts";
-import { applyMoved } from "./commands/move-journal.ts";
+import { applyMoved } from "./fleet/move-journal.ts";
 import { applyNameSet } from "./commands/names.ts";
 import { applyForgotten, applyPayloadsFreed } from "./commands/payloads.ts";
 import { applyQueueSet } from "./commands/queue.ts";
@@ -22,12 +22,13 @@ import {
   applyReported,
   applyUnassigned,
 } from "./commands/report.ts";
+import { applyReplicaChanged, applyServiceSet } from "./commands/service-record.ts";
 import { applyJobStopping, applySwept, applyWoken } from "./commands/stop.ts";
 import { applyJobClosed, applyJobCreated, applyPartAdded } from "./commands/submit.ts";
 import { applyTokenEnded, applyTokenMade } from "./commands/token-table.ts";
 import { applyWorkerChanged } from "./commands/worker.ts";
 import type { Effect } from "./effect.ts";
-import type { Entry } from "./entry.ts";
+import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
 import type { State } from "./state.ts";
 
@@ -93,6 +94,24 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyNameSet(state, entry, effects);
     case "resultsFreed":
       return applyResultsFreed(state, entry, effects);
+    default:
+      return applyRest(state, entry, effects);
+  }
+}
+
+type Rest =
+  | ServiceSet
+  | ReplicaChanged
+  | Renewed
+  | DigestTaken
+  | Parameters<typeof applyLeading>[1];
+
+function applyRest(state: State, entry: Rest, effects: Effect[]): void {
+  switch (entry.kind) {
+    case "serviceSet":
+      return applyServiceSet(state, entry, effects);
+    case "replicaChanged":
+      return applyReplicaChanged(state, entry, effects);
     case "renewed":
     case "digest":
       return;

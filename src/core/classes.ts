@@ -21,6 +21,8 @@ export function sortedAmounts(needs: Needs): readonly Amount[] {
 }
 
 export function classKeyOf(spec: JobSpec): string {
+  // Each version of a service is a class of its own, so that it can reserve a worker for itself.
+  if (spec.serves) return JSON.stringify([spec.queue, spec.task]);
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec)]);
 }
 

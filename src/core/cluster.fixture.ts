@@ -11,7 +11,8 @@ import { explain } from "./explain/explain.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
-import { present } from "./invariants.ts";
+import { assert, present } from "./invariants.ts";
+import { tend } from "./services/tend.ts";
 import { createState, type Job, type State, type Worker } from "./state.ts";
 import { expire } from "./timeouts.ts";
 
@@ -63,6 +64,7 @@ export class Cluster {
     }
     const { resting } = this;
     const options = { tasksMax: 20_000, recalling: new Set<number>(), resting };
+    for (let i = 0; tend(turn, options) <= turn.time; i++) assert(i < 100, "services never settle");
     let placed = place(turn, options);
     for (let i = 0; placed.more && i < 1_000; i++) placed = place(turn, options);
     this.recalls = placed.recalls;

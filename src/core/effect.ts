@@ -2,6 +2,7 @@
 // leader performs them, and every master feeds its archive from them. They are facts, never decisions.
 
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
+import type { JobSpec } from "../protocol/model.ts";
 import type { Note } from "./note.ts";
 
 export type Effect =
@@ -73,6 +74,13 @@ export type Effect =
   | { readonly kind: "payloadsFreed"; readonly hashes: readonly string[] }
   /** These blobs were unused or scratch before, so they may need more copies. */
   | { readonly kind: "blobsUsed"; readonly hashes: readonly string[] }
+  /** The service, or one of its replicas, has changed. */
+  | { readonly kind: "service"; readonly name: string }
   | { readonly kind: "trim"; readonly below: number }
   /** An event for the timeline. */
   | { readonly kind: "note"; readonly note: Note };
+
+/** Call this when an attempt of the job begins or ends, because it may be a replica. */
+export function noteService({ serves }: JobSpec, effects: Effect[]): void {
+  if (serves) effects.push({ kind: "service", name: serves.service });
+}

@@ -2,7 +2,9 @@
 // version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, QueueSettings, TokenRole, WorkerInfo } from "../protocol/model.ts";
+import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protocol/model.ts";
+import type { WorkerInfo } from "../protocol/model.ts";
+import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./service.ts";
 
 // ── leading ──────────────────────────────────────────────────────────────────────────────
 
@@ -68,8 +70,8 @@ export interface DigestTaken {
 
 export interface JobCreated {
   readonly kind: "jobCreated";
-  /** Version 2 has `spec.scratch`. */
-  readonly v: 1 | 2;
+  /** Version 2 has `spec.scratch`, and version 3 has `spec.serves`. */
+  readonly v: 1 | 2 | 3;
   readonly job: JobNumber;
   readonly id: string;
   readonly spec: JobSpec;
@@ -360,6 +362,30 @@ export interface ResultsFreed {
   readonly by: string;
 }
 
+// ── services (feature level 4) ───────────────────────────────────────────────────────────
+
+/** Replaces the whole record of a service. The change `removed` deletes it. */
+export interface ServiceSet {
+  readonly kind: "serviceSet";
+  readonly v: 1;
+  readonly record: ServiceRecord;
+  readonly change: ServiceChange;
+  /** The key of the request, and the number that a repeat of it is answered with. */
+  readonly request: { readonly key: RequestKey; readonly answer: number } | null;
+}
+/** With `waiting` a free task becomes a replica, and with `free` one that does not run stops being one. */
+export interface ReplicaChanged {
+  readonly kind: "replicaChanged";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly task: number;
+  readonly attempt: number;
+  readonly state: ReplicaRecord["state"] | "waiting" | "free";
+  readonly place?: ReplicaPlace;
+  /** With `ended`, if the replica ended by itself. */
+  readonly ends?: { readonly count: number; readonly last: string };
+}
+
 // ── the rest ─────────────────────────────────────────────────────────────────────────────
 
 export interface QueueSet {
@@ -431,6 +457,8 @@ export type Entry =
   | Moved
   | NameSet
   | ResultsFreed
+  | ServiceSet
+  | ReplicaChanged
   | QueueSet
   | KeysForgotten
   | PayloadsFreed
@@ -448,7 +476,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   masterLeft: 1,
   featureLevel: 1,
   digest: 1,
-  jobCreated: 2,
+  jobCreated: 3,
   partAdded: 2,
   jobClosed: 1,
   jobStopping: 1,
@@ -475,6 +503,8 @@ const versions: Readonly<Record<EntryKind, number>> = {
   moved: 1,
   nameSet: 1,
   resultsFreed: 1,
+  serviceSet: 1,
+  replicaChanged: 1,
   queueSet: 1,
   keysForgotten: 1,
   payloadsFreed: 1,

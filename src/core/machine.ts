@@ -3,7 +3,7 @@
 import { apply } from "./apply.ts";
 import { releaseBrake, type ReleaseBrakeRequest } from "./commands/brake.ts";
 import { audited, type Asker } from "./commands/audit.ts";
-import { setKey, type SetKeyRequest } from "./commands/cluster-key.ts";
+import { setKey, type SetKeyRequest } from "./fleet/cluster-key.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./commands/forget-worker.ts";
 import { freeOldResults, freeResults } from "./commands/free-results.ts";
 import type { FreeOldResultsRequest, FreeResultsRequest } from "./commands/free-results.ts";
@@ -15,7 +15,7 @@ import type {
   TrimRequest,
 } from "./commands/lead.ts";
 import { lose, type LoseWorkerRequest } from "./commands/lose-worker.ts";
-import { moveJournal, type MoveJournalRequest } from "./commands/move-journal.ts";
+import { moveJournal, type MoveJournalRequest } from "./fleet/move-journal.ts";
 import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./commands/names.ts";
 import { freePayloads, type FreePayloadsRequest } from "./commands/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./commands/queue.ts";
@@ -33,6 +33,11 @@ import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./
 import { noBlobs } from "./data/blob-facts.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
+import { removeService, scaleService, setService } from "./services/change.ts";
+import type { RemoveServiceRequest, ScaleServiceRequest } from "./services/change.ts";
+import type { SetServiceRequest } from "./services/change.ts";
+import { replicasIdle, serving } from "./services/serving.ts";
+import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -67,7 +72,15 @@ type Command =
   | JoinRequest
   | EndTokensRequest
   | SetKeyRequest
-  | MoveJournalRequest;
+  | MoveJournalRequest
+  | ServiceRequest;
+
+type ServiceRequest =
+  | SetServiceRequest
+  | RemoveServiceRequest
+  | ScaleServiceRequest
+  | ServingRequest
+  | ReplicasIdleRequest;
 
 /** Opens the next turn, with the leader's term and time. */
 export function openTurn(
@@ -111,6 +124,11 @@ export interface Answers {
   readonly endTokens: ReturnType<typeof endTokens>;
   readonly setKey: Answer;
   readonly moveJournal: Answer;
+  readonly setService: ReturnType<typeof setService>;
+  readonly removeService: Answer;
+  readonly scaleService: Answer;
+  readonly serving: Answer;
+  readonly replicasIdle: Answer;
 }
 
 export type AnswerOf<R extends Request> = Answers[R["kind"]];
@@ -179,6 +197,23 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return setKey(turn, request);
     case "moveJournal":
       return moveJournal(turn, request);
+    default:
+      return decideService(turn, request);
+  }
+}
+
+function decideService(turn: Turn, request: ServiceRequest): Answers[ServiceRequest["kind"]] {
+  switch (request.kind) {
+    case "setService":
+      return setService(turn, request);
+    case "removeService":
+      return removeService(turn, request);
+    case "scaleService":
+      return scaleService(turn, request);
+    case "serving":
+      return serving(turn, request);
+    case "replicasIdle":
+      return replicasIdle(turn, request);
     default:
       return unreachable(request);
   }

@@ -3,6 +3,7 @@
 
 import type { JobNumber } from "../protocol/ids.ts";
 import type { Asked } from "./entry.ts";
+import type { ServiceChange, ServiceRecord } from "./service.ts";
 import type { Stopped, Token } from "./state.ts";
 import type { QueueSettings } from "../protocol/model.ts";
 
@@ -34,6 +35,7 @@ export type Note =
       readonly after: QueueFacts;
     }
   | DataNote
+  | ServiceNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }
   | (Pick<Asked, "by" | "what" | "on"> & { readonly about: "user.asked" })
@@ -56,6 +58,15 @@ export type DataNote = { readonly by: string } & (
     }
   | { readonly about: "data.freed"; readonly id: string; readonly why: "asked" | "room" }
 );
+
+export interface ServiceNote {
+  readonly about: "service.changed";
+  /** The record after the change. */
+  readonly record: ServiceRecord;
+  readonly change: ServiceChange;
+  /** Whether the cluster keeps an audit, so that the sentence says who asked. */
+  readonly audited: boolean;
+}
 
 /** The workers that the brake waits for. */
 export interface Silence {

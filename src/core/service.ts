@@ -8,6 +8,8 @@ export interface Service {
   record: ServiceRecord;
   /** By `replicaKey`. A task that is free, or that nobody has said anything about, has none. */
   readonly replicas: Map<string, ReplicaRecord>;
+  /** Derived: when the leader of this term must look at the service again. */
+  due: { readonly term: number; readonly time: number };
 }
 
 /** What is wanted. A `serviceSet` entry replaces it as a whole. */
@@ -22,8 +24,6 @@ export interface ServiceRecord {
   readonly current: number;
   /** The version that is being deployed, or 0. */
   readonly next: number;
-  /** The cluster time at which `next` was deployed. */
-  readonly nextSince: number;
   /** The cluster time since which all replicas of `next` that fit have been ready, or -1. */
   readonly completeSince: number;
   /** How often replicas of `next` have ended by themselves. */

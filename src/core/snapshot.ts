@@ -1,7 +1,7 @@
 // Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
-import { taskState } from "../protocol/model.ts";
+import { servicesQueue, taskState } from "../protocol/model.ts";
 import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve } from "./classes.ts";
@@ -15,10 +15,10 @@ import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
 /**
- * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. A state is written
- * in the lowest version that can hold it (L11).
+ * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
+ * services. A state is written in the lowest version that can hold it (L11).
  */
-const snapshotVersion = 3;
+const snapshotVersion = 4;
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -59,12 +59,14 @@ export function encodeState(state: State): Plain {
   });
   const queues = [...state.queues].map(([name, { held: _held, ...kept }]) => [name, kept]);
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
+  const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
   const version = versionFor(state);
   return plain({
     ...rest,
     version,
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
+    ...(version >= 4 && { services }),
     jobs,
     jobNumbers: [],
     workers,
@@ -74,6 +76,7 @@ export function encodeState(state: State): Plain {
 }
 
 function versionFor(state: State): number {
+  if (state.queues.has(servicesQueue)) return 4;
   if (state.names.size > 0 || state.copiesWanted > 0) return 3;
   for (const { data, spec } of state.jobs.values()) if (data !== null || spec.scratch) return 3;
   return state.tokens.size === 0 && state.pin === null && state.moved === null ? 1 : 2;
@@ -127,7 +130,7 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (loose["version"] !== 1 && loose["version"] !== 2 && loose["version"] !== snapshotVersion) {
+  if (![1, 2, 3, snapshotVersion].some((version) => version === loose["version"])) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
@@ -152,6 +155,7 @@ export function decodeState(data: Plain): State {
   fill(state.payloads, loose["payloads"]);
   for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;
   fill(state.names, loose["names"] ?? []);
+  fill(state.services, loose["services"] ?? [], decodeService);
   fill(state.kept, loose["kept"]);
   fill(state.workers, loose["workers"], decodeWorker);
   for (const number of loose["finished"] as number[]) state.finished.add(number);
@@ -211,6 +215,10 @@ function pairs<K, V>(value: unknown): [K, V][] {
 
 function fill<K, V>(map: Map<K, V>, value: unknown, build?: (item: Loose) => unknown): void {
   for (const [key, item] of pairs<K, Loose>(value)) map.set(key, (build ? build(item) : item) as V);
+}
+
+function decodeService({ record, replicas }: Loose): unknown {
+  return { record, replicas: new Map(pairs(replicas)), due: { term: 0, time: 0 } };
 }
 
 function decodeWorker(item: Loose): unknown {

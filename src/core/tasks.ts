@@ -51,6 +51,23 @@ export function wake(state: State, job: Job, first: number, count: number): numb
   return woken;
 }
 
+/** A free task of a version becomes a replica that waits for room. */
+export function wantTask(state: State, job: Job, task: number): void {
+  wake(state, job, task, 1);
+  runOf(state, job).since[task] = state.time - job.createdTime;
+}
+
+/** A replica that does not run becomes a free task again. */
+export function freeTask(state: State, job: Job, task: number): void {
+  const before = stateOf(job.tasks, task);
+  const isIdle = before === taskState.ready || before === taskState.backoff;
+  assert(isIdle, `task ${job.id}/${task} cannot be freed`);
+  move(job, task, before, taskState.waiting);
+  if (before === taskState.ready)
+    readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
+  state.touched.jobs.add(job.number);
+}
+
 /** Starts the queue timeout of the ready tasks in the range that have had no attempt yet. */
 export function noteReady(state: State, job: Job, first: number, count: number): void {
   const run = runOf(state, job);

@@ -24,6 +24,7 @@ const clusterEventKinds = [
   "user.asked",
   "data.named",
   "data.freed",
+  "service.changed",
 ] as const;
 
 export const eventKinds = [...jobEventKinds, ...clusterEventKinds] as const;

@@ -56,6 +56,8 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   moved: true,
   nameSet: true,
   resultsFreed: true,
+  serviceSet: true,
+  replicaChanged: true,
   queueSet: true,
   keysForgotten: true,
   payloadsFreed: true,

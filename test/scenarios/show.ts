@@ -231,6 +231,10 @@ function otherWords(entry: OtherEntry): string {
       return `${entry.by}: ${entry.what} ${entry.on}`;
     case "moved":
       return `to ${entry.prefix} in ${entry.cluster}`;
+    case "serviceSet":
+      return `${entry.record.name} ${entry.change.kind}`;
+    case "replicaChanged":
+      return `${entry.job}/${entry.task}@${entry.attempt} ${entry.state}`;
     case "keysForgotten":
       return [...entry.clients, ...entry.userKeys].join(" ");
     case "payloadsFreed":

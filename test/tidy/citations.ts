@@ -5,13 +5,11 @@ import { isCode, isTest, lineAt, textAt, type Finding, type Rule, type Source } 
 const rulesPage = "docs/rules.md";
 const definition = /^- \*\*([A-Z]+\d+)\b/gm;
 const ruleNumber = /(?<![\w%\\#=+-])[A-Z]{1,2}[1-9]\d?(?![\w=+]|[.:]\d)/g;
-/** Names that only look like rule numbers. */
-const otherNames = new Set(["V8"]);
 
 export const checkRuleNumbers: Rule = (sources) => {
   const page = textAt(sources, rulesPage);
   const findings: Finding[] = [];
-  const defined = new Set(otherNames);
+  const defined = new Set<string>();
   for (const { 1: number = "", index } of page.matchAll(definition)) {
     const place = { path: rulesPage, line: lineAt(page, index), rule: "rule number" };
     const what = `${number} is defined twice.`;

@@ -12,8 +12,11 @@ export const fleetLevel = 2;
 /** The level that has blobs, scratch jobs, names, and freed results. */
 export const dataLevel = 3;
 
+/** The level that has services, and tokens for gateways. */
+export const servicesLevel = 4;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, dataLevel] as const;
+export const featureLevels = [1, servicesLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
@@ -39,10 +42,15 @@ export function checkDataLevel(state: State, what: string): Refusal | undefined 
   return checkLevel(state, dataLevel, what);
 }
 
+export function checkServicesLevel(state: State, what: string): Refusal | undefined {
+  return checkLevel(state, servicesLevel, what);
+}
+
 function checkLevel(state: State, level: number, what: string): Refusal | undefined {
   if (state.featureLevel >= level) return undefined;
   const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);
-  const versions = new Set(old.map(({ levels }) => (levels[1] < fleetLevel ? "0.1.0" : "0.2.0")));
+  // Each release so far has brought one level.
+  const versions = new Set(old.map(({ levels }) => `0.${levels[1]}.0`));
   const ids = old.map(({ id }) => id).join(", ");
   const [who, them] =
     old.length > 1 ? [`Masters ${ids} run`, "them"] : [`Master ${ids} runs`, "it"];

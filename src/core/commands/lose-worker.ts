@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
 import { unbookAll } from "../accounting.ts";
 import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
-import type { Effect } from "../effect.ts";
+import { noteService, type Effect } from "../effect.ts";
 import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { Note } from "../note.ts";
@@ -57,7 +57,9 @@ export function loseWorker(
 ): void {
   // A zone that fails three times must not poison the tasks that happened to run there.
   const blameless = loss.gone || (loss.silent && isMassSilence(turn));
-  const charged = blameless ? [] : chargedDeaths(turn.state, worker, loss.started);
+  const running = blameless ? [] : chargedDeaths(turn.state, worker, loss.started);
+  // A replica is never poison, because its task must not end (V7).
+  const charged = running.filter(([job]) => !turn.state.jobs.get(job)?.spec.serves);
   const poisoned = charged.filter(([number, task]) => {
     const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
     return isPoison(turn.state, number, [...before, worker.number]);
@@ -174,6 +176,7 @@ function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect
     state.totals.attemptsLost += count;
   }
   dropIfUnused(state, job);
+  noteService(job.spec, effects);
   touch(state, job, worker);
 }
 

@@ -21,7 +21,7 @@ import { unbook, unbookUnstarted } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, isHeld, stateOf, workerOf } from "../columns.ts";
 import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
-import type { Effect } from "../effect.ts";
+import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer } from "../refusal.ts";
@@ -41,6 +41,7 @@ import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { dataLevel } from "./feature-level.ts";
 import { useStored } from "./payloads.ts";
+import { replicaEnded } from "./replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 
 export interface ReportedBlock {
@@ -105,7 +106,7 @@ function reportBlock(
   if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
-  if (gone.size === 0 && isFreshAndFinal(job, worker, columns)) {
+  if (gone.size === 0 && !job.spec.serves && isFreshAndFinal(job, worker, columns)) {
     recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs });
     return;
   }
@@ -197,6 +198,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     if (verdict === "nothing") continue;
     taken.add(item.task);
     if (verdict === "release") released.push(item.task);
+    else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
     else {
       final.push(item);
@@ -342,6 +344,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   }
   touch(state, job, worker);
   effects.push({ ...entry, kind: "attempt", started });
+  noteService(job.spec, effects);
 }
 
 export function applyReleased(state: State, entry: Released): void {
@@ -410,5 +413,6 @@ export function applyUnassigned(state: State, entry: Unassigned, effects: Effect
   }
   unassignRange(state, job, entry.first, entry.count);
   unbookUnstarted(state, worker, job, entry.count);
+  noteService(job.spec, effects);
   touch(state, job, worker);
 }

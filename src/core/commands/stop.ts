@@ -11,7 +11,7 @@ import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { JobStopping, Swept, Woken } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { refuse, type Answer } from "../refusal.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { endTask, noteReady, wake } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -30,6 +30,7 @@ export interface CancelJobRequest {
 export function cancelJob(turn: Turn, request: CancelJobRequest): Answer {
   const job = turn.state.jobs.get(request.job);
   if (!job) return refuse("not_found", `There is no job ${request.job}.`);
+  if (job.spec.serves && job.ended === "") return refuseVersion(job);
   if (job.ended === "") stopJob(turn, job.number, request.reason, request.said);
   return { ok: true };
 }
@@ -46,9 +47,18 @@ export function cancelTask(turn: Turn, request: CancelTaskRequest): Answer {
   const job = turn.state.jobs.get(request.job);
   if (!job || request.task >= job.tasks.count) return refuse("not_found", "There is no such task.");
   if (!isEnded(job.tasks, request.task)) {
+    if (job.spec.serves) return refuseVersion(job);
     sweep(turn, job, request.task, 1, endReasons.cancelled.code, request.error);
   }
   return { ok: true };
+}
+
+/** Only the rules of its service change the job of a version. */
+export function refuseVersion({ id, spec }: Job): Refusal {
+  const name = spec.serves?.service ?? "";
+  return refuse("conflict", `Job ${id} is ${spec.task}, a version of the service ${name}.`, {
+    hint: `Change it with \`skein service set|restart|rollback|remove ${name}\`.`,
+  });
 }
 
 export function stopJob(
@@ -168,7 +178,8 @@ export function settlePaired(turn: Turn, job: Job, first: number, count: number)
 
 /** Decides whether each waiting task in the range becomes ready, ends, or keeps waiting. */
 export function settle(turn: Turn, job: Job, first: number, count: number): void {
-  if (job.stopping !== null || job.ended !== "") return;
+  // The waiting tasks of a version are free numbers, and only its service wakes them.
+  if (job.stopping !== null || job.ended !== "" || job.spec.serves) return;
   const verdict = waitsForJobs(turn.state, job);
   if (verdict === "failed") return stopJob(turn, job.number, "upstream");
   if (verdict === "waits" || job.wakeTime > turn.time) return;

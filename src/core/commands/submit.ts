@@ -31,7 +31,7 @@ import { endJobIfDone, noteRetirable } from "./end-job.ts";
 import { checkDataLevel } from "./feature-level.ts";
 import { findKey, rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";
-import { stopJob } from "./stop.ts";
+import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "./payloads.ts";
 
 export interface SubmitRequest extends NamesBlobs {
@@ -238,6 +238,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   const { state } = turn;
   const job = state.jobs.get(request.job);
   if (!job) return refuse("not_found", `There is no job ${request.job}.`);
+  if (job.spec.serves) return refuseVersion(job);
   const before = job.parts[request.part];
   if (before) {
     if (before.sum === request.input.sum && before.count === request.input.count) {
@@ -320,13 +321,14 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   });
 }
 
-/** Nothing holds back the job's tasks: no dependency, no delay, no stop. */
+/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service. */
 function isFree(state: State, job: Job): boolean {
   return (
     job.waitsFor.size === 0 &&
     job.pairedWith.length === 0 &&
     job.wakeTime <= state.time &&
-    job.stopping === null
+    job.stopping === null &&
+    !job.spec.serves
   );
 }
 
@@ -342,6 +344,7 @@ export interface CloseRequest {
 export function close(turn: Turn, request: CloseRequest): Answer {
   const job = turn.state.jobs.get(request.job);
   if (!job) return refuse("not_found", `There is no job ${request.job}.`);
+  if (job.spec.serves) return refuseVersion(job);
   if (request.parts !== null && request.parts > job.parts.length) {
     return refuse("part_gap", `Job ${job.id} has ${job.parts.length} parts, not ${request.parts}.`);
   }

@@ -4,7 +4,7 @@
 import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
-import { isHiddenLabel } from "../../protocol/model.ts";
+import { isHiddenLabel, replicasProtocol, servicesQueue } from "../../protocol/model.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -32,6 +32,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: false,
     refuses(_state, job, _own, worker) {
       if (hasLabels(job, worker)) return undefined;
+      if (isTooOld(job, worker)) return "too old to run replicas";
       for (const name of Object.keys(job.spec.needs.required)) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
@@ -96,8 +97,13 @@ export function isOpen(state: State, worker: Worker): boolean {
 }
 
 function hasLabels(job: Job, worker: Worker): boolean {
+  if (isTooOld(job, worker)) return false;
   const { required } = job.spec.needs;
   return Object.keys(required).every((name) => worker.info.labels[name] === required[name]);
+}
+
+function isTooOld(job: Job, worker: Worker): boolean {
+  return job.spec.serves !== undefined && worker.info.protocol < replicasProtocol;
 }
 
 function isLargeEnough(job: Job, worker: Worker): boolean {
@@ -108,6 +114,8 @@ function isLargeEnough(job: Job, worker: Worker): boolean {
 export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   const other = state.reserved.get(worker.number);
   if (!other || other === own || other.priority < own.priority) return false;
+  // A replica that has crashed must not wait until another service has found room.
+  if (own.queue === servicesQueue) return false;
   return keeps(state, other);
 }
 

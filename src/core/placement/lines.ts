@@ -1,6 +1,7 @@
 // Decides whose turn it is (S3). Queues are ordered by their current share of the cluster, and the classes in
 // a queue by priority and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
 
+import { servicesQueue } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
@@ -27,7 +28,8 @@ export function queueLines(
 ): Heap<QueueLine> {
   const lines: QueueLine[] = [];
   for (const [queue, all] of state.classesOf) {
-    if (queueRoom(queue) === 0) continue;
+    // Replicas have had their turn already (services/room.ts).
+    if (queueRoom(queue) === 0 || queue.name === servicesQueue) continue;
     let first: TaskClass | undefined;
     let some: TaskClass[] | undefined;
     for (const own of all) {

@@ -13,7 +13,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { reserve } from "../classes.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
-import type { Effect } from "../effect.ts";
+import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
@@ -227,6 +227,7 @@ export function applyAssigned(state: State, entry: Assigned, effects: Effect[]):
     attempt: entry.attempt,
     fence: state.index,
   });
+  noteService(job.spec, effects);
 }
 
 export function applyReserved(state: State, entry: Reserved): void {

@@ -3,7 +3,7 @@
 // worker gives the attempts back.
 
 import { limits } from "../../protocol/limits.ts";
-import { taskState } from "../../protocol/model.ts";
+import { servicesQueue, taskState } from "../../protocol/model.ts";
 import { fitCount } from "../accounting.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
@@ -83,11 +83,12 @@ function makeWay(
   busy: readonly Worker[],
   recalls: Recall[],
 ): void {
-  if (stuck.length === 0 && state.copiesWanted === 0) return;
+  if (stuck.length === 0 && state.copiesWanted === 0 && state.reserved.size === 0) return;
   for (const worker of busy) {
+    const replicaWaits = state.reserved.get(worker.number)?.queue === servicesQueue;
     for (const { job: number, count } of worker.ahead) {
       const job = present(state.jobs.get(number), `job ${number}`);
-      if (!isRecalled(state, job, worker, stuck)) continue;
+      if (!replicaWaits && !isRecalled(state, job, worker, stuck)) continue;
       recalls.push({ worker: worker.number, job: number, count });
     }
   }

@@ -8,7 +8,7 @@
 //   refusal that makes it exit with a message for its operator.
 
 import { containsPosition } from "../../core/elections.ts";
-import { isUnheardOf } from "../../core/unheard-of.ts";
+import { isUnheardOf } from "../../core/commands/unheard-of.ts";
 import type { WorkerRegister } from "../../protocol/messages.ts";
 import { ReadGate } from "../loop/read-gate.ts";
 import type { WorkerSession, SessionsPorts } from "./session-ports.ts";

@@ -8,6 +8,7 @@ import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
+import { serviceWords } from "./service-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -61,6 +62,8 @@ export function noteWords(
     case "data.named":
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };
+    case "service.changed":
+      return { ...nobody, kind, ...serviceWords(note) };
     case "snapshot.taken":
       return {
         ...nobody,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { encodeOutcomes } from "../protocol/outcome-block.ts";
-import { Cluster } from "./cluster.fixture.ts";
+import { encodeOutcomes } from "../../protocol/outcome-block.ts";
+import { Cluster } from "../cluster.fixture.ts";
 import { isUnheardOf } from "./unheard-of.ts";
 
 const bytes = (task: number, attempt: number) =>

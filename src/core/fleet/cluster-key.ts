@@ -6,8 +6,8 @@ import type { Keyed } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkFleetLevel } from "./feature-level.ts";
-import { markEnded } from "./token-table.ts";
+import { checkFleetLevel } from "../commands/feature-level.ts";
+import { markEnded } from "../commands/token-table.ts";
 
 export interface SetKeyRequest {
   readonly kind: "setKey";

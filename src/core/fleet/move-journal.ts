@@ -6,7 +6,7 @@ import type { Moved } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkFleetLevel } from "./feature-level.ts";
+import { checkFleetLevel } from "../commands/feature-level.ts";
 
 export interface MoveJournalRequest extends Pick<Moved, "cluster" | "prefix"> {
   readonly kind: "moveJournal";

@@ -2,12 +2,12 @@
 // it has seen (see elections.ts). An older worker, or one that found an older version's spool, names none. It
 // is recognized by a job, attempt, or recorded report that does not exist here.
 
-import { decodeOutcomes } from "../protocol/outcome-block.ts";
-import { taskState, type WorkerInfo } from "../protocol/model.ts";
-import { attemptOf, stateOf, workerOf } from "./columns.ts";
-import type { ReportedBlock } from "./commands/report.ts";
-import type { HeldRange } from "./commands/reconcile.ts";
-import type { State } from "./state.ts";
+import { decodeOutcomes } from "../../protocol/outcome-block.ts";
+import { taskState, type WorkerInfo } from "../../protocol/model.ts";
+import { attemptOf, stateOf, workerOf } from "../columns.ts";
+import type { ReportedBlock } from "./report.ts";
+import type { HeldRange } from "./reconcile.ts";
+import type { State } from "../state.ts";
 
 /** The relevant fields of a registration. */
 interface Registration {

@@ -1,0 +1,90 @@
+// Records what workers and gateways say about replicas. Whatever is about an attempt that no longer runs is
+// ignored, and what is already known makes no entry. So both may be said late, and twice.
+
+import type { ReplicaPlace, ServedFunction } from "../../protocol/model.ts";
+import { changeReplica, failNext, runningRecord, serviceOf } from "../commands/service-record.ts";
+import { setRecord, withVersion } from "../commands/service-record.ts";
+import type { Answer } from "../refusal.ts";
+import type { Service } from "../service.ts";
+import type { Job } from "../state.ts";
+import { isCurrent } from "../tasks.ts";
+import type { Turn } from "../turn.ts";
+import { functionConflict } from "./names.ts";
+import { servesOf, takesCalls, versionOf } from "./replicas.ts";
+
+export interface ReplicaAttempt {
+  readonly job: number;
+  readonly task: number;
+  readonly attempt: number;
+}
+
+export interface ServingReplica extends ReplicaAttempt {
+  readonly state: "ready" | "sick";
+  readonly place: ReplicaPlace;
+  readonly functions: readonly ServedFunction[];
+}
+
+export interface ServingRequest {
+  readonly kind: "serving";
+  readonly worker: number;
+  readonly incarnation: string;
+  readonly replicas: readonly ServingReplica[];
+}
+
+export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRequest): Answer {
+  const { state } = turn;
+  if (state.workers.get(worker)?.info.incarnation !== incarnation) return { ok: true };
+  for (const { job: number, task, attempt, state: said, place, functions } of replicas) {
+    const job = state.jobs.get(number);
+    const service = job && serviceOf(state, job);
+    if (!service || !isCurrent(job, task, attempt, worker)) continue;
+    const before = runningRecord(service, job, task);
+    if (before && !takesCalls(before)) continue;
+    if (!learnFunctions(turn, service, job, functions)) continue;
+    // A replica that recovers before its replacement is ready may stay.
+    const to = said === "sick" && before?.state === "replacing" ? "replacing" : said;
+    if (before?.state === to && isSamePlace(before.place, place)) continue;
+    const { local, via, pin } = place;
+    changeReplica(turn, { job: number, task, attempt, state: to, place: { local, via, pin } });
+  }
+  return { ok: true };
+}
+
+/** Only a running module knows what it exports. Returns false if the version must not take calls. */
+function learnFunctions(
+  turn: Turn,
+  service: Service,
+  job: Job,
+  said: readonly ServedFunction[],
+): boolean {
+  const { version } = servesOf(job);
+  const { record } = service;
+  if (versionOf(service, version)?.functions) return true;
+  if (version !== record.next) return false;
+  const text = functionConflict(turn.state, record.name, said);
+  const functions = said.map(({ name, repeatable }) => ({ name, repeatable }));
+  if (text !== undefined) failNext(turn, service, { kind: "conflict", text });
+  else setRecord(turn, withVersion(record, version, { functions }), { kind: "noted" });
+  return text === undefined;
+}
+
+function isSamePlace(a: ReplicaPlace | null, b: ReplicaPlace): boolean {
+  return a?.local === b.local && a.via === b.via && a.pin === b.pin;
+}
+
+export interface ReplicasIdleRequest {
+  readonly kind: "replicasIdle";
+  /** Every gateway knows that these are leaving, and has no call there (V8). */
+  readonly replicas: readonly ReplicaAttempt[];
+}
+
+export function replicasIdle(turn: Turn, { replicas }: ReplicasIdleRequest): Answer {
+  for (const { job: number, task, attempt } of replicas) {
+    const job = turn.state.jobs.get(number);
+    const service = job && serviceOf(turn.state, job);
+    const record = service && runningRecord(service, job, task);
+    if (record?.attempt !== attempt || record.state !== "leaving") continue;
+    changeReplica(turn, { job: number, task, attempt, state: "stopping" });
+  }
+  return { ok: true };
+}

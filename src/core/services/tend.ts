@@ -1,0 +1,173 @@
+// Brings each service closer to its record. The leader calls `tend` once per turn, before it places tasks.
+//
+// Every rule reads only the state and the time. So a new leader goes on where the old one stopped, and
+// looking at a service once too often changes nothing.
+
+import { limits } from "../../protocol/limits.ts";
+import { changeReplica, failNext, promoteNext, setRecord } from "../commands/service-record.ts";
+import { stopJob } from "../commands/stop.ts";
+import type { PlaceOptions } from "../placement/place.ts";
+import type { Service } from "../service.ts";
+import type { Turn } from "../turn.ts";
+import { adjustNumbers } from "./numbers.ts";
+import { needsRoom, replicasOf, servesOf, type Replica } from "./replicas.ts";
+import { placeReplicas } from "./room.ts";
+import { isComplete } from "./status.ts";
+
+type Options = Pick<PlaceOptions, "tasksMax" | "resting">;
+
+/** Room comes when any task ends. Looking for it at every such turn would slow the tasks down. */
+const roomLookMs = 100;
+/** One decision can make the next one due, as when a promotion frees a version. Few such chains are longer. */
+const roundsMax = 4;
+
+/** Returns the cluster time at which a service is due again, or Infinity. */
+export function tend(turn: Turn, options: Options): number {
+  const { services } = turn.state;
+  if (services.size === 0) return Infinity;
+  noteDue(turn);
+  let dueAt = Infinity;
+  for (const service of services.values()) {
+    if (service.due.term !== turn.term || service.due.time <= turn.time) {
+      service.due = { term: turn.term, time: tendFully(turn, service, options) };
+    }
+    dueAt = Math.min(dueAt, service.due.time);
+  }
+  return dueAt;
+}
+
+/** A service is due when this turn has changed it, or has changed any worker. */
+function noteDue({ state: { services }, effects }: Turn): void {
+  const due = { term: 0, time: 0 };
+  for (const effect of effects) {
+    const isWorker = effect.kind === "note" && effect.note.about.startsWith("worker.");
+    if (isWorker || effect.kind === "drain") {
+      for (const service of services.values()) service.due = due;
+      return;
+    }
+    const service = effect.kind === "service" ? services.get(effect.name) : undefined;
+    if (service) service.due = due;
+  }
+}
+
+function tendFully(turn: Turn, service: Service, options: Options): number {
+  for (let round = 0; round < roundsMax; round++) {
+    const before = turn.entries.length;
+    const deadlines = new Deadlines(turn.time);
+    finishLeaving(turn, service, deadlines);
+    replaceSick(turn, service, deadlines);
+    adjustNumbers(turn, service);
+    if (options.tasksMax > 0) placeReplicas(turn, service, options.resting);
+    judgeNext(turn, service, deadlines);
+    if (dropVersions(turn, service)) return Infinity;
+    if (turn.entries.length > before) continue;
+    for (const replica of replicasOf(turn.state, service)) {
+      if (needsRoom(replica)) deadlines.isPast(turn.time + roomLookMs);
+      else if (replica.state === "waiting")
+        deadlines.isPast(Math.max(replica.since, turn.time + 1));
+    }
+    return deadlines.next;
+  }
+  return turn.time;
+}
+
+/** Compares times with now, and remembers the earliest that is still to come. */
+class Deadlines {
+  next = Infinity;
+  readonly #now: number;
+
+  constructor(now: number) {
+    this.#now = now;
+  }
+
+  isPast(time: number): boolean {
+    if (time > this.#now) this.next = Math.min(this.next, time);
+    return time <= this.#now;
+  }
+}
+
+/** Stops the replicas whose calls have had their time (V8), and frees the tasks of those that have stopped. */
+function finishLeaving(turn: Turn, service: Service, deadlines: Deadlines): void {
+  for (const { job, task, attempt, state, record, since } of replicasOf(turn.state, service)) {
+    const replica = { job: job.number, task, attempt };
+    if (state === "leaving" && deadlines.isPast(since + servesOf(job).drainMs)) {
+      changeReplica(turn, { ...replica, state: "stopping" });
+    } else if (
+      state === "waiting" &&
+      (record?.state === "leaving" || record?.state === "stopping")
+    ) {
+      changeReplica(turn, { ...replica, state: "free" });
+    }
+  }
+}
+
+/** Replaces one sick replica at a time, and each one later than the one before it (V9). */
+function replaceSick(turn: Turn, service: Service, deadlines: Deadlines): void {
+  const { record } = service;
+  const replicas = replicasOf(turn.state, service);
+  const sick = replicas.filter(({ state }) => state === "sick");
+  const [first] = sick.toSorted((a, b) => a.since - b.since);
+  if (!first || replicas.some(({ state }) => state === "replacing")) return;
+  const { replaced } = record;
+  const count = first.since - replaced.time >= limits.sickMaxMs ? 0 : replaced.count;
+  const waitMs = Math.min(limits.sickMs << Math.min(count, 10), limits.sickMaxMs);
+  const from = count === 0 ? first.since : Math.max(first.since, replaced.time);
+  if (!deadlines.isPast(from + waitMs)) return;
+  const { version, task, attempt } = first;
+  changeReplica(turn, { job: first.job.number, task, attempt, state: "replacing" });
+  const counted = { ...record, replaced: { count: count + 1, time: turn.time } };
+  setRecord(turn, counted, { kind: "replacing", version, task });
+}
+
+/** Promotes the next version when it has proven itself (V1), or gives it up (V2). */
+function judgeNext(turn: Turn, service: Service, deadlines: Deadlines): void {
+  const { record } = service;
+  if (record.next === 0) return;
+  const all = replicasOf(turn.state, service);
+  const own = all.filter(({ version }) => version === record.next);
+  if (isComplete(turn.state, service, all)) {
+    const since = record.completeSince < 0 ? turn.time : record.completeSince;
+    // A first version has nothing to go back to. Giving it up would only turn a crash into an outage.
+    if (record.current === 0 || deadlines.isPast(since + limits.versionProvenMs)) {
+      promoteNext(turn, service);
+    } else if (since !== record.completeSince) {
+      setRecord(turn, { ...record, completeSince: since }, { kind: "noted" });
+    }
+  } else if (record.completeSince >= 0) {
+    setRecord(turn, { ...record, completeSince: -1 }, { kind: "noted" });
+  } else if (own.length > 0 && own.every(needsRoom)) {
+    if (!deadlines.isPast(latest(own) + limits.versionRoomMs)) return;
+    const text = `no worker had room for it for ${limits.versionRoomMs / 60_000} minutes`;
+    failNext(turn, service, { kind: "no_room", text });
+  } else if (record.current !== 0 && own.some(({ state }) => state === "replacing")) {
+    const othersAreWell = all.some((one) => one.version !== record.next && one.state === "ready");
+    if (!othersAreWell && own.some(({ state }) => state === "ready")) return;
+    failNext(turn, service, {
+      kind: "not_ready",
+      text: "it failed its health checks for a minute",
+    });
+  }
+}
+
+function latest(replicas: readonly Replica[]): number {
+  return Math.max(...replicas.map(({ since }) => since));
+}
+
+/** Cancels the jobs of versions that are no longer kept. Returns true if the whole service is gone. */
+function dropVersions(turn: Turn, service: Service): boolean {
+  const { record } = service;
+  const { current, next, removed } = record;
+  const old = record.versions.filter(({ number }) => number !== current && number !== next);
+  if (!removed && old.length <= limits.oldVersionsMax) return false;
+  const inUse = new Set(replicasOf(turn.state, service).map(({ version }) => version));
+  if (removed && inUse.size > 0) return false;
+  const dropped = removed
+    ? record.versions
+    : old.slice(0, -limits.oldVersionsMax).filter(({ number }) => !inUse.has(number));
+  if (dropped.length === 0) return false;
+  const versions = record.versions.filter((version) => !dropped.includes(version));
+  setRecord(turn, { ...record, versions }, { kind: removed ? "removed" : "noted" });
+  const said = removed ? "its service was removed" : "its service has newer versions";
+  for (const { job } of dropped) stopJob(turn, job, "cancelled", said);
+  return removed;
+}
