@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { Option, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -31,6 +32,7 @@ interface UpOptions extends ListenFlags, SandboxFlags, DataFlags {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
+  readonly gatewayPort?: number;
   readonly masters: number;
   readonly workers: number;
   readonly json?: boolean;
@@ -55,6 +57,11 @@ export function defineUp(up: Command, cli: Cli): void {
       "port of the first master; 0 picks a free one",
       wholeNumber(0, 65_535),
       7420,
+    )
+    .option(
+      "--gateway-port <port>",
+      `port for calls to services; 0 picks a free one (default: ${gatewayPort}, or 0 with --port 0)`,
+      wholeNumber(0, 65_535),
     )
     .option(
       "--masters <n>",
@@ -114,6 +121,7 @@ class Up {
       listening: options,
       masters: options.masters,
       workers,
+      gateway: { id: host, port: options.gatewayPort ?? (options.port === 0 ? 0 : gatewayPort) },
       logLevel: options.logLevel,
       // A token in the environment is a person's. A joined master needs the one in its directory.
       env: joinedId === undefined ? cli.io.env : { ...cli.io.env, SKEIN_TOKEN: "" },
@@ -170,6 +178,25 @@ class Up {
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
     if (this.#options.listen !== undefined && !this.#options.json) await this.#tellHowToJoin();
     this.#tellReady();
+    void this.#keepGateway();
+  }
+
+  async #keepGateway(): Promise<void> {
+    const { signal } = this.#ending;
+    const service = await this.#cluster.startGateway(signal).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+    if (!service) return;
+    const ready = await service.child.ready.catch(() => undefined);
+    if (signal.aborted) return;
+    const { symbols } = this.#cli.err;
+    const again = `skein gateway --data ${this.#dataDir}`;
+    if (ready) this.#note(`${symbols.ok} gateway ready  ${ready.address ?? ready.url}`);
+    else {
+      const what = `${symbols.warn} Without a gateway, no call reaches a service.`;
+      this.#cli.sayNext(what, ["if its port is taken", "skein up --gateway-port 0"]);
+    }
+    this.#watch(service, ["No call reaches a service. Start it again:", again]);
   }
 
   /** An invitation is a secret, so it is printed only to a terminal and never to a log. */

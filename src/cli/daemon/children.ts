@@ -1,4 +1,4 @@
-// Child processes of `skein up`: this same program, run as `master` or `worker`.
+// Child processes of `skein up`: this same program, run as `master`, `worker` or `gateway`.
 //
 // - A child never outlives this process. It exits when its stdin closes, which happens however this process
 //   dies.

@@ -1,4 +1,4 @@
-// Starts and stops the master and worker processes of `skein up`.
+// Starts and stops the master, worker and gateway processes of `skein up`.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +8,8 @@ import { usable } from "../../lib/capacity.ts";
 import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
-import { listenWords, type ListenFlags } from "./listen-flags.ts";
+import { firstService, Gateway } from "./laptop-gateway.ts";
+import { hasPort, listenWords, type ListenFlags } from "./listen-flags.ts";
 import type { Service } from "./supervisor.ts";
 
 export interface LaptopClusterOptions {
@@ -22,6 +23,7 @@ export interface LaptopClusterOptions {
   readonly workerWords?: readonly string[] | undefined;
   /** Ids of the workers. */
   readonly workers: readonly string[];
+  readonly gateway: { readonly id: string; readonly port: number };
   readonly logLevel: string;
   readonly env: Io["env"];
   /** Receives each line that a child prints on stderr. */
@@ -54,6 +56,7 @@ export class LaptopCluster {
   readonly masters: Master[] = [];
   readonly workers: Worker[] = [];
   readonly #options: LaptopClusterOptions;
+  #gateway: Gateway | undefined;
   #token = "";
   #client: Client | undefined;
 
@@ -73,7 +76,11 @@ export class LaptopCluster {
   }
 
   get services(): readonly Service[] {
-    return [...this.masters, ...this.workers];
+    return [...this.masters, ...this.workers, ...this.#gateways];
+  }
+
+  get #gateways(): readonly Gateway[] {
+    return this.#gateway ? [this.#gateway] : [];
   }
 
   get children(): readonly Child[] {
@@ -123,6 +130,23 @@ export class LaptopCluster {
     return ready;
   }
 
+  /** Starts the gateway as soon as the cluster has a service. Rejects if the signal is aborted before that. */
+  async startGateway(signal: AbortSignal): Promise<Service> {
+    await firstService(this.#clientOf(this.urls), signal);
+    const { dataDir, gateway, listening } = this.#options;
+    // A port in --advertise is the master's.
+    const { advertise } = listening;
+    const own = {
+      ...listening,
+      advertise: advertise && !hasPort(advertise) ? advertise : undefined,
+    };
+    const listen = listening.listen === undefined ? [] : listenWords(own);
+    const args = ["gateway", "--data", dataDir, "--id", gateway.id, ...listen];
+    const start = (port: number) => this.#start("gateway", [...args, "--port", String(port)]);
+    this.#gateway = new Gateway(gateway.id, gateway.port, start);
+    return this.#gateway;
+  }
+
   /** Invites any number of workers, and returns the line to paste on their machines. */
   async inviteWorkers(): Promise<string> {
     const { makeInvitation } = await import("../connection/invitation.ts");
@@ -151,6 +175,8 @@ export class LaptopCluster {
   /** Drains the workers, then stops the masters. The leader stops last, to avoid an election. */
   async end(): Promise<void> {
     await endAll(this.workers, drainMs + reportMs);
+    // The gateway has told the leader when the replicas had no more calls. Those that remain have no replica.
+    await endAll(this.#gateways, tellMs);
     // Give waiting clients time to receive the last outcomes.
     await delay(tellMs);
     const leader = await this.leader();
@@ -169,7 +195,7 @@ export class LaptopCluster {
 
   /** Handles the second Ctrl-C by killing the processes. The journal is safe at any moment. */
   async force(): Promise<void> {
-    for (const { child } of this.workers) child.kill("SIGKILL");
+    for (const { child } of [...this.workers, ...this.#gateways]) child.kill("SIGKILL");
     for (const { child } of this.masters) child.kill("SIGTERM");
     await ended(this.children, forcedMs);
   }

@@ -36,8 +36,13 @@ export function shutOutText(workers: readonly string[], command: "up" | "master"
 /** @throws SkeinError `usage` if several masters would advertise the same port */
 export function checkSharedFlags({ listen, advertise }: ListenFlags, masters: number): void {
   if (masters === 1 || advertise === undefined) return;
-  if (listen !== undefined && !/:\/\/|^([^:]*|\[.*\]):\d+$/.test(advertise)) return;
+  if (listen !== undefined && !hasPort(advertise)) return;
   throw new SkeinError("usage", `${masters} masters cannot all be reached at ${advertise}.`, {
     hint: "Use --listen, and give --advertise only a host. Each master adds its own port.",
   });
+}
+
+/** A URL counts too, because its scheme implies a port. */
+export function hasPort(advertise: string): boolean {
+  return /:\/\/|^([^:]*|\[.*\]):\d+$/.test(advertise);
 }

@@ -4,14 +4,15 @@
 // - The delay doubles with each failure, and resets once the process has run for a while.
 // - If all masters or all workers keep failing, `up` reports it once and exits. A service manager can then
 //   restart the whole cluster, and its log shows why.
+// - A gateway is restarted for ever. Its port may be taken, and jobs must not suffer from that.
 
 import { delay } from "../../lib/abort.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit } from "./children.ts";
 
-/** A master or worker, across restarts of its process. */
+/** A master, worker or gateway, across restarts of its process. */
 export interface Service {
-  readonly kind: "master" | "worker";
+  readonly kind: "master" | "worker" | "gateway";
   readonly id: string;
   readonly child: Child;
   /** Starts a new process with the same name, folder and address. */
@@ -19,7 +20,7 @@ export interface Service {
 }
 
 export interface SupervisorOptions {
-  /** Returns all masters and workers. */
+  /** Returns all of them. */
   readonly services: () => readonly Service[];
   /** `waitMs` is the delay before the restart, or undefined if there will be none. */
   readonly onEnd: (child: Child, exit: Exit, waitMs: number | undefined) => void;
@@ -80,7 +81,7 @@ export class Supervisor {
       }
       const failures = this.#noteFailure(service);
       const waitMs = Math.min(maxMs, firstMs * 2 ** (failures - 1));
-      const isLost = this.#isLost(service.kind);
+      const isLost = service.kind !== "gateway" && this.#isLost(service.kind);
       onEnd(child, exit, isLost ? undefined : waitMs);
       if (isLost) return this.#lost.resolve({ kind: service.kind, exit });
       await delay(waitMs, signal);
