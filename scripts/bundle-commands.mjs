@@ -30,7 +30,8 @@ async function bundle(name, command) {
     // Less text is parsed faster. Names are kept for stack traces.
     minifyWhitespace: true,
     lineLimit: 200,
-    external: ["esbuild"],
+    // No short command runs these, and parsing them would slow every start.
+    external: ["esbuild", "*/services/calling.js", "*/services/serve.js"],
     plugins: [onlyCommand(command), originalUrls()],
     logOverride: { "empty-import-meta": "error" },
     metafile: true,

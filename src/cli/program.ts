@@ -89,6 +89,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "list, get, set, restart, roll back, remove services",
       load: async () => (await import("./commands/services/service.ts")).defineService,
     },
+    {
+      name: "call",
+      summary: "call a function or a service once",
+      load: async () => (await import("./commands/services/call.ts")).defineCall,
+    },
   ],
   "Inspect and manage:": [
     {

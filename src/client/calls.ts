@@ -341,7 +341,11 @@ function gaveUp(error: SkeinError, tries: number, spentMs: number): SkeinError {
   return new SkeinError(error.code, message, { hint: error.hint, ...error.details });
 }
 
-async function readProblem(response: TransportResponse, several: boolean): Promise<SkeinError> {
+/** Reads an error response. With `several`, one that is not Skein's means that its address is a wrong one. */
+export async function readProblem(
+  response: TransportResponse,
+  several: boolean,
+): Promise<SkeinError> {
   const text = await response.text();
   const seconds = Number(response.header("retry-after"));
   const retryAfter = Number.isFinite(seconds) && seconds > 0 ? seconds : undefined;

@@ -80,7 +80,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     // Learn the other masters now, in case the named one dies. Ignore failure.
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));
-    return new Skein(client, closeAll);
+    return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined });
   } catch (error) {
     await closeAll();
     throw error;

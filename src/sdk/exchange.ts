@@ -15,6 +15,8 @@ type Headers = Readonly<Record<string, string | string[] | undefined>>;
 const bufferBytesMax = 64 * 1024;
 
 export class Exchange implements Dispatcher.DispatchHandler {
+  /** All fields of the response. It is empty until they have arrived. */
+  headers: Headers = {};
   readonly #response = defer<TransportResponse>();
   readonly #signal: AbortSignal | undefined;
   #controller: Controller | undefined;
@@ -36,6 +38,11 @@ export class Exchange implements Dispatcher.DispatchHandler {
     return this.#response.promise;
   }
 
+  /** False as long as no connection has taken the request, so that nobody can have seen it. */
+  get wasSent(): boolean {
+    return this.#controller !== undefined;
+  }
+
   /** The signal calls this when it is aborted. */
   handleEvent(): void {
     if (this.#signal) this.#abort(abortReason(this.#signal));
@@ -49,6 +56,7 @@ export class Exchange implements Dispatcher.DispatchHandler {
   onResponseStart(_controller: Controller, status: number, headers: Headers): void {
     // A proxy may send informational responses before the real one.
     if (status < 200) return;
+    this.headers = headers;
     this.#response.resolve({
       status,
       header: (name) => {

@@ -40,6 +40,10 @@ export type {
 } from "./job-handle.ts";
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
+export type { FunctionCallOptions } from "./services/call.ts";
+export type { FetchInit } from "./services/fetch.ts";
+export type { Servable, Served, ServeOptions } from "./services/serve.ts";
+export type { ServiceSettings } from "./services/settings.ts";
 export type { KeepOptions } from "./data/names.ts";
 export type { PutOptions, PutProgress } from "./data/put.ts";
 export { StoredFile } from "../files/stored-file.ts";

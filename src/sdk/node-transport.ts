@@ -17,7 +17,7 @@ export interface NodeTransport {
 
 /** Connections per master. Further requests are queued. */
 const connectionsMax = 256;
-const keepAliveMs = 30_000;
+export const keepAliveMs = 30_000;
 
 /** Creates a transport with its own pools. The caller must close it. */
 export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> {

@@ -1,4 +1,4 @@
-// The SDK's main class, with `submit`, `run`, and `map`. It owns its connections and any laptop cluster.
+// The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
 import { EventEmitter } from "node:events";
 import type { CallOptions, Client, JobSpecInput } from "../client/index.ts";
@@ -15,6 +15,10 @@ import type { Task } from "./define-task.ts";
 import { JobHandle, TaskHandle } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
+import type { FunctionCallOptions } from "./services/call.ts";
+import type { Calling } from "./services/calling.ts";
+import type { FetchInit } from "./services/fetch.ts";
+import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import { checkNames, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
@@ -37,6 +41,10 @@ export interface MapOptions<Output> extends SubmitOptions {
   readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;
 }
 
+type AnyTask = Task<never, unknown>;
+type InputOf<T> = T extends Task<infer Input, unknown> ? Input : unknown;
+type OutputOf<T> = T extends Task<never, infer Output> ? Output : unknown;
+
 /** How long `run` waits on its submit before it follows the job's outcomes instead. */
 const runWaitMs = 10_000;
 
@@ -47,9 +55,12 @@ export class Skein implements AsyncDisposable {
   readonly #uploads: Uploads;
   readonly #close: () => Promise<void>;
   readonly #cancels = new Cancels((job) => this.#cancel(job));
+  readonly #isOwnCluster: boolean;
+  #calling: Promise<Calling> | undefined;
   #closed = false;
 
-  constructor(client: Client, close: () => Promise<void>) {
+  constructor(client: Client, close: () => Promise<void>, { isOwnCluster = false } = {}) {
+    this.#isOwnCluster = isOwnCluster;
     this.client = client;
     this.#uploads = new Uploads(client);
     this.#close = close;
@@ -161,6 +172,55 @@ export class Skein implements AsyncDisposable {
     }
   }
 
+  /**
+   * Deploys a module or a command as a service, and waits until it takes calls. With the name of an existing
+   * service it deploys the next version, and the settings that are left out stay as they were.
+   *
+   * @example
+   * await skein.serve("./square.ts", { replicas: "0..8" });
+   * await skein.serve(["node", "server.js"], { name: "api", dir: ".", routes: ["/"] });
+   * @throws SkeinError `start_failed`, `bundle_failed`, `conflict`, `invalid`
+   */
+  async serve(what: Servable, options: ServeOptions = {}): Promise<Served> {
+    return (await import("./services/serve.ts")).serve(this.client, what, options);
+  }
+
+  /**
+   * Runs a task that a service has loaded, and returns its result. Unlike `run`, it stores nothing and needs
+   * no master. With a name and `import type`, the program does not load the task's code.
+   *
+   * @example
+   * await skein.call(square, 12, { timeout: "2s" });
+   * await skein.call<typeof square>("square", 12);
+   * @throws SkeinError `task_failed`, whose cause is the task's error; `bad_input`, `unknown_service`,
+   * `service_full`, `service_down`, `call_broken`, `call_timeout`
+   */
+  call<Input, Output>(
+    task: Task<Input, Output>,
+    input: NoInfer<Input>,
+    options?: FunctionCallOptions,
+  ): Promise<Output>;
+  call<T extends AnyTask = Task<unknown, unknown>>(
+    name: string,
+    input: NoInfer<InputOf<T>>,
+    options?: FunctionCallOptions,
+  ): Promise<OutputOf<T>>;
+  async call(task: AnyTask | string, input: unknown, options: FunctionCallOptions = {}) {
+    return (await this.#calls()).call(task, input, options);
+  }
+
+  /**
+   * Sends an HTTP request to a service, which needs no route for this. Both bodies can be streams. Every
+   * response of the service is returned as it is: a 500, a redirect, or a compressed body.
+   *
+   * @example
+   * const users = await (await skein.fetch("web", "/users?page=2")).json();
+   * @throws SkeinError `unknown_service`, `service_full`, `service_down`, `call_broken`, `call_timeout`
+   */
+  async fetch(service: string, path = "/", init: FetchInit = {}): Promise<Response> {
+    return (await this.#calls()).fetch(service, path, init);
+  }
+
   /** Returns a handle for a job that any process submitted earlier. */
   job<Output = unknown>(id: string): JobHandle<Output> {
     return new JobHandle(this.client, id);
@@ -213,11 +273,19 @@ export class Skein implements AsyncDisposable {
     if (this.#closed) return;
     this.#closed = true;
     await this.#cancels.close();
+    await (await this.#calling)?.close();
     await this.#close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #calls(): Promise<Calling> {
+    this.#calling ??= import("./services/calling.ts").then(({ openCalling }) =>
+      openCalling(this.client, this.#isOwnCluster),
+    );
+    return this.#calling;
   }
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions, waitMs?: number) {

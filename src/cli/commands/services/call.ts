@@ -1,0 +1,168 @@
+// skein call FUNCTION [INPUT], skein call SERVICE /PATH [BODY]: makes one call, and prints its result.
+
+import { text as wholeText } from "node:stream/consumers";
+import type { Command } from "commander";
+import { toPlain } from "../../../protocol/data/decode.ts";
+import { encodeValue } from "../../../protocol/data/encode.ts";
+import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
+import { fetchService } from "../../../sdk/services/fetch.ts";
+import type { GatewayCalls } from "../../../sdk/services/gateway-calls.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
+import { exitCodes } from "../../process/exit-codes.ts";
+import { writeRecord } from "../../task-output/follow-task.ts";
+import { usageError } from "../../text/errors.ts";
+
+interface CallFlags extends ClusterOptions {
+  readonly method?: string;
+  readonly header?: readonly string[];
+  readonly timeout?: string;
+}
+
+const about = `Call a function or a service once, and print the result.
+
+An input that is not JSON is sent as a string. "-" reads it, or a body, from stdin.
+A request is a GET, or a POST if it has a body. A status from 400 exits with 1.`;
+
+export function defineCall(call: Command, cli: Cli): void {
+  described(call, about, [
+    "skein call square 12",
+    `skein call resize '{"width": 640}'`,
+    "skein call web '/users?page=2'",
+    `skein call web /users '{"name": "Ana"}'`,
+    "skein call web /photos/1 - -X PUT -H 'Content-Type: image/png' < 1.png",
+  ]);
+  call
+    .usage("[options] <function> [input]\n       skein call [options] <service> </path> [body]")
+    .argument("<function|service>")
+    .argument("[input]", "the input of a function, or the /path of a request")
+    .argument("[body]", "the body of a request")
+    .option("-X, --method <method>", "the method of a request")
+    .option("-H, --header <field>", "add 'Name: value' to a request; may be repeated", collected)
+    .option("--timeout <time>", "time limit for the whole call: 2s, 1m");
+  clusterOptions(jsonOption(call)).action(
+    async (name: string, input: string | undefined, body: string | undefined, flags: CallFlags) => {
+      const path = input?.startsWith("/") ? input : undefined;
+      if (path === undefined && (body ?? flags.method ?? flags.header) !== undefined) {
+        throw usageError(
+          "A function takes one input, and no method or headers.",
+          `Quote an input that has spaces. A request needs a path: \`skein call ${name} /PATH\``,
+        );
+      }
+      const { GatewayCalls } = await import("../../../sdk/services/gateway-calls.ts");
+      const gateways = new GatewayCalls(await cli.client(flags), false);
+      try {
+        if (path === undefined) await printResult(gateways, { name, input }, flags, cli);
+        else await printResponse(gateways, { name, path, body }, flags, cli);
+      } finally {
+        await gateways.close();
+      }
+    },
+  );
+}
+
+async function printResult(
+  gateways: GatewayCalls,
+  { name, input = "null" }: { readonly name: string; readonly input: string | undefined },
+  { timeout, json }: CallFlags,
+  cli: Cli,
+): Promise<void> {
+  const text = input === "-" ? await wholeText(cli.io.stdin) : input;
+  const options = { timeout, signal: cli.io.signal };
+  const result = await callWithJson(
+    gateways,
+    { name, isRepeatable: false },
+    inputOf(text),
+    options,
+  );
+  const plain = result === "" ? "null" : toPlain(result);
+  if (json) cli.json({ result: JSON.parse(plain) });
+  else cli.print(`${plain}\n`);
+}
+
+function inputOf(text: string): string {
+  if (isJson(text)) return encodeValue(JSON.parse(text));
+  if (!/^\s*[[{]/.test(text)) return JSON.stringify(text);
+  throw usageError(
+    "The input begins like JSON, but it is not JSON.",
+    `Put it in single quotes, and its names in double quotes: '{"width": 640}'.`,
+  );
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+async function printResponse(
+  gateways: GatewayCalls,
+  {
+    name,
+    path,
+    body,
+  }: { readonly name: string; readonly path: string; readonly body: string | undefined },
+  flags: CallFlags,
+  cli: Cli,
+): Promise<void> {
+  const request = requestOf(body, flags, cli);
+  const limit = limitOf(name, { timeout: flags.timeout, signal: cli.io.signal });
+  try {
+    const response = await fetchService(gateways, name, path, {
+      ...request,
+      signal: limit?.signal ?? null,
+    });
+    const { status, headers } = response;
+    if (status >= 400) cli.exitCode = exitCodes.failed;
+    if (flags.json) {
+      return cli.json({
+        status,
+        headers: Object.fromEntries(headers),
+        body: await response.text(),
+      });
+    }
+    let last = 0x0a;
+    for await (const bytes of response.body ?? []) {
+      await writeRecord({ stream: "stdout", bytes }, cli);
+      last = bytes.at(-1) ?? last;
+    }
+    // A pipe gets the exact bytes, and a terminal gets its prompt on a new line.
+    if (last !== 0x0a && cli.io.stdout.isTTY) cli.print("\n");
+    const to = headers.has("location") ? `, and points to ${headers.get("location")}` : "";
+    if (status >= 300) cli.say(`${name} answered with status ${status}${to}.`);
+  } finally {
+    limit?.end();
+  }
+}
+
+function requestOf(body: string | undefined, { header = [], method: given }: CallFlags, cli: Cli) {
+  const method = given?.toUpperCase() ?? (body === undefined ? "GET" : "POST");
+  const headers = new Headers();
+  for (const field of header) {
+    const [, name, value = ""] = /^([\w!#$%&'*+.^`|~-]+):([\t -~]*)$/.exec(field) ?? [];
+    if (name === undefined)
+      throw usageError("--header is not valid.", "Write 'Name: value', in ASCII.");
+    headers.append(name, value);
+  }
+  if (!/^[A-Z-]+$/.test(method) || ["CONNECT", "TRACE", "TRACK"].includes(method)) {
+    throw usageError(
+      `--method: a call cannot be a ${method}.`,
+      "Use a method such as PUT or DELETE.",
+    );
+  }
+  if (body === undefined) return { method, headers };
+  if (method === "GET" || method === "HEAD") {
+    throw usageError(`A ${method} has no body.`, "Leave out the body or --method.");
+  }
+  if (isJson(body) && !headers.has("content-type")) headers.set("content-type", "application/json");
+  // The real stdin yields only bytes.
+  return {
+    method,
+    headers,
+    body: body === "-" ? (cli.io.stdin as AsyncIterable<Uint8Array>) : body,
+  };
+}

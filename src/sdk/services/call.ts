@@ -1,0 +1,134 @@
+// `skein.call`: runs a function at a replica of its service, without a job.
+
+import { readProblem } from "../../client/calls.ts";
+import type { TransportResponse } from "../../client/index.ts";
+import { abortReason, onAbort } from "../../client/wait.ts";
+import { asError } from "../../lib/as-error.ts";
+import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { namePattern } from "../../protocol/ids.ts";
+import { callHeaders } from "../../protocol/services/calls.ts";
+import type { Task } from "../define-task.ts";
+import { checkNames } from "../spec.ts";
+import { parseDuration, type Duration } from "../units.ts";
+import type { GatewayCalls } from "./gateway-calls.ts";
+
+export interface FunctionCallOptions {
+  /** The longest time that the whole call may take. The service's own timeout applies too. */
+  readonly timeout?: Duration | undefined;
+  /** Aborting it aborts `ctx.signal` of the function. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface FunctionCall {
+  readonly task: Task<never, unknown> | string;
+  readonly input: unknown;
+  readonly options: FunctionCallOptions;
+  readonly makeFile: MakeFile;
+}
+
+const optionNames = ["timeout", "signal"];
+/** Node fires a longer timer at once. */
+const timerMsMax = 2 ** 31 - 1;
+
+export async function callFunction(gateways: GatewayCalls, call: FunctionCall): Promise<unknown> {
+  const { task, input, options, makeFile } = call;
+  checkNames("", options, optionNames);
+  const name = nameOf(task);
+  const isRepeatable = typeof task !== "string" && (task.policy.retry?.attempts ?? 1) > 1;
+  const json = await callWithJson(gateways, { name, isRepeatable }, jsonOf(input), options);
+  return json === "" ? undefined : decodeValue(json, makeFile);
+}
+
+/** Takes and returns encoded values. The result is "" if the function returned nothing. */
+export async function callWithJson(
+  gateways: GatewayCalls,
+  { name, isRepeatable }: { readonly name: string; readonly isRepeatable: boolean },
+  body: string,
+  options: FunctionCallOptions,
+): Promise<string> {
+  if (!namePattern.test(name)) {
+    throw new SkeinError(
+      "unknown_service",
+      `No function can have the name ${JSON.stringify(name)}.`,
+    );
+  }
+  const limit = limitOf(name, options);
+  try {
+    return await gateways.send({
+      to: name,
+      method: "POST",
+      path: "/",
+      headers: { [callHeaders.call]: name, "content-type": "application/json" },
+      body,
+      isRepeatable,
+      repeatHint:
+        "If the task may run twice, give it retry: { attempts: 2 }, and pass the task itself.",
+      signal: limit?.signal,
+      read: resultOf,
+    });
+  } finally {
+    limit?.end();
+  }
+}
+
+function nameOf(task: FunctionCall["task"]): string {
+  if (typeof task === "string") return task;
+  if (task.kind === "function") return task.name;
+  throw new SkeinError(
+    "invalid",
+    `The task ${task.name} is a command, and only functions are called.`,
+    {
+      hint: "Use run() for a command that ends, and fetch() for one that serves HTTP.",
+    },
+  );
+}
+
+function jsonOf(input: unknown): string {
+  try {
+    // JSON has no undefined, so a function without an input gets null, as in a job.
+    return encodeValue(input ?? null);
+  } catch (cause) {
+    const [why] = asError(cause).message.split("\n");
+    throw new SkeinError("bad_input", `The input cannot be serialised: ${why}.`, {
+      cause,
+      hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays and errors.",
+    });
+  }
+}
+
+export interface CallLimit {
+  readonly signal: AbortSignal;
+  /** Ends the timer, and stops following the caller's signal. */
+  readonly end: () => void;
+}
+
+/** Each call gets a signal of its own, because thousands of calls may share the caller's. */
+export function limitOf(
+  name: string,
+  { timeout, signal }: FunctionCallOptions,
+): CallLimit | undefined {
+  if (timeout === undefined && !signal) return undefined;
+  const ms = timeout === undefined ? undefined : parseDuration(timeout, "timeout");
+  if (signal?.aborted) throw abortReason(signal);
+  const own = new AbortController();
+  const unlink = signal && onAbort(signal, () => own.abort(abortReason(signal)));
+  const expire = () => {
+    const message = `${name} did not answer within ${ms} ms. The call may still have been carried out.`;
+    own.abort(new SkeinError("call_timeout", message, { hint: "Give the call a longer timeout." }));
+  };
+  const timer = ms === undefined ? undefined : setTimeout(expire, Math.min(ms, timerMsMax));
+  return {
+    signal: own.signal,
+    end: () => {
+      clearTimeout(timer);
+      unlink?.();
+    },
+  };
+}
+
+async function resultOf(response: TransportResponse): Promise<string> {
+  if (response.status < 300) return response.text();
+  throw await readProblem(response, false);
+}

@@ -1,0 +1,142 @@
+// `skein.fetch`: sends an HTTP request to a service, and streams both ways.
+//
+// The response is passed on as it is. Redirects are not followed and bodies are not decompressed, so a web
+// app can return it to its own client.
+
+import type { TransportResponse } from "../../client/index.ts";
+import { abortReason, onAbort } from "../../client/wait.ts";
+import { isStream } from "../../files/source.ts";
+import { asError } from "../../lib/as-error.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { callHeaders } from "../../protocol/services/calls.ts";
+import { serviceNameProblem } from "../../protocol/services/names.ts";
+import type { Exchange } from "../exchange.ts";
+import type { GatewayCall, GatewayCalls } from "./gateway-calls.ts";
+
+/** As for the global `fetch`. A `Request` will do, too. */
+export type FetchInit = Pick<RequestInit, "method" | "headers" | "body" | "signal">;
+
+const repeatableMethods = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE"]);
+/** These fields describe one connection, or are Skein's own. */
+const notPassed = /^(connection|keep-alive|transfer-encoding|upgrade|expect|skein-.*)$/;
+const withoutBody = new Set([204, 205, 304]);
+
+export async function fetchService(
+  gateways: GatewayCalls,
+  service: string,
+  path: string,
+  { method = "GET", headers: given = {}, body: content = null, signal }: FetchInit,
+): Promise<Response> {
+  checkTarget(service, path);
+  if (signal?.aborted) throw abortReason(signal);
+  // A Request checks the fields, and adds the type of a form or a text.
+  const isStreamed = isStream(content);
+  const init = { method, headers: given, body: isStreamed ? new Uint8Array() : content };
+  const request = new Request(`http://${service}.invalid${path}`, init);
+  const { pathname, search } = new URL(request.url);
+  const headers = Object.fromEntries(
+    [...request.headers].filter(([name]) => !notPassed.test(name)),
+  );
+  headers[callHeaders.to] = service;
+  const own = new AbortController();
+  const body = await bodyOf(content, request, own);
+  if (content instanceof Blob) headers["content-length"] = String(content.size);
+  const unlink = signal ? onAbort(signal, () => own.abort(abortReason(signal))) : () => {};
+  if (signal?.aborted) own.abort(abortReason(signal));
+  const mayRepeat = repeatableMethods.has(request.method) || "idempotency-key" in headers;
+  try {
+    return await gateways.send({
+      to: service,
+      method: request.method,
+      path: pathname + search,
+      headers,
+      body,
+      isRepeatable: mayRepeat && !isStreamed,
+      repeatHint:
+        "If the call may be repeated, give it an Idempotency-Key and a body that is not a stream.",
+      signal: own.signal,
+      read: async (response, exchange) => {
+        const head = { status: response.status, headers: headersOf(exchange) };
+        if (request.method !== "HEAD" && !withoutBody.has(response.status))
+          return new Response(streamOf(response, { service, own, unlink }), head);
+        await response.bytes();
+        unlink();
+        return new Response(null, head);
+      },
+    });
+  } catch (error) {
+    unlink();
+    throw error;
+  }
+}
+
+function checkTarget(service: string, path: string): void {
+  if (serviceNameProblem(service) !== undefined) {
+    throw new SkeinError(
+      "unknown_service",
+      `No service can have the name ${JSON.stringify(service)}.`,
+    );
+  }
+  if (path.startsWith("/")) return;
+  throw new SkeinError("invalid", `${JSON.stringify(path)} is not a path.`, {
+    hint: "Begin it with a slash, such as /users?page=2.",
+  });
+}
+
+/** A body that fails aborts the call, so that its error is not taken for a broken connection. */
+async function bodyOf(
+  content: FetchInit["body"],
+  request: Request,
+  own: AbortController,
+): Promise<GatewayCall<unknown>["body"]> {
+  if (content === null) return null;
+  if (!(content instanceof Blob) && !isStream(content))
+    return new Uint8Array(await request.arrayBuffer());
+  return async function* () {
+    try {
+      yield* content instanceof Blob ? content.stream() : (content as AsyncIterable<Uint8Array>);
+    } catch (error) {
+      own.abort(asError(error));
+      throw error;
+    }
+  };
+}
+
+function headersOf({ headers }: Exchange): Headers {
+  const all = new Headers();
+  for (const [name, values = []] of Object.entries(headers)) {
+    if (!notPassed.test(name)) for (const value of [values].flat()) all.append(name, value);
+  }
+  return all;
+}
+
+interface Reading {
+  readonly service: string;
+  readonly own: AbortController;
+  readonly unlink: () => void;
+}
+
+function streamOf({ body }: TransportResponse, { service, own, unlink }: Reading): ReadableStream {
+  const chunks = body[Symbol.asyncIterator]();
+  return new ReadableStream<Uint8Array>({
+    pull: async (controller) => {
+      const next = await chunks.next().catch((cause: unknown) => {
+        unlink();
+        if (own.signal.aborted) throw abortReason(own.signal);
+        const message = `The response of ${service} broke off before its end.`;
+        throw new SkeinError("call_broken", message, {
+          cause,
+          hint: `Look at \`skein logs ${service}\`.`,
+        });
+      });
+      // A chunk may share its memory with other data of the connection.
+      if (!next.done) return controller.enqueue(new Uint8Array(next.value));
+      unlink();
+      controller.close();
+    },
+    cancel: () => {
+      unlink();
+      own.abort(new Error("the reader cancelled the response"));
+    },
+  });
+}

@@ -1,0 +1,174 @@
+// Sends one call to a gateway, and to another one if that is safe.
+//
+// - A call that was not sent, because no connection opened, always goes to the next gateway.
+// - If the connection breaks, the call may have been carried out. It is sent again only if it may be repeated,
+//   and only once, as gateways do with replicas (G5).
+
+import type { Readable } from "node:stream";
+import { readProblem } from "../../client/calls.ts";
+import type { Client, TransportResponse } from "../../client/index.ts";
+import { abortReason, pause } from "../../client/wait.ts";
+import { unlessAborted } from "../../lib/abort.ts";
+import { asError } from "../../lib/as-error.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { callHeaders } from "../../protocol/services/calls.ts";
+import { Exchange } from "../exchange.ts";
+import { GatewayList, type Link } from "./gateway-list.ts";
+
+export interface GatewayCall<T> {
+  /** The name of the service or the function. */
+  readonly to: string;
+  readonly method: string;
+  readonly path: string;
+  /** The key is added to this object. */
+  readonly headers: Record<string, string>;
+  /** A function opens a streamed body. It is called for each try, and read only on an open connection. */
+  readonly body: string | Uint8Array | (() => AsyncIterable<Uint8Array>) | null;
+  readonly isRepeatable: boolean;
+  /** What a caller can do to make such a call repeatable. */
+  readonly repeatHint: string;
+  readonly signal: AbortSignal | undefined;
+  /** Gets every response but the gateway's own errors. An error other than a SkeinError counts as a break. */
+  readonly read: (response: TransportResponse, exchange: Exchange) => Promise<T>;
+}
+
+const lookMs = 100;
+
+export class GatewayCalls {
+  readonly #client: Client;
+  readonly #list: GatewayList;
+  readonly #isOwnCluster: boolean;
+
+  /** `isOwnCluster` says that `connect` had no address and started a cluster. */
+  constructor(client: Client, isOwnCluster: boolean) {
+    this.#client = client;
+    this.#list = new GatewayList(client);
+    this.#isOwnCluster = isOwnCluster;
+  }
+
+  async send<T>(call: GatewayCall<T>): Promise<T> {
+    const search: Search = {};
+    for (let breaks = 0; ;) {
+      if (call.signal?.aborted) throw abortReason(call.signal);
+      if (this.#list.isClosed) throw closed();
+      const link = this.#list.choose(search.tried);
+      if (!link) {
+        await this.#awaitGateway(call, search);
+        continue;
+      }
+      const exchange = new Exchange(call.signal);
+      link.calls++;
+      try {
+        return await this.#try(link, call, exchange);
+      } catch (error) {
+        if (call.signal?.aborted) throw abortReason(call.signal);
+        if (error instanceof SkeinError) throw this.#explained(error);
+        if (isRefusedByUndici(error))
+          throw new SkeinError("invalid", error.message, { cause: error });
+        if (this.#list.isClosed) throw closed();
+        link.avoidedUntil = performance.now() + limits.gatewayListMs;
+        this.#list.renewSoon();
+        if (exchange.wasSent && (!call.isRepeatable || ++breaks > 1))
+          throw broken(link, call, error);
+        (search.tried ??= new Set()).add(link);
+        search.failure = `${link.url}: ${asError(error).message}`;
+      } finally {
+        link.calls--;
+      }
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#list.close();
+  }
+
+  async #try<T>({ pool }: Link, call: GatewayCall<T>, exchange: Exchange): Promise<T> {
+    const { method, path, headers } = call;
+    headers[callHeaders.key] = this.#list.key;
+    // undici takes any async iterable, although its types do not say so.
+    const body = typeof call.body === "function" ? (call.body() as Readable) : call.body;
+    pool.dispatch({ method, path, headers, body }, exchange);
+    const response = await exchange.response;
+    if (response.header(callHeaders.error) === undefined) return call.read(response, exchange);
+    throw await readProblem(response, false);
+  }
+
+  /** Every gateway has been tried, or none is known. One may be starting right now. */
+  async #awaitGateway({ to, signal }: GatewayCall<unknown>, search: Search): Promise<void> {
+    const list = this.#list;
+    if (search.until !== undefined && performance.now() > search.until)
+      throw this.#noGateway(search);
+    const isFirst = search.until === undefined;
+    search.until ??= performance.now() + limits.gatewayWaitMs;
+    search.tried?.clear();
+    if (!isFirst || !list.isEmpty) await pause(lookMs, signal);
+    if (!list.isEmpty) return list.renewSoon();
+    await unlessAborted(list.renew(), signal);
+    if (!isFirst || !list.isEmpty) return;
+    if (list.outOfReach.length > 0) throw this.#noGateway(search);
+    // `skein up` has no gateway before its first service, so waiting for one would hide the real mistake.
+    const { items } = await this.#client.services({ signal });
+    if (items.length > 0) return;
+    const message = `Nothing here answers to "${to}". There are no services.`;
+    throw this.#explained(new SkeinError("unknown_service", message));
+  }
+
+  #noGateway({ failure }: Search): SkeinError {
+    const [hidden] = this.#list.outOfReach;
+    if (failure === undefined && hidden !== undefined) {
+      return new SkeinError(
+        "unreachable",
+        `The gateway ${hidden} listens only on its own machine.`,
+        {
+          hint: "Start it with --listen, or run `skein gateway` on this machine too.",
+        },
+      );
+    }
+    const what = failure === undefined ? "No gateway runs" : `No gateway answers (${failure})`;
+    return new SkeinError("unreachable", `${what}, so the call was not sent.`, {
+      hint: "Start one with `skein gateway`.",
+    });
+  }
+
+  #explained(error: SkeinError): SkeinError {
+    // The key changes with the cluster's own token.
+    if (error.code === "unauthorized") this.#list.renewSoon();
+    if (error.code !== "unknown_service" || !this.#isOwnCluster) return error;
+    const message = `${error.message} SKEIN_URL is not set, so connect() started a cluster of its own.`;
+    const hint = "Set SKEIN_URL to the cluster that has the service, or call skein.serve() first.";
+    return new SkeinError(error.code, message, { hint });
+  }
+}
+
+/** What one call has found out about the gateways. */
+interface Search {
+  tried?: Set<Link>;
+  failure?: string;
+  /** The time at which it gives up. */
+  until?: number;
+}
+
+/** No gateway would take such a request. */
+function isRefusedByUndici(error: unknown): error is Error {
+  if (!(error instanceof Error) || !("code" in error)) return false;
+  return /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH)$/.test(
+    String(error.code),
+  );
+}
+
+function closed(): SkeinError {
+  return new SkeinError("unreachable", "The connection to the cluster was closed.", {
+    hint: "Wait for all calls before you call close().",
+  });
+}
+
+function broken({ id }: Link, call: GatewayCall<unknown>, cause: unknown): SkeinError {
+  const what = `The connection to the gateway ${id} broke during a call to ${call.to}`;
+  if (call.isRepeatable) {
+    const hint = "Look at the log of the gateway.";
+    return new SkeinError("call_broken", `${what}, which had been sent again.`, { cause, hint });
+  }
+  const message = `${what}. It may have been carried out, so it was not sent again.`;
+  return new SkeinError("call_broken", message, { cause, hint: call.repeatHint });
+}
