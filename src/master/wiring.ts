@@ -285,11 +285,11 @@ function wireSessions(
     lostAfterMs,
     headTerm: (done) => headTerm(stores.journal, done),
     blobs,
-    forPort: ({ id, incarnation }) => ({
-      key: workerKey(options.token, id, incarnation),
-      wall: systemClock.wall(),
-      listens: parts().tls !== undefined,
-    }),
+    forPort: ({ id, incarnation }) => {
+      const { tls } = parts();
+      const key = workerKey(options.token, id, incarnation);
+      return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
+    },
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onForbidden: (detail, from) =>

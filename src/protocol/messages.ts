@@ -171,6 +171,8 @@ export interface MasterWelcome {
   readonly wall?: number;
   /** Whether this master listens for other machines. */
   readonly listens?: boolean;
+  /** The pin of the cluster's key, if this master listens. The worker writes it into passes. */
+  readonly pin?: string;
 }
 
 /** The new list of masters. The worker keeps a session with each. Unlisted masters may still respond. */

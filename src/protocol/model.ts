@@ -407,7 +407,7 @@ export interface QueueSettings {
 }
 
 /** What the holder of a token may do. Each of the first four roles includes those before it. */
-export const roles = ["viewer", "submitter", "operator", "admin", "worker"] as const;
+export const roles = ["viewer", "submitter", "operator", "admin", "worker", "gateway"] as const;
 export type Role = (typeof roles)[number];
 
 /** An invitation may also be for a master, which then uses the cluster's own token. */

@@ -3,8 +3,8 @@
 import type { z } from "zod";
 import type { Role } from "./model.ts";
 
-/** A token's role, an invitation, or "master": the cluster's own token, which is also an admin. */
-export type Party = Role | "invitation" | "master";
+/** A token's role, an invitation, an attempt's pass, or "master": the cluster's own token, which is also an admin. */
+export type Party = Role | "invitation" | "pass" | "master";
 
 /** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
 export type May = readonly [Party, ...Party[]];

@@ -63,7 +63,7 @@ export const routes = {
   version: {
     method: "GET",
     path: "/v1/version",
-    may: [...may.view, "worker"],
+    may: [...may.view, "worker", "gateway"],
     summary: "Versions",
     answer: versionSchema,
   },
@@ -302,7 +302,7 @@ export const routes = {
   loginCode: {
     method: "POST",
     path: "/v1/login-codes",
-    may: may.view,
+    may: may.signIn,
     status: 201,
     summary: "A one-time code that opens the dashboard in a browser",
     body: z.strictObject({}).default({}),
@@ -376,7 +376,7 @@ export const routes = {
   masters: {
     method: "GET",
     path: "/v1/masters",
-    may: may.view,
+    may: [...may.view, "gateway"],
     summary: "Masters as the responding master sees them; the leader has the fullest view",
     answer: mastersSchema,
   },

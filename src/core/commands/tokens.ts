@@ -53,6 +53,10 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
 }
 
 function checkShape({ invitation, name, role, uses }: MakeTokenRequest): Refusal | undefined {
+  if (invitation && role === "gateway") {
+    const hint = "Run `skein token create NAME --role gateway`.";
+    return refuse("bad_request", "A gateway does not join by invitation.", { hint });
+  }
   if (invitation) return undefined;
   if (role === "master") {
     const hint = "Run `skein invite --role master`.";

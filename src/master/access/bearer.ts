@@ -3,6 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { hostname } from "node:os";
 import { present } from "../../core/invariants.ts";
+import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";
 import type { May, Party } from "../../protocol/route.ts";
@@ -12,6 +13,8 @@ export interface Bearer {
   readonly hash: string | undefined;
   readonly name: string;
   readonly party: Party;
+  /** Only a pass has this. */
+  readonly pass?: PassAttempt;
 }
 
 export const ownBearer: Bearer = { hash: undefined, name: ownTokenName, party: "master" };
@@ -40,6 +43,11 @@ export function checkAccess(bearer: Bearer, { may, act }: Access): SkeinError | 
       hint: `To submit from here: \`skein invite NAME\` on ${hostname()}.`,
     });
   }
+  if (party === "pass") {
+    return new SkeinError("forbidden", `This is the pass of a replica, which cannot ${act}.`, {
+      hint: "Give the service a token of its own: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
+    });
+  }
   const who = party === "master" ? "This" : name;
   const message = `${who} is ${partyWords[party]}; only ${partyWords[weakest]} can ${act}.`;
   return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
@@ -57,12 +65,15 @@ export const partyWords: Readonly<Record<Party, string>> = {
   operator: "an operator",
   admin: "an admin",
   worker: "a worker",
+  gateway: "a gateway",
+  pass: "a replica's pass",
   invitation: "an invitation",
   master: "the cluster's own token",
 };
 
 function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
+  if (party === "gateway") return "Make a token for it: `skein token create NAME --role gateway`.";
   if (party === "worker" || party === "invitation") {
     return "Run `skein invite` on a machine of the cluster, and run the line that it prints here.";
   }

@@ -14,6 +14,7 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { Bearers } from "../access/bearers.ts";
 import { JournalEnd } from "../access/journal-end.ts";
+import { Passes } from "../access/passes.ts";
 import type { Master } from "../parts.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
 import { Overview } from "./cluster/overview.ts";
@@ -68,8 +69,9 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
   const bearers = new Bearers({ loop, clock, journalEnd });
+  const passes = new Passes(token, { loop, clock, journalEnd });
   const { allowedHosts } = settings;
-  const door = { token, allowedHosts, newId, login, bearers, refusals, others };
+  const door = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
   const checkDoor = createDoor(door);
   const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
   const dashboard = new Dashboard({ dir: options.dashboardDir, others, takesTokens });
@@ -80,7 +82,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     watch,
     bearers,
     journalEnd,
-    requests: new TokenRequests(master, clock),
+    requests: new TokenRequests(master, clock, passes),
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
     reads: new Reads(master, clock),

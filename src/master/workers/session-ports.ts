@@ -37,7 +37,7 @@ export interface SessionsPorts {
   /** Without it, no worker keeps blobs. */
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
-  forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens">;
+  forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */

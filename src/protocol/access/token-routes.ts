@@ -11,7 +11,7 @@ export const tokenRoutes = {
   whoami: {
     method: "GET",
     path: "/v1/whoami",
-    may: [...may.view, "worker", "invitation"],
+    may: [...may.view, "worker", "gateway", "invitation"],
     summary: "The name and role of the request's token",
     answer: whoamiSchema,
   },
@@ -33,7 +33,7 @@ export const tokenRoutes = {
   leave: {
     method: "POST",
     path: "/v1/leave",
-    may: [...may.view, "worker"],
+    may: [...may.signIn, "worker"],
     only: "The cluster's own token cannot be ended.",
     summary: "End the request's token, and no other token of its name",
     body: z.strictObject({}).default({}),
@@ -71,7 +71,7 @@ export const tokenRoutes = {
   endTokens: {
     method: "DELETE",
     path: "/v1/tokens/:name",
-    may: may.view,
+    may: may.signIn,
     only: "Only an admin may end the tokens of another name.",
     summary: "End all tokens of a name, and list the jobs and tokens that it leaves behind",
     params: z.object({ name }),

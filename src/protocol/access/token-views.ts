@@ -29,6 +29,8 @@ export const whoamiSchema = tokenSchema
   .extend({
     /** Whether this is the cluster's own token. */
     own: z.boolean(),
+    /** Only for a pass: the attempt that it belongs to, with the id of its job. */
+    pass: z.object({ job: z.string(), task: z.int(), attempt: z.int() }).optional(),
     journalId: z.string(),
     /** The pin for new tokens, in hex. It is null if the cluster has no key. */
     pin: z.string().nullable(),

@@ -1,5 +1,6 @@
 // The text of a token (D3): `skn_`, then a 16-byte secret and a 16-byte pin in base64url. The pin is the
-// fingerprint of the cluster's key. The cluster's own token has another form, and no pin.
+// fingerprint of the cluster's key. The cluster's own token has another form, and no pin. A pass
+// is a token that is followed by the attempt that it belongs to, as in `skn_….7.0.1`.
 
 // Node and browsers both have these, but this layer compiles without the types of either.
 declare const crypto: { getRandomValues(bytes: Uint8Array): Uint8Array };
@@ -10,32 +11,46 @@ export interface TokenParts {
   readonly secret: Uint8Array;
   /** In hex. It is undefined if the cluster has no key, or if the token is for a proxy that ends TLS. */
   readonly pin: string | undefined;
+  /** Only a pass has this. */
+  readonly pass?: PassAttempt;
+}
+
+export interface PassAttempt {
+  /** The job's number. */
+  readonly job: number;
+  readonly task: number;
+  readonly attempt: number;
 }
 
 export const tokenPrefix = "skn_";
-const secretBytes = 16;
+export const secretBytes = 16;
 const noPin = "0".repeat(32);
 /** The last character carries two unused bits, which must be zero so that a token has one spelling. */
-const shape = /^skn_[\w-]{42}[AEIMQUYcgkosw048]$/;
+const shape = /^skn_([\w-]{42}[AEIMQUYcgkosw048])((?:\.(?:0|[1-9]\d{0,14})){3})?$/;
 
 /** Makes a token with a new secret. Only its holder ever needs the text: masters get the hash. */
 export function newToken(pin: string | undefined): string {
   return formatToken({ secret: crypto.getRandomValues(new Uint8Array(secretBytes)), pin });
 }
 
-export function formatToken({ secret, pin = noPin }: TokenParts): string {
+export function formatToken({ secret, pin = noPin, pass }: TokenParts): string {
   const pinBytes = (pin.match(/../g) ?? []).map((pair) => Number.parseInt(pair, 16));
   const base64 = btoa(String.fromCharCode(...secret, ...pinBytes));
-  return tokenPrefix + base64.replaceAll("+", "-").replaceAll("/", "_").replace("=", "");
+  const text = tokenPrefix + base64.replaceAll("+", "-").replaceAll("/", "_").replace("=", "");
+  return pass ? [text, pass.job, pass.task, pass.attempt].join(".") : text;
 }
 
 /** Returns undefined for any other text, such as the cluster's own token. */
 export function parseToken(text: string): TokenParts | undefined {
-  if (!shape.test(text)) return undefined;
-  const base64 = text.slice(tokenPrefix.length).replaceAll("-", "+").replaceAll("_", "/");
+  const [, body, numbers] = shape.exec(text) ?? [];
+  if (body === undefined) return undefined;
+  const base64 = body.replaceAll("-", "+").replaceAll("_", "/");
   const bytes = Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
   const pin = toHex(bytes.subarray(secretBytes));
-  return { secret: bytes.slice(0, secretBytes), pin: pin === noPin ? undefined : pin };
+  const parts = { secret: bytes.slice(0, secretBytes), pin: pin === noPin ? undefined : pin };
+  if (numbers === undefined) return parts;
+  const [, job = 0, task = 0, attempt = 0] = numbers.split(".").map(Number);
+  return { ...parts, pass: { job, task, attempt } };
 }
 
 function toHex(bytes: Uint8Array): string {

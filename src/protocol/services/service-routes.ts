@@ -86,7 +86,7 @@ export const serviceRoutes = {
   setService: {
     method: "PATCH",
     path: "/v1/services/:service",
-    may: may.submit,
+    may: may.deploy,
     only: ownServices,
     summary:
       "Create, deploy, scale or roll back a service; ?wait=MS waits up to that long until it is done, and &for=N waits for version N without changing anything",
@@ -98,7 +98,7 @@ export const serviceRoutes = {
   removeService: {
     method: "DELETE",
     path: "/v1/services/:service",
-    may: may.submit,
+    may: may.deploy,
     only: ownServices,
     summary: "Remove a service; ?wait=MS waits up to that long until its replicas have stopped",
     params: servicePath,
@@ -116,7 +116,7 @@ export const serviceRoutes = {
   gatewayBeat: {
     method: "POST",
     path: "/v1/gateways/:gateway",
-    may: may.replicate,
+    may: may.beat,
     only: "A gateway's token is good only for the gateway of its name.",
     summary: "Say what a gateway does; ?wait=MS waits up to that long for a newer table",
     params: z.object({ gateway: name }),

@@ -31,6 +31,8 @@ export function defineToken(token: Command, cli: Cli): void {
   defineEnd(token.command("end"), cli);
 }
 
+const roles = [...tokenRoles, "gateway"];
+
 interface CreateOptions extends ClusterOptions {
   readonly role: TokenView["role"];
   readonly for?: number;
@@ -41,11 +43,12 @@ function defineCreate(create: Command, cli: Cli): void {
   described(create, "Create a token for a program, and print the two variables that it needs.", [
     "skein token create ci --for 90d",
     "skein token create prometheus --role viewer --json | jq -r .token",
+    "skein token create gw --role gateway",
     "skein token create ci --via https://skein.example.com",
   ]);
   jsonOption(create)
     .argument("<name>", "shown with its jobs and in the events", tokenName)
-    .option("--role <role>", tokenRoles.join(", "), oneOf(...tokenRoles), "submitter")
+    .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
     .option("--for <time>", "how long the token works (default: until it is ended)", lifetime)
     .option("--via <url>", "for use through a proxy that ends TLS at this URL", proxyUrl);
   clusterOptions(create).action((name: string, options: CreateOptions) =>

@@ -28,6 +28,7 @@ import {
   type Bearer,
 } from "../../access/bearer.ts";
 import type { Bearers } from "../../access/bearers.ts";
+import type { Passes } from "../../access/passes.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
 import { pageKeyHeader, type Login } from "./login.ts";
@@ -41,6 +42,7 @@ export interface DoorOptions {
   readonly login?: Pick<Login, "sessionOf">;
   /** If this is omitted, only the cluster's own token is accepted. */
   readonly bearers?: Bearers;
+  readonly passes?: Passes;
   readonly refusals?: RefusalLog;
   /** The origins of the other masters. Defaults to none. */
   readonly others?: () => readonly string[];
@@ -148,7 +150,12 @@ function identify(request: IncomingMessage, own: Uint8Array, options: DoorOption
   const given = Buffer.from(text);
   if (given.length === own.length && timingSafeEqual(given, own)) return ownBearer;
   const named = parseToken(text);
-  return named ? byHash(request, hashOfSecret(named.secret), options) : unknownToken();
+  if (!named) return unknownToken();
+  const { secret, pass } = named;
+  if (!pass) return byHash(request, hashOfSecret(secret), options);
+  const { passes } = options;
+  if (!passes) return unknownToken();
+  return passes.known(secret, pass) ?? passes.find(secret, pass).catch(asRefusal);
 }
 
 /** The lookup is by hash, so its timing reveals nothing about a secret. */

@@ -27,7 +27,7 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
       const refusal = checkAccess(bearer, access);
       // An invitation holds nothing open, and a repeated join comes with a spent one.
       if (!refusal && bearer.hash !== undefined && bearer.party !== "invitation") {
-        requests.add(bearer.hash, reply.raw);
+        requests.add(bearer, reply.raw);
       }
       done(refusal);
     };
@@ -65,6 +65,9 @@ export const acts: Partial<Record<RouteName, string>> = {
   stepDown: "make the leader step down",
   setQueue: "change a queue",
   join: "be used to join",
+  loginCode: "open the dashboard",
+  leave: "end its own token",
+  endTokens: "end tokens",
   tokens: "list tokens",
   makeToken: "invite workers, and only an admin can make other tokens",
 };

@@ -1,30 +1,33 @@
-// Cuts the requests of a token when it ends or expires (D9): streams, long polls and uploads. The client then
+// Cuts the requests of a token or a pass when it ends or expires (D9): streams, long polls and uploads. The client then
 // asks again, and the door tells it why. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
 import { checkToken } from "../../../core/commands/token-table.ts";
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../parts.ts";
 import { keepAlive } from "../../sockets/wire.ts";
 
-/** No entry records that an end date has passed, so dates are checked this often. */
+/** No entry records that an end date has passed, so dates and passes are checked this often. */
 const checkMs = 250;
 
 export class TokenRequests {
   readonly #master: Pick<Master, "loop" | "hub">;
   readonly #clock: Clock;
-  /** The hash of each open request's token. */
-  readonly #open = new Map<ServerResponse, string>();
+  readonly #passes: Passes;
+  readonly #open = new Map<ServerResponse, Bearer>();
   #stops: (() => void)[] = [];
 
-  constructor(master: Pick<Master, "loop" | "hub">, clock: Clock) {
+  constructor(master: Pick<Master, "loop" | "hub">, clock: Clock, passes: Passes) {
     this.#master = master;
     this.#clock = clock;
+    this.#passes = passes;
   }
 
-  add(hash: string, response: ServerResponse): void {
-    this.#open.set(response, hash);
+  add(bearer: Bearer, response: ServerResponse): void {
+    this.#open.set(response, bearer);
     response.on("close", () => this.#open.delete(response));
     if (this.#stops.length > 0) return;
     const { loop, hub } = this.#master;
@@ -56,9 +59,10 @@ export class TokenRequests {
     else this.#master.loop.read((state) => this.#invalid(state), cut);
   }
 
-  #invalid({ tokens }: State): ServerResponse[] {
+  #invalid(state: State): ServerResponse[] {
     const wall = this.#clock.wall();
-    const invalid = [...this.#open].filter(([, hash]) => checkToken(tokens.get(hash), wall));
+    const invalid = [...this.#open].filter(([, { hash = "", pass }]) =>
+ pass ? !this.#passes.isValid(state, pass) : checkToken(state.tokens.get(hash), wall));
     return invalid.map(([response]) => response);
   }
 }

@@ -16,13 +16,15 @@ export function handleWhoami(
   const { tls } = master;
   return look(master, (state) => {
     const token = state.tokens.get(bearer.hash ?? "");
+    const { pass } = bearer;
     return {
       name: bearer.name,
-      role: token?.role ?? "admin",
+      role: token?.role ?? (pass ? "submitter" : "admin"),
       invitation: bearer.party === "invitation",
       on: token?.on || null,
       expires: iso(token?.untilWall ?? 0),
       own: bearer.party === "master",
+      ...(pass && { pass: { ...pass, job: state.jobs.get(pass.job)?.id ?? "" } }),
       journalId: state.journalId,
       pin: tls?.pin ?? null,
       fingerprint: tls ? fingerprintOf(tls.certificate).toString("base64") : null,

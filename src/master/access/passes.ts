@@ -1,0 +1,111 @@
+// Finds the bearer of a pass in this master's own state (D12).
+//
+// - The state says which worker process runs the attempt, and so which key must have signed the pass.
+// - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
+//   ended could go on with the pass of a service that they deployed earlier.
+// - As with tokens, a pass is refused only after this master has read the journal to its end.
+
+import { timingSafeEqual } from "node:crypto";
+import { workerOf } from "../../core/columns.ts";
+import { tokenStatus } from "../../core/commands/token-table.ts";
+import type { Job, State, Token, Worker } from "../../core/state.ts";
+import { isCurrent } from "../../core/tasks.ts";
+import { hashOfSecret } from "../../lib/tls/certificate.ts";
+import { workerKey } from "../../payloads/transfer/grants.ts";
+import { passSecret } from "../../payloads/transfer/passes.ts";
+import { may } from "../../protocol/access/may.ts";
+import type { PassAttempt } from "../../protocol/access/token.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { ownTokenName } from "../../protocol/model.ts";
+import { look } from "../loop/ask.ts";
+import type { Bearer } from "./bearer.ts";
+import type { BearersPorts } from "./bearers.ts";
+import { inTime } from "./journal-end.ts";
+
+export class Passes {
+  readonly #clusterToken: string;
+  readonly #ports: BearersPorts;
+  /** The token that last vouched for a job's passes. It saves a search through all tokens. */
+  readonly #vouchers = new WeakMap<Job, string>();
+
+  constructor(clusterToken: string, ports: BearersPorts) {
+    this.#clusterToken = clusterToken;
+    this.#ports = ports;
+  }
+
+  /** Returns the bearer if that needs no waiting. Otherwise call `find`. */
+  known(secret: Uint8Array, pass: PassAttempt): Bearer | undefined {
+    const found = this.#ports.loop.peek((state) => this.#check(state, secret, pass));
+    return found instanceof SkeinError ? undefined : found;
+  }
+
+  /** @throws SkeinError `unauthorized`, `stalled` */
+  async find(secret: Uint8Array, pass: PassAttempt): Promise<Bearer> {
+    const { journalEnd, clock } = this.#ports;
+    await journalEnd.reach();
+    const checked = look(this.#ports, (state) => this.#check(state, secret, pass));
+    const found = await inTime(checked, clock);
+    if (found instanceof SkeinError) throw found;
+    return found;
+  }
+
+  /** Says whether a pass that was admitted is still good. */
+  isValid(state: State, pass: PassAttempt): boolean {
+    const running = runningAttempt(state, pass);
+    return running !== undefined && this.#isVouchedFor(state, running.job);
+  }
+
+  #check(state: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
+    const running = runningAttempt(state, pass);
+    if (!running) return attemptOver();
+    const { id, incarnation } = running.worker.info;
+    const signed = passSecret(workerKey(this.#clusterToken, id, incarnation), pass);
+    if (!timingSafeEqual(secret, signed)) return attemptOver();
+    const name = running.job.spec.by;
+    if (!this.#isVouchedFor(state, running.job)) return personGone(name);
+    // No token has this hash. A bearer without one would pass for the cluster's own token.
+    return { hash: hashOfSecret(secret), name, party: "pass", pass };
+  }
+
+  #isVouchedFor({ tokens }: State, job: Job): boolean {
+    const { by } = job.spec;
+    if (by === ownTokenName) return true;
+    const wall = this.#ports.clock.wall();
+    const vouches = (token: Token | undefined) =>
+      token?.name === by &&
+      token.invitation === null &&
+      may.submit.some((role) => role === token.role) &&
+      tokenStatus(token, wall) === "valid";
+    if (vouches(tokens.get(this.#vouchers.get(job) ?? ""))) return true;
+    const voucher = [...tokens.values()].find(vouches);
+    if (voucher) this.#vouchers.set(job, voucher.hash);
+    return voucher !== undefined;
+  }
+}
+
+function runningAttempt(
+  { jobs, workers }: State,
+  { job: number, task, attempt }: PassAttempt,
+): { readonly job: Job; readonly worker: Worker } | undefined {
+  const job = jobs.get(number);
+  if (!job || task >= job.tasks.count) return undefined;
+  const worker = workers.get(workerOf(job.tasks, task));
+  return worker && isCurrent(job, task, attempt, worker.number) ? { job, worker } : undefined;
+}
+
+/** A forged pass gets the same answer, so that a stranger does not learn which attempts run. */
+function attemptOver(): SkeinError {
+  const message = "This pass does not belong to an attempt that runs in this cluster.";
+  return new SkeinError("unauthorized", message, {
+    hint: "A pass ends with its replica. For a program that runs elsewhere: `skein token create NAME`.",
+    ended: true,
+  });
+}
+
+/** This answer lacks `ended`, because a new token of that name makes the pass good again. */
+function personGone(name: string): SkeinError {
+  const message = `This pass acts in the name of ${name}, who no longer has a token that may submit.`;
+  return new SkeinError("unauthorized", message, {
+    hint: `Take the service over with \`skein service restart NAME\`, or run \`skein token create ${name}\`.`,
+  });
+}

@@ -1,0 +1,17 @@
+// Passes: the tokens of running attempts.
+//
+// The secret of a pass is a signature by the key of the worker process that runs the attempt. So the worker makes
+// a pass without asking, nothing is journaled, and a stolen worker cannot make one for another worker's attempt.
+
+import { createHmac } from "node:crypto";
+import { formatToken, secretBytes, type PassAttempt } from "../../protocol/access/token.ts";
+
+/** `key` is the result of `workerKey`. `pin` is that of the cluster, if its masters listen for other machines. */
+export function makePass(key: string, attempt: PassAttempt, pin: string | undefined): string {
+  return formatToken({ secret: passSecret(key, attempt), pin, pass: attempt });
+}
+
+export function passSecret(key: string, { job, task, attempt }: PassAttempt): Uint8Array {
+  const signed = createHmac("sha256", key).update(`skein pass\n${job}.${task}.${attempt}`);
+  return signed.digest().subarray(0, secretBytes);
+}
