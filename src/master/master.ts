@@ -12,7 +12,7 @@ import type { Log } from "../lib/log.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { version } from "../lib/version.ts";
 import { openPayloadStore } from "../payloads/payload-store.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { openArchive } from "./archive/sqlite/sqlite-archive.ts";
 import type { Master, Stores } from "./parts.ts";
@@ -36,7 +36,7 @@ import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import { listSnapshots } from "./snapshots/snapshots.ts";
 import { serve } from "./serve.ts";
-import { loopbackNames, planListening, type ListenOptions } from "./sockets/listen-options.ts";
+import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
 import { startParts, wire } from "./wiring.ts";
 
 export interface MasterOptions extends ListenOptions {
@@ -77,7 +77,7 @@ export interface RunningMaster extends AsyncDisposable {
 const defaultId = "m1";
 
 export async function startMaster(options: MasterOptions): Promise<RunningMaster> {
-  const plan = await planListening(options, options.log);
+  const plan = await planListening(options, options.log).catch(withSkeinCode);
   const isNew = options.newKey ?? false;
   if (isNew) await renewSecrets(options);
   await using opening = new Closer();

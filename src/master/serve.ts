@@ -6,8 +6,10 @@ import { peerPath, sessionPath } from "../protocol/routes.ts";
 import { createApi } from "./api/api.ts";
 import type { Master } from "./parts.ts";
 import { servePeers } from "./peers/peer-server.ts";
-import type { ListenPlan } from "./sockets/listen-options.ts";
-import { openListeners, type Listeners } from "./sockets/listeners.ts";
+import type { ListenPlan } from "../lib/port/listen-options.ts";
+import { openListeners, type Listeners } from "../lib/port/listeners.ts";
+import { withSkeinCode } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { serveUpgrades, type ServeSocket } from "./sockets/upgrades.ts";
 import { serveSessions } from "./workers/session-server.ts";
 
@@ -21,7 +23,8 @@ export async function serve(master: Master, plan: ListenPlan, opening: Closer): 
   const { log, tls } = master;
   opening.defer(serveUpgrades({ server, checkDoor, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
-  const listeners = await openListeners({ http: server, plan, tls, log, onMoved });
+  const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
+  const listeners = await openListeners(port).catch(withSkeinCode);
   closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);
   return listeners;

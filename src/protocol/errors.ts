@@ -375,6 +375,14 @@ export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(errorKinds, text);
 }
 
+/** For `catch`: `src/lib` cannot import SkeinError, so its refusals only have a `code` and a `hint`. */
+export function withSkeinCode(error: unknown): never {
+  if (error instanceof SkeinError || !(error instanceof Error)) throw error;
+  const code = "code" in error ? String(error.code) : "";
+  if (!isErrorCode(code) || !("hint" in error)) throw error;
+  throw new SkeinError(code, error.message, { hint: String(error.hint), cause: error.cause });
+}
+
 /** RFC 9457 problem details. */
 export interface Problem {
   readonly type: string;

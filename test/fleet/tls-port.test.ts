@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createLog } from "../../src/lib/log.ts";
 import { fingerprintOf, newKey } from "../../src/lib/tls/certificate.ts";
 import { listening, newFolder, patient } from "../../src/master/listening.fixture.ts";
-import { OwnCertificate } from "../../src/master/sockets/own-certificate.ts";
+import { OwnCertificate } from "../../src/lib/port/own-certificate.ts";
 import { Said } from "../faults/tools.ts";
 import { installFirstVersion } from "../released/first-version.ts";
 

@@ -5,13 +5,14 @@
 // - A lone master on this machine, a cluster that does not listen, and a proxy need no tunnel.
 
 import { createClient, type Client } from "../../client/index.ts";
+import { openTunnel } from "../../lib/port/tunnel.ts";
 import { parseToken } from "../../protocol/access/token.ts";
+import { withSkeinCode } from "../../protocol/errors.ts";
 import { reach } from "../../sdk/reach.ts";
 import { clientOf, type Cluster } from "../connection/connection.ts";
 import { httpTransportBy } from "../connection/http-transport.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { LeaderWatch, sharedController } from "./leader-watch.ts";
-import { openTunnel } from "./tunnel.ts";
 
 export interface Entrance extends AsyncDisposable {
   /** The login link. */
@@ -22,6 +23,8 @@ export interface Entrance extends AsyncDisposable {
 }
 
 const listMs = 3_000;
+/** A browser opens six connections to one origin. */
+const connectionsMax = 256;
 
 export async function openEntrance(cluster: Cluster, port: number, cli: Cli): Promise<Entrance> {
   const client = await clientOf(cluster, cli.io.env, (text) => cli.say(text));
@@ -63,7 +66,7 @@ async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise
   await leader.look(stop.signal);
   // Only the master that made a code knows it.
   const { code, expires } = await at(leader.address).loginCode();
-  const tunnel = await openTunnel({ port, dialer, leader });
+  const tunnel = await openTunnel({ port, dialer, leader, connectionsMax }).catch(withSkeinCode);
   const following = leader.run(stop.signal);
   return {
     url: linkAt(tunnel.origin, code),

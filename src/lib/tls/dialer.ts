@@ -6,11 +6,17 @@
 // - Plain HTTP stays on this machine.
 
 import { connect, type Socket } from "node:net";
-import { DialRefused, opened, type Endpoint } from "./opening.ts";
+import {
+  DialRefused,
+  endpointOf,
+  isSecure,
+  opened,
+  type Endpoint,
+  type Target,
+} from "./opening.ts";
 import type { TlsDialer, Trusted } from "./pinned.ts";
 
 type Opened = (...result: [error: Error, socket: null] | [error: null, socket: Socket]) => void;
-type Target = Readonly<Pick<URL, "protocol" | "hostname" | "port">>;
 
 export class Dialer {
   readonly #trusted: Trusted;
@@ -26,13 +32,9 @@ export class Dialer {
   }
 
   /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
-  async dial({ protocol, hostname, port }: Target, signal?: AbortSignal): Promise<Socket> {
-    const isSecure = protocol === "https:" || protocol === "wss:";
-    const number = Number(port || (isSecure ? 443 : 80));
-    const host = hostname.replace(/^\[|\]$/g, "");
-    const name = `${host.includes(":") ? `[${host}]` : host}:${number}`;
-    const endpoint = { host, port: number, name, signal };
-    if (!isSecure && this.#trusted.pin === undefined) return dialPlain(endpoint);
+  async dial(target: Target, signal?: AbortSignal): Promise<Socket> {
+    const endpoint = endpointOf(target, signal);
+    if (!isSecure(target) && this.#trusted.pin === undefined) return dialPlain(endpoint);
     // TLS is loaded on demand, so that a command on a cluster without it starts no slower.
     this.#tls ??= import("./pinned.ts").then((module) => new module.TlsDialer(this.#trusted));
     return (await this.#tls).dial(endpoint);

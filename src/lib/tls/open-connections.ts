@@ -59,6 +59,12 @@ export class OpenConnections {
     this.#stopWaiting(connection);
   }
 
+  /** Stops counting a connection that has a new owner, who limits and closes it from now on. */
+  release(socket: Socket): void {
+    this.spoke(socket);
+    this.#all.delete(nameOf(socket));
+  }
+
   closeSilent(): void {
     for (const group of this.#silent.values()) for (const one of group) this.#close(one);
   }

@@ -10,6 +10,21 @@ export interface Endpoint {
   readonly signal: AbortSignal | undefined;
 }
 
+export type Target = Readonly<Pick<URL, "protocol" | "hostname" | "port">>;
+
+/** The first byte of every TLS connection. No HTTP request begins with it. */
+export const handshakeRecord = 0x16;
+
+export function isSecure({ protocol }: Target): boolean {
+  return protocol === "https:" || protocol === "wss:";
+}
+
+export function endpointOf(target: Target, signal: AbortSignal | undefined): Endpoint {
+  const port = Number(target.port || (isSecure(target) ? 443 : 80));
+  const host = target.hostname.replace(/^\[|\]$/g, "");
+  return { host, port, name: `${host.includes(":") ? `[${host}]` : host}:${port}`, signal };
+}
+
 /** The other side answered, but it must not get the token. `code` is one of Skein's error codes. */
 export class DialRefused extends Error {
   readonly code: "other_cluster" | "usage";

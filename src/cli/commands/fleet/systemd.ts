@@ -9,6 +9,7 @@ import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
 import { parseMemoryMiB } from "../../../sdk/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
+import { withSkeinCode } from "../../../protocol/errors.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, oneOf, showOptions, wholeNumber } from "../../invocation/options.ts";
 import { lasting, lastingPath, skeinFile, userName } from "../../systemd/installation.ts";
@@ -86,10 +87,11 @@ async function checkFlags(name: Service, flags: Flags, cli: Cli): Promise<void> 
   if (name !== "master") await checkWorkerFlags(flags, cli);
   if (name === "worker") return checkWorkerAddress(flags);
   checkSharedFlags(flags, flags.masters ?? 1);
-  const { planListening } = await import("../../../master/sockets/listen-options.ts");
+  const { planListening } = await import("../../../lib/port/listen-options.ts");
   // A machine that has joined as a master listens without being told.
   const listen = flags.listen ?? name === "join";
-  await planListening({ ...flags, listen, certFile: flags.cert, keyFile: flags.key }, silentLog);
+  const options = { ...flags, listen, certFile: flags.cert, keyFile: flags.key };
+  await planListening(options, silentLog).catch(withSkeinCode);
 }
 
 function memoryCeiling(text: string): string {

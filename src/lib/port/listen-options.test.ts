@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { silentLog } from "../../lib/log.ts";
+import { silentLog } from "../log.ts";
 import { planListening, type ListenOptions } from "./listen-options.ts";
 
 test.each<[ListenOptions, boolean, string | undefined]>([

@@ -1,5 +1,5 @@
 // Serves TLS and plain HTTP on one port (D6). The first byte of a connection tells them apart. Plain HTTP
-// reaches the API only from loopback. Everybody else gets a redirect, from a server that has no routes.
+// reaches a master's API only from loopback. Everybody else gets a redirect, from a server that has no routes.
 //
 // Sockets are handed on whole and never piped, so Node's native code reads all later bytes.
 
@@ -9,28 +9,31 @@ import { once } from "node:events";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { createSecureContext, createServer as createTlsServer } from "node:tls";
 import type { Server as TlsServer } from "node:tls";
-import type { Clock } from "../../lib/clock.ts";
-import type { Log } from "../../lib/log.ts";
-import { fixedServerName } from "../../lib/tls/certificate.ts";
-import { isLoopback } from "../../lib/tls/dialer.ts";
-import { OpenConnections } from "../../lib/tls/open-connections.ts";
-import { limits } from "../../protocol/limits.ts";
+import type { Clock } from "../clock.ts";
+import type { Log } from "../log.ts";
+import { fixedServerName } from "../tls/certificate.ts";
+import { isLoopback } from "../tls/dialer.ts";
+import { OpenConnections } from "../tls/open-connections.ts";
+import { handshakeRecord } from "../tls/opening.ts";
 import { listenOn } from "./listen-on.ts";
 import { inUrl } from "./own-address.ts";
 import type { KeyPair } from "./own-certificate.ts";
 
 export interface SharedPortOptions {
-  /** The API's server. It does not listen itself. */
+  /** It does not listen itself. Its listeners and its `maxConnections` must be set by now. */
   readonly http: HttpServer;
   readonly tls: KeyPair;
+  /** A connection that sends no request for this long is closed. */
+  readonly silentMs: number;
+  /** For a gateway, whose routes are open to browsers and load balancers without TLS. */
+  readonly isPlainForAll?: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-const handshakeRecord = 0x16;
 /** Probes find the connections of machines that have vanished. */
 const keepAlive = { keepAlive: true, keepAliveInitialDelay: 30_000 };
-/** The grace period for responses in progress when the master stops. */
+/** The grace period for responses in progress when the port closes. */
 const closeMs = 2_000;
 
 export class SharedPort {
@@ -43,16 +46,18 @@ export class SharedPort {
   constructor(options: SharedPortOptions) {
     const { http, tls, clock } = options;
     this.#options = options;
-    this.#connections = new OpenConnections(clock, http.maxConnections, limits.silentConnectionMs);
-    const ofCluster = createSecureContext(contextOf(tls));
+    this.#connections = new OpenConnections(clock, http.maxConnections, options.silentMs);
+    const pinned = createSecureContext(contextOf(tls));
     this.#tls = createTlsServer({
       ...contextOf(tls),
       ALPNProtocols: ["http/1.1"],
-      SNICallback: (name, use) => use(null, name === fixedServerName ? ofCluster : undefined),
+      SNICallback: (name, use) => use(null, name === fixedServerName ? pinned : undefined),
     });
     this.#tls.on("secureConnection", (socket) => this.#handOn(socket));
     const spoke = ({ socket }: IncomingMessage) => this.#connections.spoke(socket);
     http.prependListener("request", spoke).prependListener("upgrade", spoke);
+    // A first listener for this event would keep Node from answering 100 by itself.
+    if (http.listenerCount("checkContinue") > 0) http.prependListener("checkContinue", spoke);
     // An HTTP server starts to enforce its timeouts at this event.
     http.emit("listening");
   }
@@ -109,7 +114,7 @@ export class SharedPort {
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
       if (first[0] === handshakeRecord) return void this.#tls.emit("connection", socket);
-      if (isLoopback(from)) this.#handOn(socket);
+      if (this.#options.isPlainForAll || isLoopback(from)) this.#handOn(socket);
       else this.#redirects.emit("connection", socket);
       socket.resume();
     });

@@ -5,9 +5,9 @@ import { text } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { HandClock } from "../../lib/hand-clock.fixture.ts";
-import { silentLog } from "../../lib/log.ts";
-import { certificateFor, fixedServerName, newKey } from "../../lib/tls/certificate.ts";
+import { HandClock } from "../hand-clock.fixture.ts";
+import { silentLog } from "../log.ts";
+import { certificateFor, fixedServerName, newKey } from "../tls/certificate.ts";
 import { SharedPort } from "./shared-port.ts";
 
 const key = newKey();
@@ -26,7 +26,13 @@ async function open({ max = 100, ...limits }: ServerOptions & { max?: number } =
   });
   http.maxConnections = max;
   const clock = new HandClock();
-  const shared = new SharedPort({ http, tls: { key, certificate }, clock, log: silentLog });
+  const shared = new SharedPort({
+    http,
+    tls: { key, certificate },
+    clock,
+    log: silentLog,
+    silentMs: 10_000,
+  });
   const { port } = await shared.listen(host, 0);
   onTestFinished(() => shared.close().then(() => void http.close()));
   const ready = async (socket: Socket, event: string) => {

@@ -1,4 +1,4 @@
-// The operator's certificate for browsers (--cert and --key). It is read again while the master runs, so a
+// The operator's certificate for browsers (--cert and --key). It is read again while the process runs, so a
 // renewal needs no restart.
 //
 // - Unusable files stop a start. Later they are only logged, and the last good pair stays in use.
@@ -7,9 +7,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createSecureContext } from "node:tls";
-import { asError } from "../../lib/as-error.ts";
-import type { Log } from "../../lib/log.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { asError } from "../as-error.ts";
+import type { Log } from "../log.ts";
+import { PortRefused } from "./port-refused.ts";
 
 /** Both are PEM. */
 export interface KeyPair {
@@ -37,7 +37,7 @@ export class OwnCertificate {
     this.#tellExpired();
   }
 
-  /** @throws SkeinError `usage` */
+  /** @throws PortRefused `usage` */
   static async open(files: CertificateFiles, log: Log): Promise<OwnCertificate> {
     return new OwnCertificate(files, await readPair(files), log);
   }
@@ -67,7 +67,7 @@ export class OwnCertificate {
     this.#log.error("the certificate has expired, so browsers will warn", {
       file: this.#files.certFile,
       expired: new Date(this.#validTo).toISOString(),
-      todo: "Renew it. The master reads the new files without a restart.",
+      todo: "Renew it. The new files are read without a restart.",
     });
     this.#validTo = Infinity; // Once is enough.
   }
@@ -78,8 +78,8 @@ async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPai
     readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
       // Somebody may have passed the content in place of the file's name.
       const name = file.includes("-----") ? "that was named" : file;
-      throw new SkeinError("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
-        hint: "Name a file that the user who runs this master may read.",
+      throw new PortRefused("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
+        hint: "Name a file that the user who runs this command may read.",
       });
     });
   return { certificate: await read("--cert", certFile), key: await read("--key", keyFile) };
@@ -94,7 +94,7 @@ function checkPair({ certificate, key }: KeyPair, { certFile, keyFile }: Certifi
   );
   if (!leaf.checkPrivateKey(secret)) {
     const message = `The key in ${keyFile} does not belong to the first certificate in ${certFile}.`;
-    throw new SkeinError("usage", message, { hint });
+    throw new PortRefused("usage", message, { hint });
   }
   orSay(`TLS cannot use ${certFile}: its chain is damaged, or its key is too weak.`, () =>
     createSecureContext({ cert: certificate, key }),
@@ -109,6 +109,6 @@ function orSay<T>(message: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
-    throw new SkeinError("usage", message, { hint, cause });
+    throw new PortRefused("usage", message, { hint, cause });
   }
 }

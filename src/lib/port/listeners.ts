@@ -1,25 +1,21 @@
-// Opens a master's port, and knows the address that others should dial. Without TLS the API's own server
-// listens, on loopback (D2). With TLS a shared port stands in front of it.
+// Opens the port of a master or a gateway, and knows the address that others should dial. Without TLS the HTTP
+// server itself listens, on loopback (D2). With TLS a shared port stands in front of it.
 
-import type { Server } from "node:http";
 import { isIPv4, type AddressInfo } from "node:net";
 import { hostname } from "node:os";
-import { systemClock } from "../../lib/clock.ts";
-import type { Log } from "../../lib/log.ts";
-import { isLoopback } from "../../lib/tls/dialer.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { systemClock } from "../clock.ts";
+import { isLoopback } from "../tls/dialer.ts";
+import { PortRefused } from "./port-refused.ts";
 import { isPortTaken, listenOn } from "./listen-on.ts";
 import { namesLoopback, type ListenPlan } from "./listen-options.ts";
 import { inUrl, ownAddresses } from "./own-address.ts";
 import type { KeyPair } from "./own-certificate.ts";
-import { SharedPort } from "./shared-port.ts";
+import { SharedPort, type SharedPortOptions } from "./shared-port.ts";
 
-export interface ListenersOptions {
-  readonly http: Server;
+export interface ListenersOptions extends Omit<SharedPortOptions, "tls" | "clock"> {
   readonly plan: ListenPlan;
-  /** The cluster's key, if the plan has TLS. */
+  /** The key that clients pin, if the plan has TLS. */
   readonly tls: KeyPair | undefined;
-  readonly log: Log;
   /** Called with the new address when this machine has lost the one that was chosen. */
   readonly onMoved: (address: string) => void;
 }
@@ -27,7 +23,7 @@ export interface ListenersOptions {
 export interface Listeners {
   /** The address for programs on this machine: plain HTTP on loopback. */
   readonly url: string;
-  /** The address for the journal. */
+  /** The address for other machines. */
   readonly address: string;
   close(): Promise<void>;
 }
@@ -37,16 +33,16 @@ const lookMs = 1_000;
 const portsTriedMax = 100;
 
 export async function openListeners(options: ListenersOptions): Promise<Listeners> {
-  const { http, plan, tls, log } = options;
+  const { plan, tls } = options;
   if (!tls) return openPlain(options);
-  const shared = new SharedPort({ http, tls, clock: systemClock, log });
+  const shared = new SharedPort({ ...options, tls, clock: systemClock });
   const { certificate, host } = plan;
   if (certificate) shared.present(certificate.pair);
   const bound = await listenOnFree(shared, plan);
   if (host !== undefined && isLoopback(bound.address) && !namesLoopback(host)) {
     await shared.close();
     const message = `${host} means ${bound.address} here, which no other machine can reach.`;
-    throw new SkeinError("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
+    throw new PortRefused("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
   }
   const { address, look } = addressOf(bound, options);
   const timer = setInterval(() => {
@@ -64,7 +60,7 @@ async function openPlain({ http, plan }: ListenersOptions): Promise<Listeners> {
   const { host = "127.0.0.1" } = plan;
   const { port } = await listenOn(http, host, plan.port);
   const url = `http://${inUrl(host)}:${port}`;
-  // The API closes its own server.
+  // The caller closes its own server.
   return { url, address: plan.advertise?.(port) ?? url, close: async () => {} };
 }
 

@@ -1,9 +1,9 @@
-// Checks the options that say where a master listens, before the master touches any file.
+// Checks the options that say where a master or a gateway listens, before it touches any file.
 
 import { isIP } from "node:net";
-import type { Log } from "../../lib/log.ts";
-import { isLoopback } from "../../lib/tls/dialer.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import type { Log } from "../log.ts";
+import { isLoopback } from "../tls/dialer.ts";
+import { PortRefused } from "./port-refused.ts";
 import { inUrl } from "./own-address.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 
@@ -29,7 +29,7 @@ export interface ListenPlan {
   readonly host: string | undefined;
   readonly port: number;
   readonly nextPort: boolean;
-  /** Returns the URL to advertise, given the port that the master got. */
+  /** Returns the URL to advertise, given the port that was bound. */
   readonly advertise: ((port: number) => string) | undefined;
   readonly certificate: OwnCertificate | undefined;
 }
@@ -37,7 +37,7 @@ export interface ListenPlan {
 export const loopbackNames: readonly string[] = ["127.0.0.1", "localhost", "[::1]", "::1"];
 const defaultPort = 7420;
 
-/** @throws SkeinError `usage` */
+/** @throws PortRefused `usage` */
 export async function planListening(options: ListenOptions, log: Log): Promise<ListenPlan> {
   const { host: plain = "127.0.0.1", port = defaultPort, nextPort = false, listen } = options;
   const other = loopbackNames.includes(plain) ? undefined : plain;
@@ -98,10 +98,10 @@ async function certificateOf({ certFile, keyFile }: ListenOptions, hasTls: boole
   return OwnCertificate.open({ certFile, keyFile }, log);
 }
 
-function notAdvertised(address: string, hint: string): SkeinError {
+function notAdvertised(address: string, hint: string): PortRefused {
   return usage(`"${address}" is not a valid address to advertise.`, hint);
 }
 
-function usage(message: string, hint: string): SkeinError {
-  return new SkeinError("usage", message, { hint });
+function usage(message: string, hint: string): PortRefused {
+  return new PortRefused("usage", message, { hint });
 }

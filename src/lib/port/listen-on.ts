@@ -1,7 +1,7 @@
 // Makes a server listen, and explains why it cannot.
 
 import type { AddressInfo, Server } from "node:net";
-import { SkeinError } from "../../protocol/errors.ts";
+import { PortRefused } from "./port-refused.ts";
 
 /** Without a host, the server listens on all addresses of IPv4 and IPv6. */
 export function listenOn(
@@ -26,7 +26,7 @@ export function isPortTaken(error: unknown): boolean {
 function cannotListen(cause: NodeJS.ErrnoException, host = "this machine", port: number) {
   // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
   if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
-    return new SkeinError("conflict", `${host} is not an address of this machine.`, {
+    return new PortRefused("conflict", `${host} is not an address of this machine.`, {
       hint: `If others reach this machine there, as behind NAT, use \`--listen --advertise ${host}\`.`,
       cause,
     });
@@ -36,5 +36,5 @@ function cannotListen(cause: NodeJS.ErrnoException, host = "this machine", port:
     ? `Port ${port} on ${host} is in use.`
     : `Cannot listen: ${cause.message}`;
   const hint = "Stop what uses it, or choose another with --port (0: any free one).";
-  return new SkeinError("conflict", message, { hint, cause });
+  return new PortRefused("conflict", message, { hint, cause });
 }
