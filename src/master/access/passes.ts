@@ -88,7 +88,8 @@ function runningAttempt(
   { job: number, task, attempt }: PassAttempt,
 ): { readonly job: Job; readonly worker: Worker } | undefined {
   const job = jobs.get(number);
-  if (!job || task >= job.tasks.count) return undefined;
+  // Only replicas get passes. A worker must not gain rights by signing one for a task that it attracted.
+  if (!job?.spec.serves || task >= job.tasks.count) return undefined;
   const worker = workers.get(workerOf(job.tasks, task));
   return worker && isCurrent(job, task, attempt, worker.number) ? { job, worker } : undefined;
 }

@@ -37,6 +37,11 @@ export interface BlobServerOptions {
   readonly grantOf: (text: string) => Grant | undefined;
   /** Replaces `store.put`. The master sends the body only when this starts to read it. */
   readonly upload?: (body: AsyncIterable<Uint8Array>, expected: Expected) => Promise<BlobId>;
+  /** Takes over the sockets of requests with `Upgrade`. */
+  readonly upgrades?: {
+    accept(request: IncomingMessage, grant: Grant | undefined): void;
+    closeAll(): void;
+  };
 }
 
 export interface BlobServer extends AsyncDisposable {
@@ -47,7 +52,7 @@ export interface BlobServer extends AsyncDisposable {
 const portsTriedMax = 1_000;
 
 export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer> {
-  const { log = silentLog } = options;
+  const { log = silentLog, upgrades } = options;
   const key = options.tls ? newKey() : undefined;
   const server = await newServer(key);
   const sender = new BlobSender(options.store, options.traffic.sent);
@@ -55,14 +60,25 @@ export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer
   const connections = new OpenConnections(systemClock, peerConnectionsMax, silentConnectionMs);
   server.on("connection", (socket: Socket) => connections.add(socket) || socket.destroy());
   server.on(key ? "secureConnection" : "connection", (one: Socket) => connections.handedOn(one));
+  const grantIn = ({ headers }: IncomingMessage) =>
+    options.grantOf(headers.authorization?.replace(/^Bearer /, "") ?? "");
   const handle = (request: IncomingMessage, response: ServerResponse) => {
-    const grant = options.grantOf(request.headers.authorization?.replace(/^Bearer /, "") ?? "");
+    const grant = grantIn(request);
     // Only a grant keeps a connection open, so strangers cannot fill the port.
     if (grant) connections.spoke(request.socket);
     else response.setHeader("connection", "close");
     route(options, sender, grant, response).catch((error: unknown) => refuse(response, error));
   };
   server.on("request", handle).on("checkContinue", handle);
+  if (upgrades) {
+    server.on("upgrade", (request: IncomingMessage, socket: Socket, head: Buffer) => {
+      const grant = grantIn(request);
+      // Calls have a limit of their own, so that many WebSockets cannot keep blobs out.
+      if (grant?.what === "calls") connections.release(socket);
+      socket.unshift(head);
+      upgrades.accept(request, grant);
+    });
+  }
   const port = await listen(server, options);
   server.on("error", (error) => log.warn("a connection could not be accepted", { error }));
   return {
@@ -71,6 +87,7 @@ export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer
     async [Symbol.asyncDispose]() {
       const closed = new Promise((resolve) => server.close(resolve));
       connections.closeAll();
+      upgrades?.closeAll();
       await closed;
     },
   };

@@ -5,6 +5,7 @@
 //   GET  /v1/payloads/HASH/chunk       one chunk and its sums: the `Range`, or the peer's choice from `Skein-Want`
 //   GET  /v1/payloads/HASH/chunks      the numbers of the chunks that the peer has, as they arrive; 204 for all
 //   POST /v1/payloads                  an upload, optionally with `Skein-Hash` and `Skein-Size`
+//   GET  /v1/replicas/ID               with `Upgrade`: a connection to a replica (protocol/services/calls.ts)
 //
 // The sums travel with each chunk, so a fetch needs no list before it starts, and no peer can spoil a list.
 

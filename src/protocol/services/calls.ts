@@ -18,6 +18,13 @@ export const callHeaders = {
   error: "skein-error",
 } as const;
 
+/**
+ * A gateway reaches a replica on another machine by `GET forwardPath + replicaId` at its worker's port, with
+ * `Upgrade: forwardProtocol` and its grant as the bearer token. After the 101, the connection is the replica's.
+ */
+export const forwardPath = "/v1/replicas/";
+export const forwardProtocol = "skein-replica";
+
 export const gatewayPort = 7480;
 
 /** A gateway answers 200 here while it has a table and is not stopping, and 503 otherwise. */

@@ -1,5 +1,5 @@
 // The thread that has a worker's blob store, its port and its transfers, so that no heartbeat waits for a
-// hash. It decides nothing about blobs: blobs.ts does, in the main thread.
+// hash or for the bytes of a call. It decides nothing about blobs: blobs.ts does, in the main thread.
 
 import { createHash, randomUUID } from "node:crypto";
 import { statfsSync } from "node:fs";
@@ -17,6 +17,8 @@ import { checkGrant } from "../../payloads/transfer/grants.ts";
 import { PeerClient } from "../../payloads/transfer/peer-client.ts";
 import { Traffic } from "../../payloads/transfer/traffic.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { LeaderTunnel } from "../forwarding/leader-tunnel.ts";
+import { Forwarder } from "../forwarding/forwarder.ts";
 import type { ResultSource } from "../payloads/upload.ts";
 import type { Fetched } from "./fetches.ts";
 import type { BlobRef, Slice } from "./ports.ts";
@@ -33,6 +35,8 @@ const log = parentLog({});
 const fetches = new Map<number, Fetch>();
 const checks = new Map<string, Promise<boolean>>();
 const lost: string[] = [];
+const upgrades = new Forwarder();
+const tunnel = new LeaderTunnel();
 let settings: ThreadSettings;
 let store: BlobStore;
 let traffic: Traffic;
@@ -49,6 +53,9 @@ serveCalls<DataCalls, DataFailure>(
     listen,
     workFor,
     trust: (key, wall) => void (grants = { key, wallAhead: wall - Date.now() }),
+    replica: (id, local) => upgrades.set(id, local),
+    leader: (address) => tunnel.leadTo(address),
+    tunnel: () => tunnel.open(settings.masters),
     put,
     hand,
     read,
@@ -140,7 +147,8 @@ async function listen(place: ListenPlace): Promise<ReturnType<DataCalls["listen"
 
 function serve(place: ListenPlace): Promise<BlobServer> {
   const grantOf = (text: string) => checkGrant(grants.key, text, Date.now() + grants.wallAhead);
-  return serveBlobs({ ...place, name: settings.name, store, traffic, log, grantOf, upload });
+  const { name } = settings;
+  return serveBlobs({ ...place, name, store, traffic, log, grantOf, upload, upgrades });
 }
 
 const upload: NonNullable<Parameters<typeof serveBlobs>[0]["upload"]> = async (body, expected) => {

@@ -49,6 +49,12 @@ export interface DataCalls {
   workFor(journalId: string): void;
   /** Sets the key that signs grants, and the masters' time. */
   trust(key: string, wall: number): void;
+  /** Lets gateways reach a replica at `local`, or no longer. */
+  replica(id: string, local: string | undefined): void;
+  /** Sets where the tunnel leads. */
+  leader(address: string): void;
+  /** Opens the tunnel by which replicas reach the leader, unless it is open, and returns its origin. */
+  tunnel(): string;
   /** The caller keeps its file, which shares its bytes with the store from then on. */
   put(source: ResultSource): BlobRef | undefined;
   /** Returns false if the blob is missing or damaged. */

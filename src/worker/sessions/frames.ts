@@ -171,6 +171,7 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
     key: maybe(isString),
     wall: maybe(isCount),
     listens: maybe(isBoolean),
+    pin: maybe(isString),
   }),
   masters: fields({ masters: listOf(isString) }),
   lead: fields({ term: isCount }),

@@ -8,12 +8,12 @@ import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
-// Viewer, Submitter, Operator, Admin, Worker, Invitation, and the Cluster's own token. The job belongs to S,
+// Viewer, Submitter, Operator, Admin, Worker, Gateway, Invitation, and the Cluster's own token. The job belongs to S,
 // and the worker in the path is W. A small letter is another holder of that role.
 const people = "VSsOAC";
 const table: Readonly<Record<string, string>> = {
-  "GET /v1/whoami": "VSsOACWwI",
-  "GET /v1/version": "VSsOACWw",
+  "GET /v1/whoami": "VSsOACWwGI",
+  "GET /v1/version": "VSsOACWwG",
   "GET /v1/openapi.json": people,
   "GET /v1/reference": people,
   "GET /v1/status": people,
@@ -38,7 +38,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/tasks": people,
   "GET /v1/queues": people,
   "GET /v1/queues/:queue": people,
-  "GET /v1/masters": people,
+  "GET /v1/masters": `${people}G`,
   "GET /v1/workers": people,
   "GET /v1/workers/:worker": "VSsOACW",
   "GET /v1/workers/:worker/attempts": people,
@@ -105,6 +105,7 @@ beforeAll(async () => {
     A: await holder(world, "admin", "ada"),
     W: await holder(world, "worker", "w1"),
     w: await holder(world, "worker", "w2"),
+    G: await holder(world, "gateway", "gw"),
     I: await invitation(world, "admin", "ines", { uses: 2 }),
     C: { hash: "", headers: { authorization: `Bearer ${token}` } },
   };
@@ -169,7 +170,7 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin. A submitter may change only the jobs of its own name.",
+    "Allowed for: a submitter, an operator, an admin, a replica's pass. A submitter may change only the jobs of its own name.",
   );
 });
 

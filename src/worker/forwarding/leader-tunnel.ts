@@ -1,0 +1,44 @@
+// The address behind a replica's `SKEIN_URL`: a port on loopback that leads to whichever master leads now.
+//
+// A master's own address would not do. A replica outlives leaders, and `curl` and `fetch` neither take a list of
+// addresses nor trust the cluster's certificate. The port opens with the first replica.
+
+import { setMaxListeners } from "node:events";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import type { Trusted } from "../../lib/tls/pinned.ts";
+import { limits } from "../../protocol/limits.ts";
+
+export class LeaderTunnel {
+  address = "";
+  #moving = new AbortController();
+  #origin: Promise<string> | undefined;
+
+  /** Aborts when another master leads. */
+  get left(): AbortSignal {
+    // Every connection listens to it.
+    setMaxListeners(0, this.#moving.signal);
+    return this.#moving.signal;
+  }
+
+  leadTo(address: string): void {
+    if (address === this.address) return;
+    this.address = address;
+    this.#moving.abort();
+    this.#moving = new AbortController();
+  }
+
+  /** The tunnel ends with its thread. */
+  open(masters: Trusted): Promise<string> {
+    return (this.#origin ??= this.#listen(new Dialer(masters)).catch((error: unknown) => {
+      this.#origin = undefined;
+      throw error;
+    }));
+  }
+
+  async #listen(dialer: Dialer): Promise<string> {
+    const { openTunnel } = await import("../../lib/port/tunnel.ts");
+    const connectionsMax = limits.tunnelConnectionsMax;
+    const options = { port: 0, dialer, leader: this, connectionsMax, passesTls: true };
+    return (await openTunnel(options)).origin;
+  }
+}
