@@ -170,7 +170,7 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin, a replica's pass. A submitter may change only the jobs of its own name.",
+    "Allowed for: a submitter, an operator, an admin, a replica&#39;s pass. A submitter may change only the jobs of its own name.",
   );
 });
 
