@@ -69,7 +69,7 @@ test("every alert has its runbook, and every runbook its alert", () => {
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
-  expect(alerts).toHaveLength(13);
+  expect(alerts).toHaveLength(16);
   expect(sections.toSorted()).toEqual(alerts.toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
 });

@@ -113,3 +113,31 @@ groups:
         annotations:
           summary: 'The clocks of the masters are {{ $value | humanizeDuration }} apart.'
           runbook_url: docs/runbooks.md#skeinclockskew
+      - alert: SkeinServiceShort
+        expr: >-
+          max by (service) (skein_replicas{job="skein", state="ready"})
+          < max by (service) (skein_replicas_wanted{job="skein"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Service {{ $labels.service }} has only {{ $value }} ready replicas, which is fewer than it should have.'
+          runbook_url: docs/runbooks.md#skeinserviceshort
+      - alert: SkeinCallsFailing
+        expr: >-
+          sum by (service) (rate(skein_calls_total{job="skein", outcome!~"ok|gone"}[5m]))
+          / sum by (service) (rate(skein_calls_total{job="skein"}[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the calls to {{ $labels.service }} fail.'
+          runbook_url: docs/runbooks.md#skeincallsfailing
+      - alert: SkeinNoGateway
+        expr: max(skein_gateways{job="skein"}) == 0 and count(skein_replicas_wanted{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The leader hears no gateway, so calls may not reach any service.
+          runbook_url: docs/runbooks.md#skeinnogateway

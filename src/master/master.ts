@@ -292,6 +292,7 @@ async function createMaster(
   const retention = new MasterRetention({ ...clears, clock: systemClock, log });
   opening.defer(() => retention.stop());
   opening.defer(() => master.sessions.stop());
+  opening.defer(() => master.services.deposed());
   opening.defer(() => master.copies.stop());
   opening.defer(() => master.relay.stop());
   return master;

@@ -27,6 +27,7 @@ import type { Peers } from "./peers/peers.ts";
 import type { PeerFiles } from "./recovery/peer-files.ts";
 import type { Relay } from "./relay/relay.ts";
 import type { MasterIdentity } from "./replica/replica.ts";
+import type { Services } from "./services/services.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "./workers/log-relay.ts";
 import type { WorkerSessions } from "./workers/sessions.ts";
@@ -89,6 +90,10 @@ export interface Master {
   readonly logs: LogRelay;
   /** The logs that workers have pushed, to this master or to another. */
   readonly keptLogs: KeptLogs;
+
+  // Services
+  /** The table for gateways, and what they say about calls. Only a leader knows. */
+  readonly services: Services;
 
   // Readers
   readonly hub: Hub;

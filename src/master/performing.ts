@@ -21,14 +21,17 @@ export type PerformingParts = Pick<
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
   readonly blobs?: Master["blobs"];
+  readonly services?: Master["services"];
 };
 
 /** Updates the parts from a loaded state, because the batches in it were never performed. */
-export function adopted({ leadership, peers, sessions, hub }: PerformingParts, state: State): void {
+export function adopted(master: PerformingParts, state: State): void {
+  const { leadership, peers, sessions, services, hub } = master;
   leadership.rebuilt(state);
   peers.followed(state.leader);
   sessions.mastersChanged(addressesOf(state));
   sessions.tokensChanged(state);
+  services?.term?.rebuilt(state);
   hub.missed();
 }
 
@@ -37,7 +40,7 @@ export function perform(
   durable: Durable,
   halt: (why: Error) => void,
 ): void {
-  const { loop, leadership, peers, copies, sessions } = master;
+  const { loop, leadership, peers, copies, sessions, services } = master;
   // This is the hot path, so a single pass finds all rare effects.
   const rare = durable.effects.filter(isRare);
   loop.peek((state) => {
@@ -48,12 +51,14 @@ export function perform(
     if (durable.elected) {
       copies.elected();
       sessions.elected(state.term, state);
+      services?.elected(state);
       // The previous leader may have died between appending a trim and carrying it out.
       if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }
     if (rare.some(({ kind }) => kind === "tokensEnded")) sessions.tokensChanged(state);
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
+    if (rare.length > 0) services?.term?.performed(state, rare);
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
     feedArchive(state, durable, master.archive);
@@ -64,7 +69,7 @@ export function perform(
   for (const effect of rare) housekeep(effect, durable, master, halt);
 }
 
-/** Effects on masters and their files. A batch may have many effects, but rarely one of these. */
+/** Effects on masters, their files and services. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
   {
@@ -75,7 +80,9 @@ type Rare = Extract<
       | "payloadsFreed"
       | "trim"
       | "tokensEnded"
-      | "blobsUsed";
+      | "blobsUsed"
+      | "service"
+      | "note";
   }
 >;
 
@@ -88,6 +95,8 @@ function isRare(effect: Effect): effect is Rare {
     case "blobsUsed":
     case "trim":
     case "tokensEnded":
+    case "service":
+    case "note":
       return true;
     default:
       return false;

@@ -35,6 +35,7 @@ import { adopted, perform } from "./performing.ts";
 import { PeerFiles } from "./recovery/peer-files.ts";
 import { Relay } from "./relay/relay.ts";
 import type { LoadedState } from "./replica/replica.ts";
+import { wireServices } from "./service-wiring.ts";
 import { exitDial } from "./workers/exit-probe.ts";
 import { LogRelay } from "./workers/log-relay.ts";
 import { WorkerSessions } from "./workers/sessions.ts";
@@ -92,6 +93,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     ...wirePayloads(options, { loop, peers, blobs, nearest }, others),
     sessions: wireSessions(options, { loop, logs, blobs }, parts),
     blobs,
+    services: wireServices({ loop, log, token, journal: stores.journal }),
     absences: new Absences({
       clock: systemClock,
       loop,
@@ -166,7 +168,10 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     rebuild: (why) => void rebuild(options, parts(), why),
     stuck: () => parts().stoppedWriters?.stuck(),
-    deposed: () => parts().sessions.deposed(),
+    deposed() {
+      parts().sessions.deposed();
+      parts().services.deposed();
+    },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
     admit: (request, turn) => admit(request, turn, isStored, isOnWorkers),

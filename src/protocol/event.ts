@@ -41,6 +41,7 @@ export const eventTopics = [
   "workers",
   "queues",
   "masters",
+  "services",
 ] as const;
 export type EventTopic = (typeof eventTopics)[number];
 

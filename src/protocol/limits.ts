@@ -312,6 +312,11 @@ export const limits = {
   // Services: what the leader knows of gateways.
   /** The leader forgets a gateway that has been silent for this long. */
   gatewayForgottenMs: 60_000,
+  /** The processes of gateways that a leader knows at a time. */
+  gatewaysMax: 1_000,
+  /** The body of a gateway's beat, and that of a deploy. */
+  beatBytesMax: 2 * 1024 * 1024,
+  deployBytesMax: 512 * 1024,
 
   // Services: replicas on a worker.
   /** A worker checks each replica this often. */
@@ -324,7 +329,7 @@ export const limits = {
   // Services: programs that call them.
   /** A call or a deploy waits this long for a gateway, if none takes connections. */
   gatewayWaitMs: 10_000,
-  /** Programs avoid a gateway that the leader has not heard for this long. */
+  /** Programs avoid a gateway that the leader has not heard for this long, and deploys do not wait for it. */
   gatewaySilentMs: 3_000,
   /** A program that makes calls asks this often which gateways there are. */
   gatewayListMs: 5_000,

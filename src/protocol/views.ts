@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { eventKinds, eventLevels } from "./event.ts";
 import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
+import { serviceStates } from "./services/service-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -312,6 +313,8 @@ export const statusSchema = z.object({
   slots: z.object({ cpu: z.number(), used: z.number() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
+  /** The number of services in each state. Absent without any. `jobs` and `tasks` leave services out. */
+  services: z.partialRecord(z.enum(serviceStates), z.int()).optional(),
   stateBytes: z.number(),
   snapshot: z.object({ index: z.int() }).nullable(),
   archive: z.object({ watermark: z.int() }),

@@ -38,6 +38,7 @@ function statusPage(view: StatusView, cli: Cli): string {
       ["cpu", `${slots.used} of ${slots.cpu} in use`],
       ["jobs", `${count(jobs.unfinished)} unfinished, ${count(jobs.finished)} finished`],
       ["tasks", countsText(view.tasks, style)],
+      ["services", servicesText(view)],
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
       ["version", `${master.version} (node ${master.node}, pid ${master.pid})`],
@@ -50,9 +51,17 @@ function statusPage(view: StatusView, cli: Cli): string {
   const steps: readonly Step[] = [
     ["workers", "skein worker list"],
     ["jobs", "skein job list"],
+    ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
   const verdict = wrapped(view.verdict, style.width).join("\n");
   return `${style.bold(verdict)}\n\n${page}\n${stepsText(steps, style)}`;
+}
+
+/** Empty if there are none. */
+function servicesText({ services = {} }: StatusView): string {
+  return Object.entries(services)
+    .map(([state, n]) => `${count(n)} ${state}`)
+    .join(", ");
 }
 
 function leaderText({ leader }: StatusView, cli: Cli): string {

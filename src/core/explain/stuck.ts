@@ -35,7 +35,8 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
   for (const own of state.classes.values()) {
     if (classes-- === 0) break;
     const job = state.jobs.get(own.jobs[own.head] ?? 0);
-    if (!job || state.queues.get(own.queue)?.paused === true) continue;
+    // A service explains its own replicas.
+    if (!job || job.spec.serves || state.queues.get(own.queue)?.paused === true) continue;
     const known = found.get(own.shape);
     if (known === null) continue;
     if (known === undefined) {

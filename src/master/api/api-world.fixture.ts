@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { attemptOf, stateOf } from "../../core/columns.ts";
+import { featureLevels } from "../../core/commands/feature-level.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
 import { createLog, type LogFields } from "../../lib/log.ts";
@@ -118,7 +119,7 @@ export class ApiWorld {
       id,
       incarnation: "0123456789abcdef",
       addresses: [] as string[],
-      levels: [1, 3] as const,
+      levels: featureLevels,
     };
     const logs = new InlineLogs(join(folder, "logs"));
     // No snapshots or history are kept.
@@ -177,6 +178,7 @@ export class ApiWorld {
     this.cutSockets();
     await this.api.close();
     this.master.sessions.stop();
+    this.master.services.deposed();
     this.master.loop.stop();
     this.stopMaster();
     await this.master.relay.stop();

@@ -41,6 +41,11 @@ import { handleErrors } from "./pictures/errors.ts";
 import { handleGraph } from "./pictures/graph.ts";
 import { handleGrid } from "./pictures/grid.ts";
 import { handleStream } from "./pictures/stream.ts";
+import { handleGatewayBeat, handleGateways } from "./services/gateways.ts";
+import { handleService, handleServices } from "./services/get.ts";
+import { handleRemoveService } from "./services/remove.ts";
+import { handleSetService } from "./services/set.ts";
+import { handleServiceWhy } from "./services/why.ts";
 import { handleJobAttempts, handleWorkerAttempts } from "./tasks/attempts.ts";
 import { handleCancelTask } from "./tasks/cancel.ts";
 import { handleFindTasks } from "./tasks/find.ts";
@@ -138,13 +143,12 @@ const dataHandlers = {
   freeResults: handleFreeResults,
 };
 
-const notServed = () => Promise.reject(new Error("This master does not serve services yet."));
 const serviceHandlers = {
-  services: notServed,
-  service: notServed,
-  serviceWhy: notServed,
-  setService: notServed,
-  removeService: notServed,
-  gateways: notServed,
-  gatewayBeat: notServed,
+  services: handleServices,
+  service: handleService,
+  serviceWhy: handleServiceWhy,
+  setService: handleSetService,
+  removeService: handleRemoveService,
+  gateways: handleGateways,
+  gatewayBeat: handleGatewayBeat,
 };

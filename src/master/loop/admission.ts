@@ -4,15 +4,17 @@
 import type { ReportedBlock } from "../../core/commands/report.ts";
 import type { Request } from "../../core/machine.ts";
 import { refuse, type Refusal } from "../../core/refusal.ts";
+import { filesOf } from "../../core/services/versions.ts";
 import type { Turn } from "../../core/turn.ts";
+import type { Code } from "../../protocol/model.ts";
 import { storedHashes } from "../../protocol/outcome-block.ts";
 
 type Has = (hash: string) => boolean;
 
 /**
- * Returns the request to decide, with the list of its blobs. A submit, a part or a name is refused if it names
- * a payload that nobody has. A result without its payload or one of its files is marked, so that its task runs
- * again.
+ * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy or a name is refused if
+ * it names a payload that nobody has. A result without its payload or one of its files is marked, so that its
+ * task runs again.
  */
 export function admit(
   request: Request,
@@ -20,8 +22,9 @@ export function admit(
   isStored: Has,
   isOnWorkers?: Has,
 ): Request | Refusal {
-  if (request.kind === "submit" && request.spec.code.kind === "function") {
-    const { bundle } = request.spec.code;
+  const code = codeOf(request);
+  if (code?.kind === "function") {
+    const { bundle } = code;
     if (!isStored(bundle) || isFreedIn(turn, bundle)) return missing(bundle);
   }
   const named = namedBy(request);
@@ -40,6 +43,11 @@ export function admit(
   return isResult ? { ...request, ...marks, gone } : missing(gone[0]);
 }
 
+function codeOf(request: Request): Code | undefined {
+  if (request.kind === "submit") return request.spec.code;
+  return request.kind === "setService" ? request.change.code : undefined;
+}
+
 const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
@@ -47,6 +55,7 @@ function namedBy(request: Request): readonly string[] {
   if (request.kind === "submit") return request.parts.flatMap((part) => part.payloads);
   if (request.kind === "part") return request.input.payloads;
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
+  if (request.kind === "setService") return filesOf(request.change.code);
   return request.kind === "keep" ? request.payloads : nothing;
 }
 

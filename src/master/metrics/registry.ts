@@ -17,6 +17,13 @@ type Named = Omit<MetricInfo, "type" | "labels"> & { readonly labels?: readonly 
 export type LabelValues = readonly string[];
 export type GaugeSample = readonly [value: number, ...labels: string[]];
 
+export interface HistogramRow {
+  readonly labels: LabelValues;
+  /** One count per bound, plus one for larger values. The counts are not cumulative. */
+  readonly counts: readonly number[];
+  readonly sum: number;
+}
+
 export interface MetricCounter {
   /** Labels must have few values. Never label by job or task. */
   add(count: number, ...labels: LabelValues): void;
@@ -92,13 +99,29 @@ export class Registry {
 
   /** `bounds` must ascend. Values above the last bound are counted too. */
   histogram(named: Named, bounds: readonly number[]): Histogram {
-    const { labels } = this.#note("histogram", named);
-    const histogram = new Histogram(bounds, labels);
-    const { name, help } = named;
-    const get = async () => ({ name, help, type: "histogram", values: histogram.values(name) });
+    const histogram = new Histogram(bounds, named.labels ?? []);
+    this.#addHistogram(named, () => histogram);
+    return histogram;
+  }
+
+  /** A histogram that is kept elsewhere and read at scrape time. */
+  histograms(named: Named, bounds: readonly number[], read: () => Iterable<HistogramRow>): void {
+    this.#addHistogram(named, () => {
+      const histogram = new Histogram(bounds, named.labels ?? []);
+      for (const { labels, counts, sum } of read()) {
+        const row = histogram.at(...labels);
+        row.counts.set(counts);
+        row.sum = sum;
+      }
+      return histogram;
+    });
+  }
+
+  #addHistogram(named: Named, read: () => Histogram): void {
+    const { name, help } = this.#note("histogram", named);
+    const get = async () => ({ name, help, type: "histogram", values: read().values(name) });
     // The library's histogram takes one value at a time. Its registry needs only `name` and `get`.
     this.#backend.registerMetric({ name, get } as unknown as Metric);
-    return histogram;
   }
 
   /** Renders all metrics in the Prometheus text format. */

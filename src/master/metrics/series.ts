@@ -3,8 +3,9 @@
 // none.
 
 import { unended } from "../../core/columns.ts";
-import type { State, Worker } from "../../core/state.ts";
+import type { Queue, State, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { servicesQueue } from "../../protocol/model.ts";
 import type { SeriesView } from "../../protocol/picture-views.ts";
 
 export interface SeriesSample {
@@ -91,18 +92,33 @@ export class Series {
 }
 
 function sampleOf(state: State, wall: number): SeriesSample {
-  let waiting = 0;
-  let assigned = 0;
-  for (const queue of state.queues.values()) {
-    waiting += queue.waiting;
-    assigned += queue.assigned;
-  }
+  const { waiting, assigned } = inQueues(state);
   const { succeeded, failed } = state.totals;
   const used = cpus(state, "used");
   const total = cpus(state, "total");
   // The state's time stands still while nothing is appended.
   const oldestWaitMs = Math.round(oldestWait(state, state.time + Math.max(0, wall - state.wall)));
   return { wall, succeeded, failed, waiting, assigned, used, total, oldestWaitMs };
+}
+
+/** The queues of jobs. Replicas never end, and a free task waits for nothing, so neither counts as work to do. */
+export function jobQueues({ queues }: State): Queue[] {
+  return [...queues.values()].filter(({ name }) => name !== servicesQueue);
+}
+
+export function inQueues(state: State): { readonly waiting: number; readonly assigned: number } {
+  let waiting = 0;
+  let assigned = 0;
+  for (const queue of jobQueues(state)) {
+    waiting += queue.waiting;
+    assigned += queue.assigned;
+  }
+  return { waiting, assigned };
+}
+
+/** The number of jobs that are versions of services and have not ended. */
+export function openVersions({ queues }: State): number {
+  return queues.get(servicesQueue)?.jobs ?? 0;
 }
 
 /** Sums the cpus of the workers that are neither lost nor gone. */
@@ -123,7 +139,8 @@ export function oldestWait(state: State, time: number): number {
   let since = time;
   for (const { jobs, head } of state.classes.values()) {
     const job = state.jobs.get(jobs[head] ?? 0);
-    if (job && unended(job) > 0) since = Math.min(since, Math.max(job.createdTime, job.wakeTime));
+    if (job && !job.spec.serves && unended(job) > 0)
+      since = Math.min(since, Math.max(job.createdTime, job.wakeTime));
   }
   return Math.max(0, time - since);
 }

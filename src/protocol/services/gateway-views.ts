@@ -27,6 +27,8 @@ export const beatSchema = z.object({
   incarnation: z.string().min(1).max(64),
   /** It rises with each beat of an incarnation. The leader ignores an older one. */
   n: count,
+  /** The time since its start by its own clock. With it, a delayed beat does not look like a burst of calls. */
+  uptimeMs: z.number().min(0).optional(),
   /** The table that the gateway uses. Null and 0 before the first. */
   journalId: z.string().max(256).nullable(),
   have: count,

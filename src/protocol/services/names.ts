@@ -11,6 +11,8 @@ const hostCharsMax = 253;
 /** What RFC 3986 allows in a segment of a path, except for the star, which would look like a wildcard. */
 const segmentPattern = /^(?:[\w.~!$&'()+,;=:@-]|%[0-9A-Fa-f]{2})+$/;
 
+export const envNamePattern = /^[A-Za-z_]\w{0,255}$/;
+
 /** Says why a service cannot have this name. */
 export function serviceNameProblem(name: string): string | undefined {
   if (!labelPattern.test(name)) {

@@ -7,6 +7,7 @@ import { codeSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { beatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
+import { envNamePattern } from "./names.ts";
 import { serviceChangedSchema, serviceDetailSchema } from "./service-views.ts";
 import { serviceSchema, serviceWhySchema } from "./service-views.ts";
 
@@ -14,7 +15,7 @@ const servicePath = z.object({ service: z.string().max(128) });
 const wait = z.coerce.number().int().min(0).max(300_000).optional();
 const ownServices = "A submitter may change only the services of its own name.";
 const replicaCount = z.int().min(0).max(limits.replicasMax);
-const envName = z.string().regex(/^[A-Za-z_]\w{0,255}$/, "letters, digits and _");
+const envName = z.string().regex(envNamePattern, "letters, digits and _");
 const thousandths = z
   .int()
   .min(0)

@@ -8,10 +8,12 @@ import { stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
+import { inQueues } from "../../metrics/series.ts";
 import type { Master } from "../../parts.ts";
 import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
+import { serviceProblems } from "../services/problems.ts";
 
 export interface ClusterProblem {
   readonly level: "warn" | "bad";
@@ -46,6 +48,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...ofEngine(master),
     ...ofWorkers(state, time),
     ...ofAiling(state, ailing),
+    ...serviceProblems(master, state, time),
     ...ofResults(master, state),
     ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
     ...ofStuck(state, ailing, time),
@@ -237,14 +240,4 @@ function ofQueues(state: State): ClusterProblem[] {
 
 function shortId(id: string): string {
   return id.slice(0, 8);
-}
-
-export function inQueues(state: State): { readonly waiting: number; readonly assigned: number } {
-  let waiting = 0;
-  let assigned = 0;
-  for (const queue of state.queues.values()) {
-    waiting += queue.waiting;
-    assigned += queue.assigned;
-  }
-  return { waiting, assigned };
 }

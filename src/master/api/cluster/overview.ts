@@ -10,10 +10,10 @@ import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
-import { cpus, oldestWait } from "../../metrics/series.ts";
+import { cpus, inQueues, oldestWait } from "../../metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { commandOf } from "../jobs/view.ts";
-import { inQueues, problemsOf } from "./attention.ts";
+import { problemsOf } from "./attention.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 
 const sharedMs = 500;
@@ -117,7 +117,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
     [...active.keys()].flatMap((number) => state.jobs.get(number) ?? []),
   );
   const running = [...new Set([...newest, ...onWorkers])]
-    .filter(({ ended, startedWall }) => ended === "" && startedWall !== 0)
+    .filter(({ ended, startedWall, spec }) => ended === "" && startedWall !== 0 && !spec.serves)
     .sort((a, b) => b.number - a.number);
   const failing = newest.filter(({ tasks }) => failedIn(tasks) > 0);
   return {

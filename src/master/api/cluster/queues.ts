@@ -6,6 +6,7 @@ import { holds } from "../../../protocol/filter.ts";
 import type { QueueSettings } from "../../../protocol/model.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
 import { ask, look } from "../../loop/ask.ts";
+import { jobQueues } from "../../metrics/series.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing } from "../http/list-query.ts";
 
@@ -17,7 +18,7 @@ export async function handleQueues(
   const scope = { resource: "queues", wall: clock.wall(), place: /^.{1,128}$/s } as const;
   const listing = readListing(query, scope);
   return look(master, (state) => {
-    const fitting = [...state.queues.values()]
+    const fitting = jobQueues(state)
       .filter(({ paused }) => holds(listing.terms, () => (paused ? "paused" : "open")))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     return pageOf(fitting, listing, {

@@ -1,17 +1,18 @@
 // The gauges that a master reads from its state and its parts at scrape time. They iterate over queues,
-// classes, workers and masters, never over jobs or tasks, so a scrape is always cheap.
+// classes, workers, masters and replicas, never over other tasks, so a scrape is always cheap.
 //
 // They may see a batch that is not durable yet. A gauge promises nothing, and must work when the journal does
 // not.
 
 import { shownState } from "../../../core/commands/worker.ts";
-import { workerStates } from "../../../protocol/model.ts";
-import { cpus, isHere } from "../../metrics/series.ts";
+import { servicesQueue, workerStates } from "../../../protocol/model.ts";
+import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../metrics/series.ts";
 import type { State } from "../../../core/state.ts";
 import type { Master } from "../../parts.ts";
 import type { Metrics } from "../../metrics/metrics.ts";
 import type { GaugeSample } from "../../metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
+import { addServiceMetrics } from "../services/metrics.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -26,6 +27,7 @@ export type GaugeSources = Pick<
   | "payloads"
   | "peers"
   | "relay"
+  | "services"
   | "startedWall"
   | "usage"
   | "version"
@@ -43,6 +45,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addFiles(metrics, master);
   addProcess(metrics, master);
   addDataMetrics(metrics.registry, master);
+  addServiceMetrics(metrics.registry, master);
 }
 
 type See = <T>(read: (state: State) => T) => T;
@@ -57,7 +60,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
     () => see(tasksByState),
   );
   registry.gauge({ name: "skein_jobs", help: `Jobs that have not ended. ${sameOnAll}` }, () =>
-    see(({ jobs, finished }) => [[jobs.size - finished.size]]),
+    see((state) => [[state.jobs.size - state.finished.size - openVersions(state)]]),
   );
   registry.gauge(
     {
@@ -68,7 +71,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
     () =>
       see((state) => {
         const shown = new Map<string, [waiting: number, assigned: number]>();
-        for (const { name, waiting, assigned } of state.queues.values()) {
+        for (const { name, waiting, assigned } of jobQueues(state)) {
           const label = queues.of(name);
           const [more, held] = shown.get(label) ?? [0, 0];
           shown.set(label, [waiting + more, assigned + held]);
@@ -91,13 +94,8 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
 
 function tasksByState(state: State): GaugeSample[] {
   let ready = 0;
-  let pending = 0;
-  let assigned = 0;
-  for (const own of state.classes.values()) ready += own.ready;
-  for (const queue of state.queues.values()) {
-    pending += queue.waiting;
-    assigned += queue.assigned;
-  }
+  for (const own of state.classes.values()) if (own.queue !== servicesQueue) ready += own.ready;
+  const { waiting: pending, assigned } = inQueues(state);
   return [
     [Math.max(0, pending - ready), "waiting"],
     [ready, "ready"],
@@ -107,10 +105,10 @@ function tasksByState(state: State): GaugeSample[] {
 
 function oldestByQueue(state: State, time: number, shown: (name: string) => string): GaugeSample[] {
   const oldest = new Map<string, number>();
-  for (const name of state.queues.keys()) oldest.set(shown(name), 0);
+  for (const { name } of jobQueues(state)) oldest.set(shown(name), 0);
   for (const { queue, jobs, head } of state.classes.values()) {
     const job = state.jobs.get(jobs[head] ?? 0);
-    if (!job) continue;
+    if (!job || job.spec.serves) continue;
     const waited = Math.max(0, time - Math.max(job.createdTime, job.wakeTime)) / 1_000;
     const label = shown(queue);
     oldest.set(label, Math.max(waited, oldest.get(label) ?? 0));

@@ -1,17 +1,18 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
-import { lasting } from "../../../core/explain/forecast.ts";
+import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
-import type { TaskCounts } from "../../../protocol/model.ts";
+import { servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import { freshLeader } from "../http/not-leading.ts";
-import { cpus, oldestWait } from "../../metrics/series.ts";
+import { cpus, inQueues, oldestWait, openVersions } from "../../metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { inQueues, problemsOf } from "./attention.ts";
+import { serviceCounts } from "../services/problems.ts";
+import { problemsOf } from "./attention.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
 
@@ -59,6 +60,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
     jobs: jobCounts(state),
     tasks,
+    ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
     archive: { watermark: archive.watermark },
@@ -85,8 +87,8 @@ function countIn(workers: readonly Worker[], state: Worker["state"]): number {
 }
 
 export function jobCounts(state: State): StatusView["jobs"] {
-  const unfinished = state.jobs.size - state.finished.size;
-  return { unfinished, finished: state.totals.submitted - unfinished };
+  const open = state.jobs.size - state.finished.size;
+  return { unfinished: open - openVersions(state), finished: state.totals.submitted - open };
 }
 
 /** Counts the tasks of all jobs ever submitted: ended tasks from the totals, the rest from unfinished jobs. */
@@ -94,7 +96,7 @@ function countTasks(state: State): TaskCounts {
   const { succeeded, failed, cancelled } = state.totals;
   const sum = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded, failed, cancelled };
   for (const job of state.jobs.values()) {
-    if (job.ended !== "") continue;
+    if (job.ended !== "" || job.spec.serves) continue;
     const counts = countsOf(job);
     sum.waiting += counts.waiting;
     sum.ready += counts.ready;
@@ -113,7 +115,7 @@ export function healthVerdict(master: Master, state: State, time: number): strin
 
 function healthy(state: State, time: number): string {
   const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
-  const running = workers.reduce((sum, { activeCount }) => sum + activeCount, 0);
+  const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);
   const { waiting } = inQueues(state);
   const waited = oldestWait(state, time);
   if (workers.length === 0) {
@@ -124,8 +126,19 @@ function healthy(state: State, time: number): string {
     `${running === 1 ? "1 task" : `${running} tasks`} running`,
   ];
   if (waiting > 0) parts.push(`${waiting} waiting`);
-  if (state.classes.size > 0) parts.push(`oldest wait ${lasting(waited)}`);
+  const isAnyReady = [...state.classes.values()].some(({ queue }) => queue !== servicesQueue);
+  if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
+  if (state.services.size > 0) parts.push(counted(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;
+}
+
+/** Without replicas. */
+function tasksRunning(state: State, { active, activeCount }: Worker): number {
+  let running = activeCount;
+  for (const [job, count] of state.services.size === 0 ? [] : active) {
+    if (state.jobs.get(job)?.spec.serves) running -= count;
+  }
+  return running;
 }
 
 function workersText(count: number): string {

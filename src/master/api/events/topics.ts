@@ -8,7 +8,7 @@ import { eventTopics, type EventTopic } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ChangedView } from "../../../protocol/views.ts";
 
-export const listTopics = ["jobs", "workers", "queues", "masters"] as const;
+export const listTopics = ["jobs", "workers", "queues", "masters", "services"] as const;
 export type ListTopic = (typeof listTopics)[number];
 
 /** The subscriptions of one reader. */
@@ -55,6 +55,7 @@ export class Changes {
   readonly #workers = new Set<number>();
   readonly #workerIds = new Set<string>();
   readonly #queues = new Set<string>();
+  readonly #services = new Set<string>();
   #masters = false;
   /** Set when batches were missed, so anything may have changed. */
   all = false;
@@ -64,6 +65,7 @@ export class Changes {
       if ("job" in effect) this.jobs.add(effect.job);
       if ("worker" in effect && effect.worker !== 0) this.#workers.add(effect.worker);
       if (effect.kind === "masters" || effect.kind === "resigned") this.#masters = true;
+      else if (effect.kind === "service") this.#services.add(effect.name);
       else if (effect.kind === "note") this.#note(effect.note);
     }
   }
@@ -96,6 +98,8 @@ export class Changes {
       }
       case "masters":
         return new Set(this.#masters ? state.masters.keys() : []);
+      case "services":
+        return this.#services;
       default:
         return topic satisfies never;
     }

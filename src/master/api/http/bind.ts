@@ -13,7 +13,7 @@ import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
 import { parseJson, schemaError } from "./validation.ts";
 
-/** The body limit for all routes except submits and parts. */
+/** The body limit for all routes that have none of their own. */
 const jsonBytesMax = 64 * 1024;
 const jsonType = "application/json; charset=utf-8";
 
@@ -49,6 +49,8 @@ export function bindRoutes(
   const bytesMax: Partial<Record<RouteName, number>> = {
     submit: submitBytesMax,
     part: limits.partBytesMax,
+    setService: limits.deployBytesMax,
+    gatewayBeat: limits.beatBytesMax,
     probe: limits.probeBytesMax + jsonBytesMax,
   };
   // The cast is safe: the table's keys are the route names.

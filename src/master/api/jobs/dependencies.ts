@@ -42,7 +42,11 @@ async function upstream(
     return await seeJob(
       context,
       number,
-      ({ id, ended }) => ({ id, ended: ended as string }),
+      ({ id, ended, spec: { serves } }) => {
+        if (!serves) return { id, ended: ended as string };
+        const message = `Job ${ref} is a version of the service ${serves.service}, and never succeeds.`;
+        throw new SkeinError("invalid", message, { hint: "Wait for another job, or for none." });
+      },
       ({ id, state }) => ({ id, ended: state ?? "" }),
     );
   } catch (error) {

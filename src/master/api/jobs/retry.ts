@@ -3,6 +3,7 @@
 // key resumes the same job.
 
 import { crc32 } from "node:zlib";
+import { refuseVersion } from "../../../core/commands/stop.ts";
 import type { PartInput, SubmitRequest } from "../../../core/commands/submit.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -13,7 +14,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../archive/archive.ts";
-import { ask, look } from "../../loop/ask.ts";
+import { ask, look, toError } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
@@ -70,6 +71,7 @@ export async function retry(
     ({ id, spec, ended }) => ({ id, spec, ended: ended !== "" }),
     (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
   );
+  if (source.spec.serves) throw toError(refuseVersion(source));
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
       hint: "Wait for it to end, or cancel it first.",

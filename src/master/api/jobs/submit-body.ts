@@ -89,11 +89,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
   const { spec, key, open } = parsed.data;
   const pieces = piecesOf(spec.code);
   const command = spec.code.kind === "command" ? spec.code : undefined;
-  if (command?.files?.length && command.cwd !== undefined) {
-    throw new SkeinError("invalid", "A command cannot have both files and a cwd.", {
-      hint: "Leave out the cwd. The files are in the folder in which the command starts.",
-    });
-  }
+  checkWorkingDirectory(spec.code);
   if (open && command?.pieces?.length) {
     throw new SkeinError("invalid", "A job with its own stdin cannot be submitted as an open job.");
   }
@@ -104,6 +100,13 @@ function parseHead(value: unknown, by: string): SubmitHead {
     open,
     payloads,
   };
+}
+
+export function checkWorkingDirectory(code: Code): void {
+  if (code.kind !== "command" || !code.files?.length || code.cwd === undefined) return;
+  throw new SkeinError("invalid", "A command cannot have both files and a cwd.", {
+    hint: "Leave out the cwd. The files are in the folder in which the command starts.",
+  });
 }
 
 /** Returns the payloads that the job's commands read: stdin and files. They stay as long as its inputs. */

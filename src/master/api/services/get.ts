@@ -1,0 +1,32 @@
+// GET /v1/services and /v1/services/:service.
+
+import type { Service } from "../../../core/service.ts";
+import { unknownService } from "../../../core/services/names.ts";
+import type { State } from "../../../core/state.ts";
+import type { ServiceDetailView } from "../../../protocol/services/service-views.ts";
+import { look, toError } from "../../loop/ask.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { serviceDetail, serviceView } from "./view.ts";
+
+export function handleServices({ master }: ApiContext): Promise<RouteResponse<"services">> {
+  return look(master, (state) => {
+    const items = [...state.services.values()].map((one) => serviceView(master, state, one));
+    return { items: items.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+  });
+}
+
+export function handleService(
+  { master }: ApiContext,
+  { params }: Call<"service">,
+): Promise<ServiceDetailView> {
+  return look(master, (state, time) =>
+    serviceDetail(master, state, findService(state, params.service), time),
+  );
+}
+
+/** @throws SkeinError `unknown_service` */
+export function findService(state: State, name: string): Service {
+  const found = state.services.get(name);
+  if (found) return found;
+  throw toError(unknownService(state, name));
+}

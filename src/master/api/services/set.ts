@@ -1,0 +1,94 @@
+// PATCH /v1/services/:service: creates, deploys, scales or rolls back a service, and waits for the result.
+
+import { deployOutcome } from "../../../core/services/status.ts";
+import { filesOf } from "../../../core/services/versions.ts";
+import { may } from "../../../protocol/access/may.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { checkServiceName } from "../../../protocol/services/names.ts";
+import type { ServiceChangedView } from "../../../protocol/services/service-views.ts";
+import { isAmong } from "../../access/bearer.ts";
+import { ask, look, toError } from "../../loop/ask.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { requestKey } from "../jobs/idempotency-key.ts";
+import { securePayloads } from "../jobs/named-payloads.ts";
+import { checkCapacity, newJobId } from "../jobs/submit.ts";
+import { toChange } from "./change.ts";
+import { findService } from "./get.ts";
+import { serviceDetail } from "./view.ts";
+import { waitUntilDone } from "./waiting.ts";
+
+type SetCall = Call<"setService">;
+
+export async function handleSetService(
+  context: ApiContext,
+  call: SetCall,
+): Promise<ServiceChangedView> {
+  const { master } = context;
+  const { params, query, body } = call;
+  const isAsking = query.for !== undefined;
+  if (isAsking && Object.keys(body).length > 0) {
+    throw new SkeinError("bad_request", "With ?for, the request only waits, so its body is {}.");
+  }
+  // Only the leader hears from gateways, and a standby may not know the version yet.
+  if (isAsking && !master.services.term) throw notLeading(master);
+  const { version, changed } =
+    query.for === undefined ? await decide(context, call) : { version: query.for, changed: false };
+  // New routes and numbers of replicas have been taken, whatever becomes of a deploy beside them.
+  const { replicas: _, routes: __, ...ofVersion } = body;
+  const mayFail = isAsking || Object.keys(ofVersion).length > 0;
+  const done = await deployed(context, call, { version, mayFail });
+  const view = await look(master, (state, time) =>
+    serviceDetail(master, state, findService(state, params.service), time),
+  );
+  return { ...view, version, changed, done };
+}
+
+async function decide(context: ApiContext, { bearer, params, body, bytes, request }: SetCall) {
+  const { master } = context;
+  const name = params.service;
+  checkServiceName(name);
+  const change = toChange(body, master.token);
+  const { code } = change;
+  if (code) {
+    // A rollback or a smaller number of replicas may be the way out of trouble, so they are never refused.
+    checkCapacity(master);
+    await securePayloads(master, code.kind === "function" ? [code.bundle] : filesOf(code), {
+      code,
+    });
+  }
+  // The fingerprint is journaled. That of the plain body would let a reader try out passwords.
+  const content = Buffer.from(JSON.stringify([name, change]));
+  const key = requestKey({ request, own: undefined, scope: "default service", content });
+  const who = { by: bearer.name, asker: bearer, anyOwner: isAmong(bearer, may.operate) };
+  const decision = { name, namespace: "default", id: newJobId(), key, change, ...who };
+  return ask(master, { kind: "setService", ...decision }, 2 * bytes.length + 1_024);
+}
+
+/** Whether the version runs and the gateways know it. @throws SkeinError `start_failed`, `conflict` */
+async function deployed(
+  context: ApiContext,
+  { params, query, reply }: SetCall,
+  { version, mayFail }: { readonly version: number; readonly mayFail: boolean },
+): Promise<boolean> {
+  const { master, clock } = context;
+  const until = clock.now() + (query.wait ?? 0);
+  const wait = (ms: number) => ({ ms: Math.max(0, ms), response: reply.raw });
+  const { outcome } = await waitUntilDone(context, wait(query.wait ?? 0), () =>
+    look(master, (state) => {
+      const seen = deployOutcome(state, findService(state, params.service), version);
+      return { outcome: seen, done: seen !== "pending" };
+    }),
+  );
+  if (typeof outcome === "object" && mayFail) throw toError(outcome);
+  const { term } = master.services;
+  if (outcome !== "done" || !term) return false;
+  const { tableIndex } = term;
+  const leftMs = until - clock.now();
+  const told = await waitUntilDone(context, wait(Math.min(leftMs, limits.gatewaySilentMs)), () => ({
+    done: term.haveTable(tableIndex),
+  }));
+  // A gateway that speaks but takes no table must not hold up every deploy.
+  return told.done || (leftMs >= limits.gatewaySilentMs && master.services.term === term);
+}

@@ -1,0 +1,113 @@
+// Converts services into the API's JSON views. Of a version's environment they have only the names.
+
+import type { Service, Version } from "../../../core/service.ts";
+import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
+import { isHealthy, jobOf, replicasOf, servesOf, zoneOf } from "../../../core/services/replicas.ts";
+import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
+import type { State } from "../../../core/state.ts";
+import { commandLine } from "../../../protocol/command-line.ts";
+import { replicaId } from "../../../protocol/services/calls.ts";
+import { routeText } from "../../../protocol/services/names.ts";
+import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/service-views.ts";
+import type { ServiceVersionView, ServiceView } from "../../../protocol/services/service-views.ts";
+import type { Master } from "../../parts.ts";
+
+type Parts = Pick<Master, "services" | "sessions">;
+
+export function serviceView({ services }: Parts, state: State, service: Service): ServiceView {
+  const { name, by, current, next, replicas, routes, versions } = service.record;
+  const inUse = versions.filter(({ number }) => number === current || number === next);
+  const functions = inUse.flatMap((version) => version.functions ?? []).map((one) => one.name);
+  const ready = replicasOf(state, service).filter(isHealthy).length;
+  return {
+    name,
+    state: serviceState(state, service),
+    by,
+    current: current || null,
+    next: next || null,
+    replicas: { ...replicas, ready },
+    routes: routes.map(routeText),
+    functions: [...new Set(functions)],
+    calls: services.term?.traffic.callsOf(name) ?? null,
+  };
+}
+
+export function serviceDetail(
+  master: Parts,
+  state: State,
+  service: Service,
+  time: number,
+): ServiceDetailView {
+  const { name, versions } = service.record;
+  return {
+    ...serviceView(master, state, service),
+    versions: versions.toReversed().map((one) => versionView(state, service, one)),
+    replicaList: replicaViews(master, state, service),
+    rollbackTo: rollbackTarget(service),
+    verdict: explained(master, state, service, time).verdict,
+    series: master.services.term?.traffic.seriesOf(name) ?? [],
+  };
+}
+
+/** The core's explanation, with what only a master knows about workers. */
+export function explained(
+  { sessions }: Parts,
+  state: State,
+  service: Service,
+  time: number,
+): ServiceExplanation {
+  return explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
+}
+
+function versionView(state: State, service: Service, version: Version): ServiceVersionView {
+  const job = jobOf(state, version);
+  const { code, needs } = job.spec;
+  const { env, concurrency, timeoutMs, startMs, drainMs, health, stopFirst } = servesOf(job);
+  return {
+    number: version.number,
+    job: job.id,
+    state: versionState(service, version),
+    failure: version.failure?.text ?? null,
+    wasCurrent: version.wasCurrent,
+    by: version.by,
+    created: new Date(job.createdWall).toISOString(),
+    command: code.kind === "command" ? commandLine(code.argv) : null,
+    bundle: code.kind === "function" ? code.bundle : null,
+    env: Object.keys(env).toSorted(),
+    needs,
+    concurrency,
+    timeoutMs,
+    startMs,
+    drainMs,
+    health,
+    stopFirst,
+  };
+}
+
+function versionState({ record }: Service, version: Version): ServiceVersionView["state"] {
+  if (version.number === record.next) return "next";
+  if (version.number === record.current) return "current";
+  const kind = version.failure?.kind;
+  // A deploy that people replaced or took back says nothing against its code.
+  return kind === undefined || kind === "replaced" || kind === "taken_back" ? "old" : "failed";
+}
+
+function replicaViews({ services }: Parts, state: State, service: Service): ReplicaView[] {
+  return replicasOf(state, service).map((replica) => {
+    const { version, job, task, attempt, worker, record, since } = replica;
+    return {
+      version,
+      job: job.id,
+      task,
+      attempt,
+      state: replica.state,
+      worker: worker?.info.id ?? null,
+      zone: zoneOf(worker) || null,
+      // While a replica waits for its restart, the core has the time of that restart.
+      since: new Date(state.wall - Math.max(0, state.time - since)).toISOString(),
+      ends: record?.ends ?? 0,
+      lastEnd: record?.lastEnd || null,
+      calls: services.term?.traffic.callsAt(replicaId(job.number, task, attempt)) ?? null,
+    };
+  });
+}

@@ -1,0 +1,71 @@
+// GET /v1/services/:service/why. The core explains what the journal shows. This file adds what only a master
+// knows: whether a gateway runs, and whether the secrets can still be opened.
+
+import { listed } from "../../../core/explain/explain.ts";
+import type { Service } from "../../../core/service.ts";
+import { jobOf, servesOf, targetOf } from "../../../core/services/replicas.ts";
+import { serviceState } from "../../../core/services/status.ts";
+import type { State } from "../../../core/state.ts";
+import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
+import { unseal } from "../../access/sealing.ts";
+import { look } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { findService } from "./get.ts";
+import { explained } from "./view.ts";
+
+/** Something that keeps calls from a service, and the step that removes it. */
+export interface Obstacle {
+  readonly text: string;
+  readonly step: ServiceWhyView["change"][number];
+}
+
+export function handleServiceWhy(
+  { master }: ApiContext,
+  { params }: Call<"serviceWhy">,
+): Promise<ServiceWhyView> {
+  return look(master, (state, time) => {
+    const service = findService(state, params.service);
+    const { verdict, reasons, change } = explained(master, state, service, time);
+    const obstacles = [lostSecrets(master, state, service), missingGateway(master)].filter(
+      (one) => one !== undefined,
+    );
+    return {
+      service: params.service,
+      state: serviceState(state, service),
+      verdict,
+      reasons: [...obstacles.map(({ text }) => text), ...reasons],
+      change: [...obstacles.map(({ step }) => step), ...change],
+    };
+  });
+}
+
+export function missingGateway({ services }: Pick<Master, "services">): Obstacle | undefined {
+  if (!services.term?.lacksGateway) return undefined;
+  const step = { text: "Start a gateway.", command: "skein gateway" };
+  return { text: "No gateway runs, so no call can reach a service.", step };
+}
+
+/** Looks at the version whose settings the next deploy keeps. */
+export function lostSecrets(
+  { token }: Pick<Master, "token">,
+  state: State,
+  service: Service,
+): Obstacle | undefined {
+  const { name, versions, removed } = service.record;
+  const version = targetOf(service) ?? versions.at(-1);
+  if (!version || removed) return undefined;
+  const lost = Object.entries(servesOf(jobOf(state, version)).env)
+    .filter(([variable, sealed]) => unseal(token, variable, sealed) === undefined)
+    .map(([variable]) => variable)
+    .sort();
+  if (lost.length === 0) return undefined;
+  const flags = lost.map((variable) => ` --env ${variable}`).join("");
+  return {
+    text: `No replica of ${name} can start until you set ${listed(lost)} again: a restore or a new key has replaced the key that sealed ${lost.length === 1 ? "its value" : "their values"}.`,
+    step: {
+      text: "Set the values again, here from your own environment.",
+      command: `skein service set ${name}${flags}`,
+    },
+  };
+}
