@@ -380,7 +380,8 @@ function checkProgress(state: State, job: Job): void {
     );
     holds(armed, `task ${job.number}/${task} backs off without a timer`);
   }
-  if ((job.tasks.counts[taskState.waiting] ?? 0) === 0) return;
+  // The waiting tasks of a version are free numbers.
+  if ((job.tasks.counts[taskState.waiting] ?? 0) === 0 || job.spec.serves) return;
   const waits = [...job.waitsFor].some((number) => state.jobs.get(number)?.ended === "");
   if (waits || job.pairedWith.length > 0) return;
   if (job.wakeTime > state.time) {

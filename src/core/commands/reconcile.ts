@@ -1,6 +1,6 @@
 // Compares the attempts that a registering worker holds with the state (W2, W3). Missing attempts are sent
 // again, and unexpected ones are killed. If the worker no longer holds the attempt of an ended task, its
-// amounts are released.
+// amounts are released. A replica that is stopping counts as ended, although its task goes on (V6).
 
 import { attemptOf, isHeld } from "../columns.ts";
 import { present } from "../invariants.ts";
@@ -9,6 +9,8 @@ import type { Answer } from "../refusal.ts";
 import { isCurrent } from "../tasks.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { replicaStopped } from "./replica-ends.ts";
+import { runningRecord, serviceOf } from "./service-record.ts";
 
 export interface HeldRange {
   readonly job: number;
@@ -40,11 +42,19 @@ export function reconcile(
     const tasks = kept.get(range.job) ?? new Set<number>();
     kept.set(range.job, tasks);
     for (let task = range.first; task < range.first + range.count; task++) {
-      if (isCurrent(job, task, range.attempt, worker.number)) tasks.add(task);
+      const runs = isCurrent(job, task, range.attempt, worker.number);
+      if (runs && !mustStop(state, job, task)) tasks.add(task);
       else kill.push({ job: range.job, first: task, count: 1, attempt: range.attempt });
     }
   }
   return { kill, resend: missing(state, worker, kept) };
+}
+
+/** Whether the task's attempt has been cancelled, and holds its amounts only until it is over. */
+function mustStop(state: State, job: Job, task: number): boolean {
+  const service = serviceOf(state, job);
+  if (service) return runningRecord(service, job, task)?.state === "stopping";
+  return isHeld(job.tasks, task);
 }
 
 function missing(
@@ -55,7 +65,7 @@ function missing(
   const resend: Reconciliation["resend"] = [];
   for (const range of tasksOn(state, worker)) {
     const job = present(state.jobs.get(range.job), `job ${range.job}`);
-    missingOf(job, range, kept.get(range.job) ?? none, resend);
+    missingOf(state, job, range, kept.get(range.job) ?? none, resend);
   }
   // Attempts run in the order sent, so the oldest assignment is resent first.
   return resend.toSorted((a, b) => a.fence - b.fence);
@@ -64,6 +74,7 @@ function missing(
 const none: ReadonlySet<number> = new Set();
 
 function missingOf(
+  state: State,
   job: Job,
   range: TaskRange,
   kept: ReadonlySet<number>,
@@ -72,7 +83,7 @@ function missingOf(
   const run = job.tasks.run;
   if (run === null) return;
   for (let task = range.first; task < range.first + range.count; task++) {
-    if (isHeld(job.tasks, task) || kept.has(task)) continue;
+    if (mustStop(state, job, task) || kept.has(task)) continue;
     const attempt = run.attempt[task] ?? 0;
     const fence = run.fence[task] ?? 0;
     const last = resend[resend.length - 1];
@@ -96,9 +107,11 @@ export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
   const worker = state.workers.get(request.worker);
   if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
   const over = new Map<number, number[]>();
-  for (const { job, task } of forgotten(state, worker, request.held)) {
+  for (const { job, task, attempt } of forgotten(state, worker, request.held)) {
     const tasks = over.get(job);
-    if (tasks) tasks.push(task);
+    const found = present(state.jobs.get(job), `job ${job}`);
+    if (!isHeld(found.tasks, task)) replicaStopped(turn, worker.number, found, { task, attempt });
+    else if (tasks) tasks.push(task);
     else over.set(job, [task]);
   }
   for (const [job, tasks] of over) {
@@ -115,11 +128,11 @@ export function forgotten(
 ): { readonly job: number; readonly task: number; readonly attempt: number }[] {
   const found: { job: number; task: number; attempt: number }[] = [];
   for (const { job: number, first, count } of tasksOn(state, worker)) {
-    const tasks = state.jobs.get(number)?.tasks;
-    if (!tasks || tasks.held === 0) continue;
+    const job = state.jobs.get(number);
+    if (!job || (job.tasks.held === 0 && !job.spec.serves)) continue;
     for (let task = first; task < first + count; task++) {
-      if (!isHeld(tasks, task)) continue;
-      found.push({ job: number, task, attempt: attemptOf(tasks, task) });
+      if (!mustStop(state, job, task)) continue;
+      found.push({ job: number, task, attempt: attemptOf(job.tasks, task) });
     }
   }
   if (found.length === 0) return found;

@@ -49,6 +49,17 @@ export function replicaEnded(turn: Turn, worker: number, job: Job, item: Checked
   }
 }
 
+/** Ends the attempt of a replica that is stopping, and that its worker does not have. */
+export function replicaStopped(
+  turn: Turn,
+  worker: number,
+  job: Job,
+  attempt: Pick<CheckedItem, "task" | "attempt">,
+): void {
+  const { code } = endReasons.unwanted;
+  replicaEnded(turn, worker, job, { ...attempt, code, micros: 0, logBytes: 0, value: noValue });
+}
+
 function reasonOf(item: CheckedItem, record: ReplicaRecord | undefined): EndReason {
   if (record?.state === "leaving" || record?.state === "stopping") return endReasons.unwanted;
   const reason = endReason(item.code & ~storedBit);

@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Service } from "../service.ts";
 import { isHealthy, isLeaving, needsRoom, replicasOf, servesOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, type Replica } from "./replicas.ts";
-import { mayStart } from "./room.ts";
+import { clearsTheWay, mayStart } from "./stop-first.ts";
 import { serviceState } from "./status.ts";
 import type { State } from "../state.ts";
 import { explain, listed, type WorkerFacts } from "../explain/explain.ts";
@@ -79,17 +79,19 @@ function readyText(ready: number, wanted: number): string {
 
 function roomReasons(state: State, service: Service, waits: Replica, said: WorkerFacts): string[] {
   const { job, task } = waits;
-  if (mayStart(service, job, replicasOf(state, service)) === 0) {
-    const { verdict, reasons } = explain(state, job, task, state.time, said);
-    if (reasons.every(({ rule }) => rule === "size" || rule === "labels")) return [verdict];
+  const all = replicasOf(state, service);
+  if (mayStart(service, job, all) === 0 && clearsTheWay(state, service, job, all)) {
     return ["The next one starts when the old ones have ended, as --stop-first asks."];
   }
   const { reasons } = explain(state, job, task, state.time, said);
   const texts = reasons
     .filter(({ rule }) => rule !== "order")
     .map(({ workers, text }) => (workers.length === 0 ? text : `${listed(workers)}: ${text}`));
-  const [first = "it is placed in a moment", ...rest] = texts;
-  return [`The next one waits for room. ${first}.`, ...rest.map((text) => `${text}.`)];
+  const [first = "It is placed in a moment", ...rest] = texts;
+  return [
+    `The next one waits for room. ${first.replace(/\.$/, "")}.`,
+    ...rest.map((text) => `${text}.`),
+  ];
 }
 
 function replicaReason({ record }: Service, replica: Replica, time: number): string {

@@ -3,13 +3,13 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { changeReplica } from "../commands/service-record.ts";
-import { isSuitable } from "../placement/filters.ts";
 import type { Service, Version } from "../service.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isHealthy, isLeaving, jobOf, replicasOf, servesOf, stays } from "./replicas.ts";
 import { takesCalls, targetOf, versionOf, type Replica } from "./replicas.ts";
 import { isLopsided, Spread } from "./spread.ts";
+import { clearsTheWay } from "./stop-first.ts";
 
 export function adjustNumbers(turn: Turn, service: Service): void {
   const { state } = turn;
@@ -29,15 +29,8 @@ export function dismiss(turn: Turn, replica: Replica): void {
   changeReplica(turn, { job: job.number, task, attempt, state: to });
 }
 
-/** Whether no replica may start before those that it takes the place of have ended (V3). */
-export function stopsFirst(target: Job, replicas: readonly Replica[]): boolean {
-  return (
-    servesOf(target).stopFirst || replicas.some((one) => one.worker && servesOf(one.job).stopFirst)
-  );
-}
-
 /** How many replicas the target should have. `own` are those of its replicas that stay. */
-export function goalOf(state: State, service: Service, job: Job, own: readonly Replica[]): number {
+function goalOf(state: State, service: Service, job: Job, own: readonly Replica[]): number {
   const { next, replicas } = service.record;
   const { wanted } = replicas;
   const serving = own.filter(takesCalls).length;
@@ -58,7 +51,7 @@ function surplusOf(
   const own = replicas.filter((one) => one.job === job && stays(one));
   const others = replicas.filter((one) => one.job !== job || !stays(one));
   const spare = choose(own, own.length - goalOf(state, service, job, own), replicas);
-  if (clearsTheWay(state, job, all)) return [...spare, ...others];
+  if (clearsTheWay(state, service, job, all)) return [...spare, ...others];
   const { wanted } = service.record.replicas;
   const serving = replicas.filter((one) => takesCalls(one) && !spare.includes(one));
   // The current version still restarts its replicas during a deploy. Other versions do not.
@@ -71,12 +64,6 @@ function surplusOf(
     ...choose(useful, useful.length - needed, replicas),
     ...relieved(others.filter(takesCalls), serving, wanted),
   ];
-}
-
-/** A service is not stopped for a version that no worker could run. */
-function clearsTheWay(state: State, target: Job, replicas: readonly Replica[]): boolean {
-  if (!stopsFirst(target, replicas)) return false;
-  return [...state.workers.values()].some((worker) => isSuitable(state, target, worker));
 }
 
 /** The outgoing replicas that others have taken over from. A sick replica cannot take over from a healthy one. */
@@ -131,7 +118,7 @@ function startMissing(turn: Turn, service: Service, target: Version): void {
   want(turn, job, added);
   // While a new version has not shown that it works, the current one makes up the number.
   const current = versionOf(service, service.record.current);
-  if (!current || current === target || clearsTheWay(state, job, all)) return;
+  if (!current || current === target || clearsTheWay(state, service, job, all)) return;
   want(turn, jobOf(state, current), wanted - staying.length - added);
 }
 

@@ -1,14 +1,16 @@
 // Places the replicas that wait, before any queue gets its turn (V10), and makes room where there is none (V3).
 
 import { fitCount } from "../accounting.ts";
-import { couldEverRun, isSuitable } from "../placement/filters.ts";
+import { isSuitable } from "../placement/filters.ts";
 import type { Service } from "../service.ts";
-import type { Job, State, Worker } from "../state.ts";
+import type { Job, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { choose, dismiss, stopsFirst } from "./numbers.ts";
+import { fitsWithout, hasRoomSoon } from "./fit.ts";
+import { choose, dismiss } from "./numbers.ts";
 import { isHealthy, isLeaving, jobOf, needsRoom, replicasOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, versionOf, type Replica } from "./replicas.ts";
 import { Spread } from "./spread.ts";
+import { mayStart } from "./stop-first.ts";
 
 /** `resting` workers get no work now. */
 export function placeReplicas(turn: Turn, service: Service, resting: ReadonlySet<number>): void {
@@ -45,25 +47,6 @@ function placeVersion(turn: Turn, service: Service, job: Job, open: readonly Wor
   return false;
 }
 
-/** How many replicas of the job may start now. With `stopFirst`, those that are leaving still count. */
-export function mayStart(service: Service, job: Job, all: readonly Replica[]): number {
-  if (!stopsFirst(job, all)) return all.length;
-  const running = all.filter(({ worker }) => worker !== undefined);
-  if (running.some((one) => one.job !== job)) return 0;
-  return Math.max(0, Math.max(1, service.record.replicas.wanted) - running.length);
-}
-
-/** Whether a worker has room, and is only silent or not yet registered with this leader. */
-export function hasRoomSoon(state: State, job: Job, resting?: ReadonlySet<number>): boolean {
-  return [...state.workers.values()].some(
-    (worker) =>
-      (worker.state === "active" || worker.state === "suspect") &&
-      !resting?.has(worker.number) &&
-      fitCount(worker, job.amounts, 1) > 0 &&
-      couldEverRun(state, job, worker),
-  );
-}
-
 function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[]): void {
   const { state } = turn;
   const all = replicasOf(state, service);
@@ -77,18 +60,19 @@ function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[
   const workers = suitable.toSorted(
     (a, b) => Number(b.number === own?.reserved) - Number(a.number === own?.reserved),
   );
-  const afterTasks = (worker: Worker) => amountsOfTasks(state, worker);
-  const found =
-    findRoom(
-      job,
-      workers,
-      (worker) => givingWay(job, all, worker),
-      () => [],
-    ) ??
-    findRoom(job, workers, () => [], afterTasks) ??
-    findRoom(job, workers, (worker) => givingWay(job, all, worker), afterTasks);
+  const find = (replicasGo: boolean, tasksGo: boolean) => {
+    // Tasks end some time, whereas the replicas of other services do not.
+    const goes = (other: Job) => tasksGo && !other.spec.serves;
+    return workers
+      .map((worker) => ({ worker, replicas: replicasGo ? givingWay(job, all, worker) : [] }))
+      .find(({ worker, replicas }) => fitsWithout(state, job, worker, replicas, goes));
+  };
+  const found = find(true, false) ?? find(false, true) ?? find(true, true);
   reserve(turn, job, found?.worker.number ?? 0);
-  if (found && !all.some(isLeaving)) {
+  // One old replica makes room at a time, and the next waits until the new one in that room is ready.
+  const isUnderWay = (one: Replica) =>
+    isLeaving(one) || (one.job === job && one.state === "starting");
+  if (found && !all.some(isUnderWay)) {
     for (const replica of choose(found.replicas, 1, all)) dismiss(turn, replica);
   }
   if (found) return;
@@ -97,41 +81,12 @@ function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[
   for (const replica of exiting) dismiss(turn, replica);
 }
 
-type Held = readonly (readonly [job: Job, count: number])[];
-
-/** The first worker on which the job would fit without those replicas and those other attempts. */
-function findRoom(
-  job: Job,
-  workers: readonly Worker[],
-  replicasOn: (worker: Worker) => readonly Replica[],
-  othersOn: (worker: Worker) => Held,
-) {
-  for (const worker of workers) {
-    const replicas = replicasOn(worker);
-    const used = new Map(worker.used);
-    const freed: Held = [...replicas.map((one) => [one.job, 1] as const), ...othersOn(worker)];
-    for (const [{ amounts }, count] of freed) {
-      for (const [name, amount] of amounts) used.set(name, (used.get(name) ?? 0) - amount * count);
-    }
-    if (fitCount({ ...worker, used }, job.amounts, 1) > 0) return { worker, replicas };
-  }
-  return undefined;
-}
-
 /** The replicas on the worker that are leaving, or may leave for the job. One healthy replica always remains. */
 function givingWay(job: Job, all: readonly Replica[], worker: Worker): Replica[] {
   const here = all.filter((one) => one.worker === worker && (one.job !== job || !stays(one)));
   const remains = all.some((one) => isHealthy(one) && !here.includes(one));
   const last = remains ? undefined : here.find(isHealthy);
   return here.filter((one) => one !== last);
-}
-
-/** What tasks hold on the worker. They end some time, whereas the replicas of other services do not. */
-function amountsOfTasks(state: State, worker: Worker): Held {
-  return [...worker.active].flatMap(([number, count]) => {
-    const job = state.jobs.get(number);
-    return job && !job.spec.serves ? [[job, count] as const] : [];
-  });
 }
 
 /** Takes the worker from a class of tasks, if it must. Worker 0 gives the reservation up. */

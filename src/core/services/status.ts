@@ -5,7 +5,7 @@ import type { Service } from "../service.ts";
 import type { State } from "../state.ts";
 import { isHealthy, isLeaving, jobOf, needsRoom, replicasOf, stays } from "./replicas.ts";
 import { targetOf, versionOf, type Replica } from "./replicas.ts";
-import { hasRoomSoon } from "./room.ts";
+import { hasRoomSoon } from "./fit.ts";
 
 /** Whether all replicas of the target are ready, or as many as fit. */
 export function isComplete(state: State, service: Service, all: readonly Replica[]): boolean {

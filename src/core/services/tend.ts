@@ -114,6 +114,10 @@ function replaceSick(turn: Turn, service: Service, deadlines: Deadlines): void {
   const from = count === 0 ? first.since : Math.max(first.since, replaced.time);
   if (!deadlines.isPast(from + waitMs)) return;
   const { version, task, attempt } = first;
+  if (version === record.next && record.current !== 0) {
+    const text = "it kept failing its health checks";
+    return failNext(turn, service, { kind: "not_ready", text });
+  }
   changeReplica(turn, { job: first.job.number, task, attempt, state: "replacing" });
   const counted = { ...record, replaced: { count: count + 1, time: turn.time } };
   setRecord(turn, counted, { kind: "replacing", version, task });
@@ -139,13 +143,6 @@ function judgeNext(turn: Turn, service: Service, deadlines: Deadlines): void {
     if (!deadlines.isPast(latest(own) + limits.versionRoomMs)) return;
     const text = `no worker had room for it for ${limits.versionRoomMs / 60_000} minutes`;
     failNext(turn, service, { kind: "no_room", text });
-  } else if (record.current !== 0 && own.some(({ state }) => state === "replacing")) {
-    const othersAreWell = all.some((one) => one.version !== record.next && one.state === "ready");
-    if (!othersAreWell && own.some(({ state }) => state === "ready")) return;
-    failNext(turn, service, {
-      kind: "not_ready",
-      text: "it failed its health checks for a minute",
-    });
   }
 }
 
