@@ -33,6 +33,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "run a worker, or list and manage workers",
       load: async () => (await import("./commands/worker.ts")).defineWorker,
     },
+    {
+      name: "gateway",
+      summary: "run a gateway, which passes calls to services",
+      load: async () => (await import("./commands/gateway.ts")).defineGateway,
+    },
   ],
   "Add machines and people:": [
     {

@@ -325,6 +325,46 @@ export const limits = {
   // Services: gateways.
   /** A gateway speaks to the leader at least this often. */
   gatewayBeatMs: 1_000,
+  /** The connections of clients to one gateway, with WebSockets. */
+  gatewayConnectionsMax: 20_000,
+  /** A stopping gateway waits this long for its calls. */
+  gatewayDrainMs: 30_000,
+  /** A call waits this long for a new gateway's first table. */
+  firstTableMs: 2_000,
+  /** The headers of a call's request or response. */
+  callHeadBytesMax: 32 * 1_024,
+  /** The headers of a call must arrive within this time. */
+  callHeadMs: 10_000,
+  /** A client's idle connection is kept this long. */
+  clientIdleMs: 620_000,
+  /** A client that owes bytes of its request, or takes none of the response, is waited for this long. */
+  clientStalledMs: 60_000,
+  /** After an early response, the rest of the request is read for this long. */
+  discardBodyMs: 5_000,
+  /** The requests that a client may send ahead on one connection. */
+  pipelinedMax: 128,
+  /** The calls that wait for one service at one gateway. */
+  callsWaitingMax: 1_000,
+  /** A call waits this long for a replica, unless its service is waking up. */
+  callWaitMs: 10_000,
+  /** A connection to a replica must open within this time. */
+  replicaConnectMs: 1_000,
+  /** How long an idle connection to a command or to a module is kept. */
+  commandIdleMs: 1_000,
+  moduleIdleMs: 4_000,
+  /** After this many failed connections in a row, a replica is left alone. */
+  breakerFailuresMax: 3,
+  /** The first and the longest time for which it is left alone. */
+  breakerMs: 1_000,
+  breakerMaxMs: 30_000,
+  /** A body up to this size is kept, so that its call can be sent again. */
+  resendBytesMax: 64 * 1_024,
+  /** The budget for broken calls: one in this many is sent again, and some each second in any case. */
+  callsPerResend: 10,
+  resendsPerSecond: 10,
+  resendsSavedMax: 1_000,
+  /** Once in this time, all calls that a replica has may be sent again outside the budget. */
+  resendBurstMs: 10_000,
 
   // Services: programs that call them.
   /** A call or a deploy waits this long for a gateway, if none takes connections. */

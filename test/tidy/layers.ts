@@ -28,10 +28,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   worker: { layers: ["lib", "protocol", "payloads", "files"], packages: "any", node: true },
   client: { layers: ["protocol"], packages: ["zod"], node: false },
+  gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
   sdk: { layers: ["client", "protocol", "lib", "files"], packages: "any", node: true },
-  testing: { layers: [...all, "files"], packages: "any", node: true },
+  testing: { layers: [...all, "files", "gateway"], packages: "any", node: true },
   cli: {
-    layers: ["client", "sdk", "protocol", "lib", "files", "master", "worker"],
+    layers: ["client", "sdk", "protocol", "lib", "files", "gateway", "master", "worker"],
     packages: "any",
     node: true,
   },

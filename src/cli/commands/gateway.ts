@@ -1,0 +1,35 @@
+// skein gateway: runs a gateway in this process.
+
+import type { Command } from "commander";
+import { findCluster, type ClusterOptions } from "../connection/connection.ts";
+import { logOptions, ownedOption } from "../daemon/daemon.ts";
+import { runGateway, type GatewayFlags } from "../daemon/run-gateway.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { collected, described, jsonOption, placeOptions } from "../invocation/options.ts";
+import { showOptions, wholeNumber } from "../invocation/options.ts";
+
+interface GatewayOptions extends ClusterOptions, GatewayFlags {
+  readonly master?: readonly string[];
+}
+
+export function defineGateway(gateway: Command, cli: Cli): void {
+  described(gateway, "Run a gateway, which takes calls and passes each one to a replica.", [
+    "skein gateway",
+    "skein gateway --port 8080 --trust 10.0.0.0/24",
+  ]);
+  jsonOption(gateway, "when ready, print one line of JSON")
+    .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
+    .option("--port <port>", "port that takes calls (default: 7480)", wholeNumber(0, 65_535))
+    .option("--id <name>", "gateway id (default: the host name)")
+    .option(
+      "--trust <address>",
+      "address or network of a load balancer in front; may be repeated",
+      collected,
+    );
+  showOptions(placeOptions(ownedOption(logOptions(gateway)))).action(
+    async (options: GatewayOptions) => {
+      const url = options.master?.join(",") ?? options.url;
+      await runGateway(options, cli, await findCluster({ ...options, url }, cli.io.env));
+    },
+  );
+}

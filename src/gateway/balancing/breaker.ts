@@ -1,0 +1,37 @@
+// Leaves a replica alone after connections to it have failed (G6). When the pause is over, one call tries it.
+
+import { limits } from "../../protocol/limits.ts";
+
+export class Breaker {
+  #failures = 0;
+  #pauseMs: number = limits.breakerMs;
+  #pausedUntil = -Infinity;
+  #isOnTrial = false;
+
+  allows(now: number): boolean {
+    return now >= this.#pausedUntil;
+  }
+
+  /** A call goes to the replica. After a pause, other calls stay away until this one has shown something. */
+  used(now: number): void {
+    if (this.#failures < limits.breakerFailuresMax) return;
+    this.#isOnTrial = true;
+    this.#pausedUntil = now + this.#pauseMs;
+  }
+
+  /** Calls that were under way when a pause began fail too, but only a failed trial doubles the pause. */
+  failed(now: number): void {
+    if (this.#isOnTrial) this.#pauseMs = Math.min(2 * this.#pauseMs, limits.breakerMaxMs);
+    else if (++this.#failures !== limits.breakerFailuresMax) return;
+    this.#isOnTrial = false;
+    this.#pausedUntil = now + this.#pauseMs;
+  }
+
+  worked(): void {
+    if (this.#failures === 0) return;
+    this.#failures = 0;
+    this.#pauseMs = limits.breakerMs;
+    this.#pausedUntil = -Infinity;
+    this.#isOnTrial = false;
+  }
+}

@@ -1,0 +1,104 @@
+// The sentences with which a gateway ends a call that no replica has answered.
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Call, Replica } from "./call.ts";
+import type { NoResend } from "./resend.ts";
+import type { Service } from "./service.ts";
+
+const namesShownMax = 20;
+
+export function unknownService(name: string, names: readonly string[]): SkeinError {
+  const more = names.length > namesShownMax ? ` and ${names.length - namesShownMax} more` : "";
+  const shown = names.slice(0, namesShownMax).join(", ");
+  const there = names.length === 0 ? "No service runs." : `There are: ${shown}${more}.`;
+  const message = `Nothing here answers to ${JSON.stringify(name.slice(0, 128))}. ${there}`;
+  return new SkeinError("unknown_service", message);
+}
+
+export function serviceRemoved({ entry }: Service): SkeinError {
+  return new SkeinError("unknown_service", `${entry.name} was removed while this call waited.`);
+}
+
+/** `busy` are the replicas that would get the call if they had room. */
+export function serviceFull({ entry, line }: Service, busy: readonly Replica[]): SkeinError {
+  const { name, replicasMax } = entry;
+  const calls = counted(busy[0]?.listing.version.concurrency ?? 0, "call");
+  const waiting = `${grouped(line.size)} more ${line.size === 1 ? "waits" : "wait"}`;
+  const state =
+    busy.length === 0
+      ? `${name} has no ready replica yet`
+      : busy.length === 1
+        ? `The only replica of ${name} has ${calls}`
+        : `All ${grouped(busy.length)} replicas of ${name} have ${calls} each`;
+  const more = Math.min(limits.replicasMax, 2 * Math.max(1, replicasMax));
+  return new SkeinError("service_full", `${state}${line.size > 0 ? `, and ${waiting}` : ""}.`, {
+    hint: `Allow more replicas: \`skein service set ${name} --replicas 1..${more}\`.`,
+    retryAfter: 1,
+  });
+}
+
+/** `why` may quote a replica's output, so strangers do not get it. */
+export function serviceDown({ entry, replicas }: Service, { request }: Call): SkeinError {
+  const { name, why } = entry;
+  const own = replicas.some((one) => one.serves(request.fn))
+    ? `This gateway cannot reach any replica of ${name}.`
+    : `${name} has no replica that takes this call.`;
+  return new SkeinError("service_down", request.isInsider && why !== "" ? why : own, {
+    hint: `\`skein why ${name}\` gives the reason.`,
+    retryAfter: 1,
+  });
+}
+
+export function callBroken({ request }: Call, replica: Replica, reason: NoResend): SkeinError {
+  const { service, fn, method } = request;
+  const what = fn === undefined ? method : `call of ${fn}`;
+  const why = {
+    unsafe: "It may have been carried out, so it was not sent again.",
+    large: `Its body has more than ${limits.resendBytesMax / 1_024} KiB, so it was not sent again.`,
+    twice: "It had already been sent again once.",
+    budget: `Too many calls of ${service} break, so it was not sent again.`,
+  }[reason];
+  const allow =
+    fn === undefined
+      ? "If the call may be repeated, send it with an Idempotency-Key header."
+      : "If the function may be repeated, give it `retry: { attempts: 2 }`.";
+  const message = `${nameOf(service, replica)} ended while it had this ${what}. ${why}`;
+  return new SkeinError("call_broken", message, {
+    hint: reason === "unsafe" ? allow : logsHint(service),
+  });
+}
+
+export function badResponse({ request }: Call, replica: Replica, fault: string): SkeinError {
+  const message = `The response of ${nameOf(request.service, replica)} is not valid HTTP: ${fault}.`;
+  return new SkeinError("call_broken", message, { hint: logsHint(request.service) });
+}
+
+export function callTimeout({ request: { service } }: Call, replica: Replica): SkeinError {
+  const seconds = replica.listing.version.timeoutMs / 1_000;
+  const message = `${nameOf(service, replica)} did not begin to answer within ${seconds} s.`;
+  return new SkeinError("call_timeout", message, {
+    hint: `Look at \`skein logs ${service}\`, or raise the limit: \`skein service set ${service} --timeout ${Math.ceil(seconds * 5)}s\`.`,
+  });
+}
+
+export function clientStalled(): SkeinError {
+  const message = `No byte of the request's body came for ${limits.clientStalledMs / 1_000} s.`;
+  return new SkeinError("bad_request", message, { hint: "Send the request again, and whole." });
+}
+
+function nameOf(service: string, replica: Replica): string {
+  return `${service}/${replica.listing.entry.task}`;
+}
+
+function logsHint(service: string): string {
+  return `Look at \`skein logs ${service}\`.`;
+}
+
+function counted(count: number, noun: string): string {
+  return `${grouped(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function grouped(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ",");
+}

@@ -1,0 +1,111 @@
+// A call and a replica, as the balancer counts them. Only the balancer changes their fields.
+
+import type { SkeinError } from "../../protocol/errors.ts";
+import type { TableReplica, TableService } from "../../protocol/services/gateway-views.ts";
+import type { TableWorker } from "../../protocol/services/gateway-views.ts";
+import { Breaker } from "./breaker.ts";
+
+export interface CallRequest {
+  readonly service: string;
+  /** The function that is called. It is undefined for plain HTTP. */
+  readonly fn: string | undefined;
+  readonly method: string;
+  readonly hasIdempotencyKey: boolean;
+  /** The caller has the key or is on this machine, so errors may tell it why a service is down. */
+  readonly isInsider: boolean;
+}
+
+/** What the balancer tells the owner of a call. No method may end or fail a call before it returns. */
+export interface CallPort {
+  send(replica: Replica): void;
+  /** Closes the connection to the replica. `send` or `fail` follows later. */
+  recall(): void;
+  /** Ends the call with an error of the gateway. */
+  fail(error: SkeinError): void;
+  /** Whether the gateway still has all that it has read of the body. */
+  hasBody(): boolean;
+}
+
+export type Version = TableService["versions"][number];
+
+export class Call {
+  readonly request: CallRequest;
+  readonly port: CallPort;
+  state: "waiting" | "sent" | "answering" | "socket" | "ended" = "waiting";
+  replica: Replica | undefined = undefined;
+  begunAt = 0;
+  /** Since when it has been looking for a replica. */
+  seekingSince = 0;
+  /** The side that has to act before `deadline`. */
+  waitsFor: "replica" | "client" = "replica";
+  deadline = Infinity;
+  status = 0;
+  /** The replicas at which it has failed, and when it may go to one of them again. */
+  tried: readonly Replica[] = none;
+  returnAt = 0;
+  wasRefused = false;
+  wasBroken = false;
+
+  constructor(request: CallRequest, port: CallPort) {
+    this.request = request;
+    this.port = port;
+  }
+}
+
+const none: readonly Replica[] = [];
+const errorWeighsMs = 1_000;
+
+/** What a table says about a replica. */
+export interface Listing {
+  readonly entry: TableReplica;
+  readonly version: Version;
+  readonly worker: TableWorker | undefined;
+}
+
+export class Replica {
+  listing: Listing;
+  /** False once a table has left it out. It is then kept until its calls have ended. */
+  isListed = true;
+  /** Its calls, without WebSockets. */
+  readonly calls = new Set<Call>();
+  sockets = 0;
+  readonly breaker = new Breaker();
+  /** The errors of the second that began at `#secondAt`, and of the second before. */
+  #errors = 0;
+  #errorsBefore = 0;
+  #secondAt = -Infinity;
+
+  constructor(listing: Listing) {
+    this.listing = listing;
+  }
+
+  get hasRoom(): boolean {
+    return this.calls.size < this.listing.version.concurrency;
+  }
+
+  serves(fn: string | undefined): boolean {
+    return fn === undefined || this.listing.version.functions.some(({ name }) => name === fn);
+  }
+
+  /** An error weighs as much as a call for about a second, or a replica that fails fast would get all calls. */
+  weight(now: number): number {
+    const held = this.calls.size + this.sockets;
+    if (now - this.#secondAt >= 2 * errorWeighsMs) return held;
+    this.#turn(now);
+    return held + this.#errors + this.#errorsBefore * (1 - (now - this.#secondAt) / errorWeighsMs);
+  }
+
+  erred(now: number): void {
+    this.#turn(now);
+    this.#errors++;
+  }
+
+  #turn(now: number): void {
+    const passedMs = now - this.#secondAt;
+    if (passedMs < errorWeighsMs) return;
+    const isNext = passedMs < 2 * errorWeighsMs;
+    this.#errorsBefore = isNext ? this.#errors : 0;
+    this.#errors = 0;
+    this.#secondAt = isNext ? this.#secondAt + errorWeighsMs : now;
+  }
+}

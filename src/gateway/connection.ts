@@ -1,0 +1,122 @@
+// One connection to a replica. It carries one call at a time, and knows whether that call can have arrived.
+
+import type { Socket } from "node:net";
+import { MalformedResponse, ResponseParser, type Parsed } from "./response-parser.ts";
+
+/** The call that has the connection. */
+export interface ConnectionUser {
+  onResponse(parsed: Parsed): void;
+  /** The replica has taken what was written. */
+  onDrain(): void;
+  /** The connection has ended before the response did. `fault` is set if the response was malformed. */
+  onBroken(fault: string | undefined): void;
+}
+
+type Written = (error?: Error | null) => void;
+
+export class Connection {
+  readonly socket: Socket;
+  /** When its last call ended. */
+  idleSince = 0;
+  /** Plain TCP on this machine, where the kernel refuses a byte before the write returns. */
+  readonly #isLoopbackTcp: boolean;
+  #user: ConnectionUser | undefined;
+  #parser: ResponseParser | undefined;
+  #hasWriteFailed = false;
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    this.#isLoopbackTcp = socket.remoteAddress === "127.0.0.1" && !("encrypted" in socket);
+    this.#readOnAfterFailedWrites();
+    socket.on("data", this.#read).on("end", this.#ended);
+    socket.on("drain", () => this.#user?.onDrain());
+    socket.on("error", () => this.#break(undefined)).on("close", () => this.#break(undefined));
+    socket.resume();
+  }
+
+  /** Whether it can carry another call. */
+  get isUsable(): boolean {
+    return !this.socket.destroyed && !this.#hasWriteFailed && this.#parser?.keepsAlive !== false;
+  }
+
+  /** False once the replica is known to take no more bytes. */
+  get takesBytes(): boolean {
+    return !this.#hasWriteFailed;
+  }
+
+  begin(user: ConnectionUser, isForHead: boolean): void {
+    this.#user = user;
+    this.#parser = new ResponseParser(isForHead);
+  }
+
+  /**
+   * Returns what is left to write of the head. TCP takes one write even if the other side has closed, and
+   * refuses only the next. So the first byte goes ahead, and a closed connection refuses the request itself.
+   */
+  probe(head: string): string {
+    if (!this.#isLoopbackTcp) return head;
+    this.socket.write(head.slice(0, 1), "latin1");
+    return head.slice(1);
+  }
+
+  /** Ends the call's use. Bytes that come while nobody uses the connection close it. */
+  finish(): void {
+    this.#user = undefined;
+    if (this.socket.isPaused()) this.socket.resume();
+  }
+
+  /** Gives the socket away after a 101. */
+  detach(): Socket {
+    this.#user = undefined;
+    return this.socket.pause().off("data", this.#read).off("end", this.#ended);
+  }
+
+  destroy(): void {
+    this.#user = undefined;
+    this.socket.destroy();
+  }
+
+  readonly #read = (bytes: Buffer): void => {
+    const user = this.#user;
+    if (!user || !this.#parser) return this.destroy();
+    let parsed: Parsed;
+    try {
+      parsed = this.#parser.push(bytes);
+    } catch (error) {
+      if (!(error instanceof MalformedResponse)) throw error;
+      return this.#break(error.message);
+    }
+    user.onResponse(parsed);
+  };
+
+  readonly #ended = (): void => {
+    const user = this.#user;
+    if (!user || !this.#parser?.endsWithConnection) return this.#break(undefined);
+    const nothing = { interim: undefined, head: undefined, body: undefined, rest: undefined };
+    user.onResponse({ ...nothing, isComplete: true });
+  };
+
+  #break(fault: string | undefined): void {
+    const user = this.#user;
+    this.destroy();
+    user?.onBroken(fault);
+  }
+
+  /**
+   * A server may answer 413 and close while the upload goes on. Node would destroy the socket at the failed
+   * write, with that answer unread. So the failure is only noted, and the reading side ends the connection.
+   */
+  #readOnAfterFailedWrites(): void {
+    const { socket } = this;
+    const noting = (done: Written): Written => {
+      return (error) => {
+        if (error) this.#hasWriteFailed = true;
+        done();
+      };
+    };
+    const write = socket._write.bind(socket);
+    const writev = socket._writev?.bind(socket);
+    socket._write = (chunk, encoding, done) => write(chunk, encoding, noting(done));
+    if (writev) socket._writev = (chunks, done) => writev(chunks, noting(done));
+  }
+}

@@ -1,0 +1,104 @@
+// Writes the head of a request anew for the replica, and picks the fields of a response for the client.
+// Fields keep their spelling and order. Those that describe one connection do not pass (RFC 9110, 7.6.1).
+
+import type { IncomingMessage } from "node:http";
+import { callHeaders } from "../protocol/services/calls.ts";
+import type { Peer } from "./peers.ts";
+import type { ResponseHead } from "./response-parser.ts";
+import type { Target } from "./target.ts";
+
+export interface Forwarding {
+  readonly target: Target;
+  readonly peer: Peer;
+  readonly fn: string | undefined;
+  /** The value of the `Connection` field that the replica gets. */
+  readonly connection: "Upgrade" | "close" | undefined;
+}
+
+const hopFields = new Set([
+  "connection",
+  "keep-alive",
+  "te",
+  "trailer",
+  "transfer-encoding",
+  "upgrade",
+]);
+const forwardedFields = new Set([
+  "forwarded",
+  "x-forwarded-for",
+  "x-forwarded-proto",
+  "x-forwarded-host",
+]);
+
+/** Returns the request line and the fields, with the empty line. Each character stands for one byte. */
+export function requestHead(request: IncomingMessage, forwarding: Forwarding): string {
+  const { target, peer, fn, connection } = forwarding;
+  const { rawHeaders, headers } = request;
+  const named = namedBy(headers.connection?.toLowerCase() ?? "");
+  let head = `${request.method} ${target.url} HTTP/1.1\r\n`;
+  if (headers.host === undefined) head += `Host: ${target.authority}\r\n`;
+  for (let n = 0; n < rawHeaders.length; n += 2) {
+    const name = rawHeaders[n] ?? "";
+    const lower = name.toLowerCase();
+    if (lower === "host") head += `${name}: ${target.authority}\r\n`;
+    else if (passesInRequest(lower, named)) head += `${name}: ${rawHeaders[n + 1]}\r\n`;
+  }
+  if (headers["transfer-encoding"] !== undefined) head += "Transfer-Encoding: chunked\r\n";
+  if (connection !== undefined) head += `Connection: ${connection}\r\n`;
+  if (connection === "Upgrade") head += "Upgrade: websocket\r\n";
+  if (fn !== undefined) head += `${callHeaders.call}: ${fn}\r\n`;
+  return `${head}${forwardedLines(peer.isTrusted ? headers : {}, peer, target)}\r\n`;
+}
+
+/** Returns names and values in turn. */
+export function responseFields({ fields, names, connection }: ResponseHead): string[] {
+  const named = namedBy(connection);
+  const passed: string[] = [];
+  for (let n = 0; n < names.length; n++) {
+    if (passes(names[n] ?? "", named)) passed.push(fields[2 * n] ?? "", fields[2 * n + 1] ?? "");
+  }
+  return passed;
+}
+
+/** Writes a head by hand, for the responses that Node's server cannot write as they are. */
+export function headText(firstLine: string, fields: readonly string[]): string {
+  let text = `${firstLine}\r\n`;
+  for (let n = 0; n < fields.length; n += 2) text += `${fields[n]}: ${fields[n + 1]}\r\n`;
+  return `${text}\r\n`;
+}
+
+function namedBy(connection: string): readonly string[] | undefined {
+  if (connection === "" || connection === "keep-alive") return undefined;
+  return connection.split(",").map((name) => name.trim());
+}
+
+function passesInRequest(name: string, named: readonly string[] | undefined): boolean {
+  if (name === "expect" || forwardedFields.has(name) || !passes(name, named)) return false;
+  if (!name.includes("_")) return true;
+  // CGI and its heirs read "_" as "-", so X_Forwarded_For would pass for the gateway's own field.
+  const dashed = name.replaceAll("_", "-");
+  return dashed !== "content-length" && passesInRequest(dashed, undefined);
+}
+
+function passes(name: string, named: readonly string[] | undefined): boolean {
+  if (hopFields.has(name) || name.startsWith("proxy-") || name.startsWith("skein-")) return false;
+  // Without its length, a body would be read as the next request.
+  return !named?.includes(name) || name === "content-length";
+}
+
+/** `given` holds what a trusted peer has said about the first client. */
+function forwardedLines(given: IncomingMessage["headers"], peer: Peer, target: Target): string {
+  const { address, scheme } = peer;
+  const clients = given["x-forwarded-for"];
+  const proto = given["x-forwarded-proto"];
+  const host = given["x-forwarded-host"];
+  const lines =
+    `X-Forwarded-For: ${clients === undefined ? address : `${String(clients)}, ${address}`}\r\n` +
+    `X-Forwarded-Proto: ${String(proto ?? scheme)}\r\n` +
+    `X-Forwarded-Host: ${String(host ?? target.authority)}\r\n`;
+  if (given.forwarded !== undefined) return `${lines}Forwarded: ${given.forwarded}\r\n`;
+  // A `Forwarded` about the balancer would contradict what the balancer has said about its client.
+  if ((clients ?? proto ?? host) !== undefined) return lines;
+  const node = address.includes(":") ? `"[${address}]"` : address;
+  return `${lines}Forwarded: for=${node};host="${target.authority}";proto=${scheme}\r\n`;
+}
