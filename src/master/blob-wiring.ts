@@ -8,7 +8,7 @@ import { systemClock } from "../lib/clock.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { makeGrant, workerKey } from "../payloads/transfer/grants.ts";
 import { limits } from "../protocol/limits.ts";
-import type { OwnCopies } from "./blobs/blob-ports.ts";
+import type { BlobPorts, OwnCopies } from "./blobs/blob-ports.ts";
 import { Blobs } from "./blobs/blobs.ts";
 import { probePort, type ProbePorts } from "./blobs/port-probe.ts";
 import type { Master } from "./parts.ts";
@@ -17,24 +17,26 @@ export function wireBlobs(
   { loop, log, token, identity }: Pick<Master, "loop" | "log" | "token" | "identity">,
   parts: () => Master,
 ): Blobs {
-  const network: ProbePorts = {
-    ownHost: () => (parts().tls ? hostOf(identity) : undefined),
-    lookup: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-    ping,
-  };
   return new Blobs({
     clock: systemClock,
     log,
     loop,
     master: ownCopies(identity.id, parts),
-    probe(port, done) {
-      void probePort(port, network).catch(asError).then(done);
-    },
+    probe: portProbe(identity, parts),
     grant({ id, incarnation }, to, what) {
       const until = systemClock.wall() + limits.grantMs;
       return makeGrant(workerKey(token, id, incarnation), { to, what, until });
     },
   });
+}
+
+export function portProbe(identity: Master["identity"], parts: () => Master): BlobPorts["probe"] {
+  const network: ProbePorts = {
+    ownHost: () => (parts().tls ? hostOf(identity) : undefined),
+    lookup: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+    ping,
+  };
+  return (port, done) => void probePort(port, network).catch(asError).then(done);
 }
 
 function ownCopies(id: string, parts: () => Master): OwnCopies {

@@ -7,7 +7,8 @@ import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
 import { workerKey } from "../payloads/transfer/grants.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
-import { wireBlobs } from "./blob-wiring.ts";
+import { unseal } from "./access/sealing.ts";
+import { portProbe, wireBlobs } from "./blob-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
@@ -295,6 +296,8 @@ function wireSessions(
       const key = workerKey(options.token, id, incarnation);
       return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
+    unseal: (name, sealed) => unseal(options.token, name, sealed),
+    probe: portProbe(identity, parts),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onForbidden: (detail, from) =>

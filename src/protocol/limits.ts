@@ -321,6 +321,18 @@ export const limits = {
   // Services: replicas on a worker.
   /** A worker checks each replica this often. */
   healthCheckMs: 5_000,
+  /** A check fails after this time. After a failure, checks follow each other at this interval. */
+  healthTimeoutMs: 3_000,
+  /** A replica is sick after this many failed checks in a row. */
+  healthFailuresMax: 3,
+  /** A replica's port is not given out again for this long, because an old table may still name it. */
+  portRestMs: 10 * 60_000,
+  /** A worker that a signal ends stops its replicas after this time without a leader. */
+  replicasAloneMs: 2_000,
+  /** The tasks that a served module exports. */
+  functionsMax: 256,
+  /** The input of a call of a function. */
+  callInputBytesMax: 32 * mib,
 
   // Services: gateways.
   /** A gateway speaks to the leader at least this often. */

@@ -8,9 +8,9 @@
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
-import type { WorkerInfo } from "./model.ts";
+import type { ServedFunction, WorkerInfo } from "./model.ts";
 
-export const protocolVersion = 2;
+export const protocolVersion = 3;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
 export const clientProtocol = 1;
@@ -108,6 +108,16 @@ export interface WorkerLoad {
   readonly ailing?: string;
   /** The first few results that a master has declined to store. */
   readonly unstored?: readonly UnstoredResult[];
+  /** What the replicas have used lately. A worker with replicas sends its load about once a second. */
+  readonly replicas?: readonly ReplicaLoad[];
+}
+
+export interface ReplicaLoad {
+  readonly job: JobNumber;
+  readonly task: TaskNumber;
+  readonly attempt: number;
+  /** The cores that its processes use, in thousandths. */
+  readonly cpu: number;
 }
 
 /** The result of a finished attempt that is still waiting on the worker. */
@@ -130,6 +140,26 @@ export interface LogChunk {
   readonly problem?: string;
 }
 
+/** All replicas that have become ready here and still run. It follows each change and each registration. */
+export interface WorkerServing {
+  readonly kind: "serving";
+  readonly replicas: readonly ServingReplica[];
+  /** The port through which other machines reach them. Absent while the worker has none. */
+  readonly port?: WorkerPort;
+}
+
+export type WorkerPort = Pick<DataOffer, "port" | "advertise" | "pin">;
+
+export interface ServingReplica {
+  readonly job: JobNumber;
+  readonly task: TaskNumber;
+  readonly attempt: number;
+  readonly state: "ready" | "sick";
+  /** See `isReplicaAddress`. */
+  readonly local: string;
+  readonly functions: readonly ServedFunction[];
+}
+
 /** The worker is shutting down after a signal. It takes no new work and gives back unstarted attempts. */
 export interface WorkerLeaving {
   readonly kind: "leaving";
@@ -149,6 +179,7 @@ export type WorkerMessage =
   | WorkerReport
   | WorkerProgress
   | LogChunk
+  | WorkerServing
   | WorkerLeaving
   | WorkerGoodbye
   | BlobNews;
@@ -220,6 +251,8 @@ export interface JobDescriptor {
   readonly scratch?: boolean;
   /** Set if the attempts are replicas. The values of its `env` are open. */
   readonly serves?: Serves;
+  /** The variables of `serves.env` that the master could not open. No replica may start without them. */
+  readonly unopened?: readonly string[];
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */

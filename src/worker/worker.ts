@@ -28,6 +28,7 @@ import { fetchPieces } from "./payloads/inputs.ts";
 import { MasterHttp } from "./payloads/master-http.ts";
 import { findResults, type FoundResult, Results } from "./payloads/results.ts";
 import { UnstoredResults } from "./payloads/store-failures.ts";
+import { ReplicaExecutor } from "./replicas/replica-executor.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { Seen } from "./sessions/seen.ts";
@@ -123,6 +124,7 @@ class WorkerProcess implements Life {
   readonly #http: MasterHttp;
   readonly #bundles: Bundles;
   readonly #executor: SlotExecutor;
+  readonly #replicas: ReplicaExecutor;
   readonly #logs: LogRequests;
   readonly #logPush: LogPush;
   readonly #shipper: LogShipper;
@@ -164,9 +166,13 @@ class WorkerProcess implements Life {
       fromPeers: (hash) => this.#data.reader.bundle(hash, signal),
     });
     this.#executor = this.#createExecutor();
+    this.#replicas = new ReplicaExecutor({
+      tasks: this.#executor,
+      onStart: () => this.#data.servesReplicas(this.#sessions.welcomeOf(this.agent.leader)),
+    });
     this.#health = new Health({
       clock: systemClock,
-      executor: this.#executor,
+      executor: this.#replicas,
       log,
       onChange: (ails) => this.agent.ails(ails || this.#isDiskFull),
     });
@@ -181,6 +187,7 @@ class WorkerProcess implements Life {
     this.#logPush = new LogPush(token, dialer);
     this.#shipper = this.#createShipper();
     this.agent = this.#createAgent();
+    this.#data.port.onChange = () => this.agent.portChanged();
     parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
     warnWithoutInit(this.#o.log);
     this.#executor.killLeftovers();
@@ -307,6 +314,7 @@ class WorkerProcess implements Life {
         defer: (fire) => void setImmediate(fire),
         position: () => seen.position,
         machine: () => this.#condition(),
+        port: () => this.#data.port.place,
         onExit: (reason) => this.#end({ code: 0, reason }),
       },
     );
@@ -363,6 +371,7 @@ class WorkerProcess implements Life {
     this.#machine.stop();
     this.#health.stop();
     try {
+      await this.#replicas.close();
       await this.#executor.close();
       await this.#shipper.close(lastOutputMs);
       this.#sessions.dialNoMore();

@@ -185,8 +185,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "a worker that returns is not asked what it lacks",
     "src/master/workers/verdict.ts",
-    "    ...startMessages(state, resend),\n",
-    "    ...startMessages(state, resend.slice(1)),\n",
+    "    ...startMessages(state, resend, unseal),\n",
+    "    ...startMessages(state, resend.slice(1), unseal),\n",
     5,
   ),
   one(

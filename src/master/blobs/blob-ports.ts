@@ -37,7 +37,7 @@ export interface Life {
 }
 
 export interface OfferedPort extends Life {
-  readonly offer: DataOffer;
+  readonly offer: Omit<DataOffer, "room">;
   /** The host:port that the worker's session comes from. */
   readonly remote: string;
 }

@@ -38,11 +38,15 @@ export function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
 }
 
 export function checkOffer(offer: Fields): void {
+  checkPort(offer);
+  checkFlag(offer, "declined");
+  checkRoom(offer);
+}
+
+export function checkPort(offer: Fields): void {
   const { port } = offer;
   if (!isWhole(port) || port < 1 || port > 65_535) throw wrong("port", port, "1 to 65535");
   for (const name of ["advertise", "pin"]) if (offer[name] !== undefined) checkText(offer, name);
-  checkFlag(offer, "declined");
-  checkRoom(offer);
 }
 
 function checkHave(have: Fields): void {

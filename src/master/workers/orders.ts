@@ -5,6 +5,7 @@ import type { Job, State } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, MasterStart, StartRange } from "../../protocol/messages.ts";
+import type { Serves } from "../../protocol/model.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -14,7 +15,12 @@ export interface AssignedRange {
   readonly fence: number;
 }
 
-export function describeJob(job: Job): JobDescriptor {
+/** Opens the value of a service's variable. Returns undefined if the cluster's token has changed. */
+export type Unseal = (name: string, sealed: string) => string | undefined;
+
+const cannotOpen: Unseal = () => undefined;
+
+export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
   const { spec } = job;
   return {
     number: job.number,
@@ -29,14 +35,31 @@ export function describeJob(job: Job): JobDescriptor {
     finalErrors: spec.retry.finalErrors,
     ...(spec.traceparent === undefined ? {} : { traceparent: spec.traceparent }),
     ...(spec.scratch && { scratch: true }),
+    ...(spec.serves && opened(spec.serves, unseal)),
   };
+}
+
+function opened(serves: Serves, unseal: Unseal): Pick<JobDescriptor, "serves" | "unopened"> {
+  const values: [string, string][] = [];
+  const unopened: string[] = [];
+  for (const [name, sealed] of Object.entries(serves.env)) {
+    const value = unseal(name, sealed);
+    if (value === undefined) unopened.push(name);
+    else values.push([name, value]);
+  }
+  const env = Object.fromEntries(values);
+  return { serves: { ...serves, env }, ...(unopened.length > 0 && { unopened }) };
 }
 
 /**
  * Builds the start messages for one worker, in order, each with up to about 1 MiB of inputs. Every message
  * describes the jobs that it names, so neither side depends on what the other remembers.
  */
-export function startMessages(state: State, starts: readonly AssignedRange[]): MasterStart[] {
+export function startMessages(
+  state: State,
+  starts: readonly AssignedRange[],
+  unseal?: Unseal,
+): MasterStart[] {
   const messages: MasterStart[] = [];
   let jobs: JobDescriptor[] = [];
   let ranges: StartRange[] = [];
@@ -53,7 +76,7 @@ export function startMessages(state: State, starts: readonly AssignedRange[]): M
     const job = state.jobs.get(start.job);
     if (!job) continue;
     for (const range of rangesOf(job, start)) {
-      if (!told.has(job.number)) jobs.push(describeJob(job));
+      if (!told.has(job.number)) jobs.push(describeJob(job, unseal));
       told.add(job.number);
       ranges.push(range);
       bytes += range.inputs.length;

@@ -10,9 +10,11 @@ import type {
   WorkerMessage,
 } from "../../protocol/messages.ts";
 import type { WorkerInfo } from "../../protocol/model.ts";
+import type { BlobPorts } from "../blobs/blob-ports.ts";
 import type { Blobs } from "../blobs/blobs.ts";
 import type { Loop } from "../loop/loop.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
+import type { Unseal } from "./orders.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
 export interface WorkerConnection {
@@ -38,6 +40,10 @@ export interface SessionsPorts {
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
   forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
+  /** Without it, no replica that has variables can start. */
+  readonly unseal?: Unseal;
+  /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
+  readonly probe?: BlobPorts["probe"];
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */

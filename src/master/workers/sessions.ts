@@ -32,6 +32,7 @@ import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { startMessages, type AssignedRange } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
+import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
 import { cancelMessage, drainMessage, registration, verdictMessages, withData } from "./verdict.ts";
@@ -45,6 +46,7 @@ export class WorkerSessions {
   readonly #strangers: Strangers;
   readonly #clones: Clones;
   readonly conditions: Conditions;
+  readonly #serving: ServingReplicas;
   #hints = new Hints();
   #term = 0;
 
@@ -54,6 +56,7 @@ export class WorkerSessions {
     this.#strangers = new Strangers(ports);
     this.#clones = new Clones(ports);
     this.conditions = new Conditions(ports.clock);
+    this.#serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
     this.#liveness = new WorkerLiveness(ports, {
       isBound: (worker) => this.#bound.has(worker),
       startedBy: (worker) => this.#hints.startedBy(worker),
@@ -91,6 +94,11 @@ export class WorkerSessions {
 
   progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
     return this.#hints.progressOf(job, task);
+  }
+
+  /** The cores that a replica has used in about the last second, if its worker has said so. */
+  coresOf(job: number, task: number): number | undefined {
+    return this.#serving.coresOf(job, task);
   }
 
   isStarted(worker: number, attempt: StartedAttempt): boolean {
@@ -220,7 +228,7 @@ export class WorkerSessions {
 
   #flush(state: State, starts: Map<WorkerSession, AssignedRange[]>): void {
     for (const [session, list] of starts) {
-      session.connection.send(startMessages(state, list));
+      session.connection.send(startMessages(state, list, this.#ports.unseal));
     }
     starts.clear();
   }
@@ -278,6 +286,7 @@ export class WorkerSessions {
     }
     if (message.kind === "report") this.#report(session, message);
     else if (message.kind === "progress") this.#progress(session, message);
+    else if (message.kind === "serving") this.#serving.take(session, message);
     else if (message.kind === "logChunk") this.#ports.onLogChunk(session.worker, message);
     else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
     else if (message.kind === "goodbye")
@@ -393,6 +402,7 @@ export class WorkerSessions {
     session.incarnation = incarnation;
     this.#bound.set(worker, session);
     this.#hints.forgetWorker(worker);
+    this.#serving.forget(session);
     this.recalls.forget(worker);
     this.#liveness.watch(worker, this.#ports.clock.now());
   }
@@ -419,7 +429,7 @@ export class WorkerSessions {
     const look = (state: State): MasterMessage[] | undefined => {
       const found = state.workers.get(worker);
       if (found?.info.incarnation !== incarnation) return undefined;
-      return verdictMessages(state, found, message.held);
+      return verdictMessages(state, found, message.held, this.#ports.unseal);
     };
     loop.read(look, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
@@ -452,6 +462,7 @@ export class WorkerSessions {
 
   #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {
     this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
+    this.#serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
   }
 

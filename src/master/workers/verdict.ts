@@ -13,12 +13,13 @@ import type {
 } from "../../protocol/messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
-import { startMessages } from "./orders.ts";
+import { startMessages, type Unseal } from "./orders.ts";
 
 export function verdictMessages(
   state: State,
   worker: Worker,
   held: readonly HeldRange[],
+  unseal?: Unseal,
 ): MasterMessage[] {
   const { kill, resend } = reconcile(state, worker, held);
   const position = positionOf(state);
@@ -28,7 +29,7 @@ export function verdictMessages(
     // Always sent, because a drain may have been undone while the worker was disconnected.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),
-    ...startMessages(state, resend),
+    ...startMessages(state, resend, unseal),
   ];
 }
 

@@ -31,6 +31,7 @@ import {
 } from "../sockets/message-fields.ts";
 import { incarnationPattern, shown, type Fields } from "../sockets/message-fields.ts";
 import { checkBlobNews, checkOffer } from "./blob-checks.ts";
+import { checkReplicaLoads, checkServing } from "./serving-checks.ts";
 
 interface Life {
   readonly id: WorkerId;
@@ -63,6 +64,8 @@ export class WorkerMessages {
         return checkProgress(message);
       case "logChunk":
         return checkLogChunk(message);
+      case "serving":
+        return checkServing(message);
       case "leaving":
         return checkWhole(message, "deadlineMs");
       case "goodbye":
@@ -198,6 +201,7 @@ function checkProgress(progress: Fields): void {
     checkWhole(load, name);
   }
   if (load["ailing"] !== undefined) checkText(load, "ailing", Infinity);
+  if (load["replicas"] !== undefined) checkReplicaLoads(load);
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {
     const of = asFields(result, "unstored");

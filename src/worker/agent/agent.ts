@@ -17,6 +17,7 @@ import type {
   MasterVerdict,
   WorkerLoad,
   WorkerMessage,
+  WorkerPort,
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
@@ -47,6 +48,8 @@ export interface AgentPorts {
   readonly defer: (fire: () => void) => void;
   readonly position: () => JournalPosition | null;
   readonly machine: () => Omit<WorkerLoad, "slots" | "slotsBusy" | "spoolBytes">;
+  /** The port through which other machines reach the replicas. */
+  readonly port?: () => WorkerPort | undefined;
   /** Called when the agent has finished and the worker may exit. */
   readonly onExit: (reason: string) => void;
 }
@@ -86,9 +89,11 @@ export class Agent {
         keepsResults: this.#reports.namesPayloads,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
         hasLeader: this.#leader !== undefined,
+        hasReplicas: this.#attempts.replicas.count > 0,
       }),
       giveBack: (on) => this.#attempts.giveBack(on),
       kill: () => this.#attempts.cancelRunning(false),
+      stopReplicas: () => this.#attempts.replicas.cancelAll(endReasons.drained.code, false),
       end: (reason) => this.#exit(reason),
     });
     this.#hints = new ProgressHints(
@@ -107,6 +112,7 @@ export class Agent {
       registered: () => {
         ports.blobs?.sendList();
         this.#hints.begin();
+        if (this.#attempts.replicas.count > 0) this.#sayServing();
       },
     });
     this.#attempts = new WorkerAttempts({
@@ -317,13 +323,34 @@ export class Agent {
       if (this.#ended) return;
       this.#attempts.dispatch();
       this.#attempts.report();
+      if (this.#attempts.replicas.takeNews()) this.#sayServing();
       this.#leaving.check();
     });
   }
 
+  /** Call this when the answer of `AgentPorts.port` has changed. */
+  portChanged(): void {
+    if (this.#attempts.replicas.count > 0 && !this.#ended) this.#sayServing();
+  }
+
+  #sayServing(): void {
+    const session = this.#outbox.registered; // if undefined, the list follows the registration
+    if (session === undefined) return;
+    const replicas = this.#attempts.replicas.serving();
+    const port = this.#ports.port?.();
+    this.#ports.send(session, [{ kind: "serving", replicas, ...(port && { port }) }]);
+  }
+
   #load(): WorkerLoad {
     const { slots, busy } = this.#attempts.slots;
-    return { slots, slotsBusy: busy, spoolBytes: this.#outbox.bytes, ...this.#ports.machine() };
+    const replicas = this.#attempts.replicas.loads();
+    return {
+      slots,
+      slotsBusy: busy,
+      spoolBytes: this.#outbox.bytes,
+      ...this.#ports.machine(),
+      ...(replicas.length > 0 && { replicas }),
+    };
   }
 
   // ── for tests, the simulator and the status of a worker ────────────────────────────────

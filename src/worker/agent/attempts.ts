@@ -1,7 +1,7 @@
 // The life of an attempt on a worker, from the leader's order to the recorded outcome:
 //
 // 1. Accept: the attempt becomes known (jobs.ts) and joins the queue (orders.ts).
-// 2. Run: when resources are free, it goes to a slot (lanes.ts).
+// 2. Run: when resources are free, it goes to a slot (lanes.ts). Replicas take these two steps in replicas.ts.
 // 3. End: it finishes, is cancelled, or is returned unstarted.
 // 4. Report: it is packed into a numbered report and sent to the leader (../reports).
 // 5. Forget: the leader has recorded the report.
@@ -26,6 +26,7 @@ import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { Leaving } from "./leaving.ts";
 import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
+import { WorkerReplicas } from "./replicas.ts";
 
 export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | "events"> {
   readonly amounts: Amounts;
@@ -39,6 +40,7 @@ export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | 
 }
 
 export class WorkerAttempts {
+  readonly replicas: WorkerReplicas;
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
   readonly #orders = new OrderQueue();
@@ -64,6 +66,12 @@ export class WorkerAttempts {
         changed: onChange,
       },
     });
+    this.replicas = new WorkerReplicas({
+      ...options,
+      room: this.#room,
+      pool: this.#lanes.pool,
+      onEnded: (job, item) => this.#ended(job.number, [item]),
+    });
   }
 
   // ── 1. accept ──────────────────────────────────────────────────────────────────────────
@@ -77,7 +85,10 @@ export class WorkerAttempts {
       const refusal = this.#refusal(job);
       const known = this.#jobs.known(job.number);
       if (refusal !== undefined) this.#decline(job, range, refusal);
-      else this.#orders.push(job, range, (task) => known.add(range.attempt, task));
+      else {
+        const line = job.descriptor.serves ? this.replicas : this.#orders;
+        line.push(job, range, (task) => known.add(range.attempt, task));
+      }
       this.#jobs.settle(job.number);
     }
   }
@@ -102,9 +113,10 @@ export class WorkerAttempts {
 
   // ── 2. run ─────────────────────────────────────────────────────────────────────────────
 
-  /** Hands queued attempts to slots, as far as resources allow. */
+  /** Hands queued attempts to slots, as far as resources allow. No task starts while a replica waits. */
   dispatch(): void {
-    if (!this.#o.leaving.rests && !this.#o.outbox.full) this.#lanes.dispatch();
+    if (this.#o.leaving.rests || this.#o.outbox.full) return;
+    if (this.replicas.dispatch()) this.#lanes.dispatch();
   }
 
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────
@@ -132,6 +144,7 @@ export class WorkerAttempts {
     if (job) {
       this.#orders.remove(job, range, (task) => unstarted.push({ task, attempt }));
       this.#lanes.cancel(job, range, code);
+      if (job.descriptor.serves) this.replicas.cancel(range, code);
     }
     if (unstarted.length === 0) return;
     const items = unstarted.map((key) => endItem(key, code));
@@ -139,9 +152,10 @@ export class WorkerAttempts {
     this.#o.onChange();
   }
 
-  /** Cancels the attempts on lanes as drained. `now` skips the grace period. */
+  /** Cancels the attempts in slots as drained. `now` skips the grace period. */
   cancelRunning(now: boolean): void {
     this.#lanes.cancelAll(endReasons.drained.code, now);
+    this.replicas.cancelAll(endReasons.drained.code, now);
   }
 
   recall(number: JobNumber, count: number): void {
@@ -157,6 +171,7 @@ export class WorkerAttempts {
     this.#lanes.givingBack = on;
     if (!on) return;
     this.#orders.takeAll(this.#o.reports.returned);
+    this.replicas.takeWaiting(this.#o.reports.returned);
     this.#lanes.recallAll();
   }
 
@@ -193,6 +208,7 @@ export class WorkerAttempts {
     const started = new RangeList();
     this.#orders.ranges(held);
     this.#lanes.ranges(held, started);
+    this.replicas.ranges(held, started);
     return { held, started };
   }
 
@@ -213,7 +229,7 @@ export class WorkerAttempts {
 
   /** The number of attempts here that have not ended. */
   get held(): number {
-    return this.#orders.size + this.#lanes.count;
+    return this.#orders.size + this.#lanes.count + this.replicas.count;
   }
 
   /** The number of attempts that are held, or have ended but are not recorded. */
@@ -238,5 +254,6 @@ export class WorkerAttempts {
   stop(): void {
     this.#o.reports.spoolAll();
     this.#lanes.stop();
+    this.replicas.stop();
   }
 }

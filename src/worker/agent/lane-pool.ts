@@ -7,7 +7,7 @@
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
-import type { WorkerResources } from "./amounts.ts";
+import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { Lane } from "./lane.ts";
 
@@ -89,10 +89,19 @@ export class LanePool {
       this.#stopLongestIdle();
     }
     if (this.#lanes.size >= slotsMax) return undefined;
-    const lane = new Lane(++this.#lastId, job);
+    const lane = new Lane(this.newSlotId(), job);
     this.#lanes.set(lane.id, lane);
     lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));
     return this.#lanes.has(lane.id) ? lane : undefined;
+  }
+
+  newSlotId(): number {
+    return ++this.#lastId;
+  }
+
+  /** Stops idle slots until these needs fit beside the rest. An idle process may still hold a GPU. */
+  makeRoom(needs: NeedList): void {
+    while (this.#idle.size > 0 && !this.#o.room.fitsBesideWarm(needs)) this.#stopLongestIdle();
   }
 
   /** A timer may fire slightly early. In that case this is simply called again. */

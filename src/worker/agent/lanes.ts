@@ -83,6 +83,11 @@ export class SlotLanes {
     return this.#pool.slots;
   }
 
+  /** What replicas share with lanes. */
+  get pool(): Pick<LanePool, "newSlotId" | "makeRoom"> {
+    return this.#pool;
+  }
+
   /** Attempts on lanes. */
   get count(): number {
     let count = 0;

@@ -3,8 +3,11 @@
 // A drain returns unstarted attempts and lets the rest finish. The leader can start a drain and cancel it. A
 // drain that the worker starts itself (on a signal) cannot be cancelled. An ailing worker also returns
 // unstarted attempts until it recovers, but it does not exit.
+//
+// Running replicas stay until the leader has started others and cancels them, or until the deadline.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
 
 /** The unfinished work that delays an exit. */
 export interface Leftovers {
@@ -19,6 +22,7 @@ export interface Leftovers {
   /** The leader has not said yet that the blobs here have enough copies elsewhere. */
   readonly keepsBlobs: boolean;
   readonly hasLeader: boolean;
+  readonly hasReplicas: boolean;
 }
 
 export interface LeavingOptions {
@@ -28,6 +32,8 @@ export interface LeavingOptions {
   readonly giveBack: (on: boolean) => void;
   /** Cancels the running attempts. */
   readonly kill: () => void;
+  /** Cancels the running replicas. */
+  readonly stopReplicas: () => void;
   readonly end: (reason: string) => void;
 }
 
@@ -51,6 +57,7 @@ export class Leaving {
   #deadline: CancelTimer | undefined;
   #until = 0;
   #waiting: CancelTimer | undefined;
+  #alone: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -112,6 +119,7 @@ export class Leaving {
 
   /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
   check(): void {
+    if (this.#wish?.own === true) this.#watchLeader();
     if (!this.#done) return;
     if (this.#o.leftovers().unrecorded === 0) return this.end();
     this.#waiting ??= this.#o.clock.after(leaveMs, () => {
@@ -120,6 +128,17 @@ export class Leaving {
       if (this.#mayWait) this.check();
       else this.end();
     });
+  }
+
+  /** A replica never ends by itself, so without a leader to cancel it the worker would never exit. */
+  #watchLeader(): void {
+    const { hasLeader, hasReplicas } = this.#o.leftovers();
+    if (hasReplicas && !hasLeader && !this.#ended) {
+      this.#alone ??= this.#o.clock.after(limits.replicasAloneMs, () => this.#o.stopReplicas());
+      return;
+    }
+    this.#alone?.();
+    this.#alone = undefined;
   }
 
   /** A connected leader will record the reports. Without one, the spool keeps them. */
@@ -149,6 +168,7 @@ export class Leaving {
     this.#ended = true;
     this.#deadline?.();
     this.#waiting?.();
+    this.#alone?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports stay in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);

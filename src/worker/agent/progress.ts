@@ -25,6 +25,7 @@ export class ProgressHints {
   readonly #tasks = new Map<string, Notice>();
   #timer: CancelTimer | undefined;
   #loadTimer: CancelTimer | undefined;
+  #isLoadDue = false;
 
   constructor(clock: Clock, load: () => WorkerLoad, send: (message: WorkerProgress) => void) {
     this.#clock = clock;
@@ -35,6 +36,13 @@ export class ProgressHints {
   /** Sends the load immediately if a leader is connected. */
   tell(): void {
     if (this.#loadTimer) this.#flush(true);
+  }
+
+  /** Sends the load with the next frame. */
+  loadChanged(): void {
+    if (!this.#loadTimer) return;
+    this.#isLoadDue = true;
+    this.#arm();
   }
 
   /** Starts sending to a leader. The load is sent now and every few seconds. */
@@ -82,11 +90,12 @@ export class ProgressHints {
   #arm(): void {
     this.#timer ??= this.#clock.after(frameMs, () => {
       this.#timer = undefined;
-      this.#flush(false);
+      this.#flush(this.#isLoadDue);
     });
   }
 
   #flush(always: boolean): void {
+    this.#isLoadDue = false;
     const now = this.#clock.now();
     const tasks: TaskProgress[] = [];
     let later = false;

@@ -1,9 +1,9 @@
-// Decides where a worker serves its blobs. It listens for other machines only if a master does.
+// Decides where a worker serves its blobs and passes calls on. It listens for other machines only if a master does.
 
 import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import { blobsProtocol, type DataOffer } from "../../protocol/data/blob-messages.ts";
-import type { MasterWelcome } from "../../protocol/messages.ts";
+import type { MasterWelcome, WorkerPort } from "../../protocol/messages.ts";
 import type { DataThread } from "./thread.ts";
 
 export interface PortOptions {
@@ -26,6 +26,8 @@ export class DataPort {
   #hasTls: boolean | undefined;
   #opening: Promise<void> | undefined;
   #isWelcomed = false;
+  /** Called when `place` has changed. */
+  onChange: () => void = () => {};
   /** The store may hold the blobs of another cluster, which this one would delete. */
   #isForeign = false;
 
@@ -36,9 +38,13 @@ export class DataPort {
     if (!options.port) this.#hasTls = false;
   }
 
-  welcomed({ listens = false, journalId }: MasterWelcome): void {
-    if (!this.#isWelcomed) this.#extend(() => this.#workFor(journalId));
+  welcomed(welcome: MasterWelcome): void {
+    if (!this.#isWelcomed) this.#extend(() => this.#workFor(welcome.journalId));
     this.#isWelcomed = true;
+    this.listen(welcome);
+  }
+
+  listen({ listens = false }: MasterWelcome): void {
     if (this.#hasTls === true || this.#hasTls === listens) return;
     this.#hasTls = listens;
     this.#extend(() => this.#open(listens));
@@ -81,21 +87,26 @@ export class DataPort {
     const { listenHost, port = portDefault, log } = this.#o;
     const host = tls ? listenHost?.replace(/^\[(.*)\]$/, "$1") : "127.0.0.1";
     const nextFree = this.#o.port === undefined;
+    this.#place = undefined;
     try {
       this.#place = await this.#thread.calls.call("listen", { host, port, nextFree, tls });
       log.info("serving data to other workers", { port: this.#place.port, tls });
     } catch (error) {
-      this.#place = undefined;
       log.warn("the worker cannot open its port, so its data goes through the leader", {
         reason: asError(error).message,
         hint: "Start it again with a --port that is free.",
       });
     }
+    this.onChange();
   }
 
   offerTo(welcome: MasterWelcome | undefined): Omit<DataOffer, "room"> | undefined {
-    if (this.#isForeign) return undefined;
-    if (!this.#place || !welcome || welcome.protocol < blobsProtocol) return undefined;
+    if (this.#isForeign || !welcome || welcome.protocol < blobsProtocol) return undefined;
+    return this.place;
+  }
+
+  get place(): WorkerPort | undefined {
+    if (!this.#place) return undefined;
     const { listenHost = "" } = this.#o;
     // A session may come from another address than the only one on which this worker listens.
     const isBound = this.#hasTls && !["", "0.0.0.0", "::", "[::]"].includes(listenHost);

@@ -84,6 +84,7 @@ export class WorkerData {
   readonly #thread: DataThread;
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
+  #hasReplicas = false;
 
   constructor(options: DataOptions, around: DataSurroundings) {
     const { dataDir, dataBytesMax: bytesMax, token = "", log } = options;
@@ -123,9 +124,16 @@ export class WorkerData {
 
   welcomed(welcome: MasterWelcome): void {
     const { key, wall = clock.wall() } = welcome;
-    if (key === undefined || !this.#keepsBlobs) return;
+    if (key === undefined) return;
     this.#thread.calls.send("trust", [key, wall]);
-    this.port.welcomed(welcome);
+    if (this.#keepsBlobs) this.port.welcomed(welcome);
+    else if (this.#hasReplicas) this.port.listen(welcome);
+  }
+
+  /** A worker that keeps no blobs opens its port only for its first replica. */
+  servesReplicas(welcome: MasterWelcome | undefined): void {
+    this.#hasReplicas = true;
+    if (welcome) this.port.listen(welcome);
   }
 
   readonly resolveInput: ResolveInput = (job, line, done) => {

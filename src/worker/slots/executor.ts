@@ -8,9 +8,11 @@
 // - A slot that dies reports an outcome for the running attempt, drops the rest, and then calls `onExit`
 //   once. It is given nothing after that.
 // - No process outlives its slot. The process group is killed when the slot exits or the worker dies (W7).
+// - The slot of a replica (`JobDescriptor.serves`) is given one attempt, and runs it until it is cancelled or
+//   fails.
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { JobDescriptor, ServingReplica } from "../../protocol/messages.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
 export interface SlotAttempt {
@@ -32,8 +34,14 @@ export interface SlotHandlers {
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (task: number, attempt: number) => void;
   readonly onProgress: (task: number, attempt: number, percent: number, message?: string) => void;
+  /** A replica has become ready, or its health has changed. */
+  readonly onServing?: (serving: Serving) => void;
+  /** The cores that a replica has used lately, in thousandths. */
+  readonly onLoad?: (cpu: number) => void;
   readonly onExit: (reason: string) => void;
 }
+
+export type Serving = Pick<ServingReplica, "state" | "local" | "functions">;
 
 export interface Slot {
   readonly id: number;

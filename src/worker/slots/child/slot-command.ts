@@ -4,26 +4,22 @@
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
-import { closeSync, existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { commandArguments } from "../../../protocol/command-line.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
-import {
-  type CommandResult,
-  type EndReason,
-  endReasons,
-  type Labels,
-} from "../../../protocol/model.ts";
+import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
 import { ProgressScanner, OutputTail } from "../shared/command-output.ts";
-import { keptEnvironment } from "../shared/kept-environment.ts";
 import { cookieName, killGroup, killStrays, listPids } from "../shared/process-tree.ts";
+import { passOnPriority } from "../shared/priority.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../shared/real-pipes.ts";
 import { removeTree } from "../shared/remove-tree.ts";
 import { phase } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../shared/wire.ts";
 import { handOver, type Output, outputFiles } from "./command-outputs.ts";
+import { commandEnvironment, startFailure } from "./command-start.ts";
 import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
@@ -161,6 +157,7 @@ class CommandRun {
 
   #watch({ child, stdout, stderr }: Piped, pid: number): void {
     this.#options.onGroup(pid);
+    passOnPriority(pid);
     this.#attempt.onAbort = (abort) => this.#abort(pid, abort);
     const scanner = new ProgressScanner((line) => {
       this.#percent = line.percent ?? this.#percent;
@@ -279,87 +276,4 @@ function removeFolder(folder: string): void {
 
 function inputFile(folder: string): string {
   return join(folder, "input.json");
-}
-
-const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
-/**
- * Builds a command's environment.
- *
- * A command inherits only some of the worker's variables (kept-environment.ts) and gets its own TMPDIR. The
- * job's `env` overrides those, and SKEIN_* overrides everything.
- *
- *   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   identify the attempt
- *   SKEIN_INPUT   a file with the input as JSON
- *   SKEIN_OUT     a folder whose files become outputs
- *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
- *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
- */
-function commandEnvironment(
-  job: string,
-  env: Labels,
-  attempt: RunnerAttempt,
-  folder: string,
-): Record<string, string> {
-  return {
-    PATH: defaultPath,
-    LANG: "C.UTF-8",
-    ...keptEnvironment(process.env),
-    TMPDIR: join(folder, "tmp"),
-    ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
-    ...env,
-    SKEIN_JOB: job,
-    SKEIN_TASK: String(attempt.task),
-    SKEIN_ATTEMPT: String(attempt.attempt),
-    SKEIN_FENCE: String(attempt.fence),
-    SKEIN_INPUT: join(folder, "input.json"),
-    SKEIN_OUT: join(folder, "out"),
-    [cookieName]: process.env[cookieName] ?? "",
-  };
-}
-
-interface StartFailure {
-  readonly message: string;
-  /** 127 if the program does not exist, 126 if it cannot be executed. */
-  readonly exitCode: 126 | 127;
-}
-
-const pathCharsMax = 200;
-
-/** Explains why a command could not start, with the exit code that shells, env, and xargs would use. */
-function startFailure(
-  program: string,
-  error: NodeJS.ErrnoException,
-  folder?: string,
-): StartFailure {
-  const failed = `the command "${program}" could not be started`;
-  if (folder !== undefined && !existsSync(folder)) {
-    const message = `${failed}: there is no folder ${folder} on this worker`;
-    return { message, exitCode: 126 };
-  }
-  if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
-    const why =
-      error.code === "EACCES" ? "it is not a program, or may not be executed" : error.message;
-    return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
-  }
-  return { message: `${failed}: ${whyMissing(program, folder)}`, exitCode: 127 };
-}
-
-function whyMissing(program: string, folder: string | undefined): string {
-  if (!program.includes("/")) {
-    const { PATH: path = "" } = process.env;
-    const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
-    const hint = `Install it on this worker, or name it by its path (PATH is ${shown})`;
-    return `there is no such program. ${hint}`;
-  }
-  if (program.startsWith("/")) {
-    return existsSync(program)
-      ? "the program that its first line names does not exist on this worker"
-      : "there is no such file on this worker";
-  }
-  if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
-  return (
-    "it runs in an empty folder of its own on a worker. " +
-    "Give an absolute path, send its folder (skein run --dir), or name the folder to start in (--cwd)"
-  );
 }

@@ -141,7 +141,7 @@ function tell(runner: Runner, seq: number, percent: number, message?: string): v
 const onStdout = createLog({ level: "debug", write: (line) => void process.stdout.write(line) });
 const onStderr = createLog({ level: "debug", write: (line) => void process.stderr.write(line) });
 
-const taskLog: SlotTaskLog = {
+export const taskLog: SlotTaskLog = {
   debug: onStdout.debug,
   info: onStdout.info,
   warn: onStderr.warn,

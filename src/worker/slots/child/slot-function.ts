@@ -8,9 +8,9 @@ import { endReasons } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
 import { SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
+  issuesText,
   loadTask,
   ModuleProblem,
-  type InputIssue,
   type TaskDefinition,
   type Validated,
 } from "./slot-module.ts";
@@ -173,13 +173,4 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
     value !== null &&
     typeof (value as { then?: unknown }).then === "function"
   );
-}
-
-function issuesText(issues: readonly InputIssue[]): string {
-  const shown = issues.slice(0, 10).map(({ message, path }) => {
-    const at = (path ?? []).map((part) => String(typeof part === "object" ? part.key : part));
-    return at.length === 0 ? message : `${at.join(".")}: ${message}`;
-  });
-  const more = issues.length > shown.length ? ` (and ${issues.length - shown.length} more)` : "";
-  return `the input was refused by the task's schema: ${shown.join("; ")}${more}`;
 }

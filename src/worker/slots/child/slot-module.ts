@@ -35,6 +35,11 @@ export interface InputIssue {
 export interface TaskDefinition {
   readonly name: string;
   readonly input?: InputSchema;
+  /** For a job, the submit has read it. Only a replica reads it here. */
+  readonly policy?: {
+    readonly timeouts?: { readonly run?: number | string };
+    readonly retry?: { readonly attempts?: number };
+  };
   readonly [codecMark]?: ValueCodec;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
@@ -55,16 +60,23 @@ const mark: SlotMark = { loading: false, codecs: true };
 (globalThis as Record<symbol, unknown>)[slotMark] = mark;
 
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
-  let exported: Record<string, unknown>;
+  return taskNamed(name, tasksAmong(await loadModule(file)));
+}
+
+/** Returns the module's exports. @throws ModuleProblem */
+export async function loadModule(file: string): Promise<Record<string, unknown>> {
   mark.loading = true;
   try {
-    exported = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
+    return (await import(pathToFileURL(file).href)) as Record<string, unknown>;
   } catch (error) {
     throw loadProblem(file, error);
   } finally {
     mark.loading = false;
   }
-  const tasks = tasksAmong(exported);
+}
+
+/** @throws ModuleProblem */
+export function taskNamed(name: string, tasks: readonly TaskDefinition[]): TaskDefinition {
   // One task may be exported twice, but two different tasks with the same name are ambiguous.
   const [task, ...others] = new Set(tasks.filter((candidate) => candidate.name === name));
   if (!task) throw new ModuleProblem(missing(name, tasks), false);
@@ -79,7 +91,7 @@ export async function loadTask(file: string, name: string): Promise<TaskDefiniti
   return task;
 }
 
-function tasksAmong(exported: Record<string, unknown>): TaskDefinition[] {
+export function tasksAmong(exported: Record<string, unknown>): TaskDefinition[] {
   const values = Object.values(exported);
   // A CommonJS bundle has its exports under `default`.
   const inner = exported.default;
@@ -108,4 +120,13 @@ function loadProblem(file: string, error: unknown): ModuleProblem {
     false,
     error,
   );
+}
+
+export function issuesText(issues: readonly InputIssue[]): string {
+  const shown = issues.slice(0, 10).map(({ message, path }) => {
+    const at = (path ?? []).map((part) => String(typeof part === "object" ? part.key : part));
+    return at.length === 0 ? message : `${at.join(".")}: ${message}`;
+  });
+  const more = issues.length > shown.length ? ` (and ${issues.length - shown.length} more)` : "";
+  return `the input was refused by the task's schema: ${shown.join("; ")}${more}`;
 }

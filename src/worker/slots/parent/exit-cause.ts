@@ -41,7 +41,10 @@ export function exitItem(entry: SentAttempt, view: ExitView): OutcomeItem | unde
   return errorItem(entry, reason.code, error);
 }
 
-function exitCause({ exit, loading, stderr, heapMiB }: ExitView): ExitCause {
+export function exitCause(
+  view: Pick<ExitView, "exit" | "loading" | "stderr" | "heapMiB">,
+): ExitCause {
+  const { exit, loading, stderr, heapMiB } = view;
   if (stderr.includes("heap out of memory") || stderr.includes("Allocation failed - JavaScript")) {
     const limit = heapMiB === undefined ? "Node's default limit" : `${heapMiB} MiB`;
     const message = `its heap outgrew ${limit}: give the task more memory (needs.memory)`;

@@ -16,6 +16,7 @@ import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
+import { lowerPriority } from "../shared/priority.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 import { killLeftovers } from "./slot-folder.ts";
@@ -55,6 +56,10 @@ type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
 
 export interface SlotExecutor extends Executor {
   readonly logs: AttemptLogs;
+  /** What the slots share with those of replicas. */
+  readonly support: SlotSupport;
+  /** From now on all slots run at a low priority, also those that exist (V11). */
+  yieldToReplicas(): void;
   /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
   killLeftovers(): number;
   /** Frees the room of unpacked folders and copied inputs that no task uses now. */
@@ -84,6 +89,7 @@ class ProcessExecutor implements SlotExecutor {
   readonly #retention: NodeJS.Timeout;
   readonly #believed = new ConservativeClock();
   #onEmpty: (() => void) | undefined;
+  #yields = false;
 
   constructor(options: ExecutorOptions) {
     const { workerId, log, storeResult, sandbox } = options;
@@ -120,15 +126,34 @@ class ProcessExecutor implements SlotExecutor {
     return this.#support.logs;
   }
 
+  get support(): SlotSupport {
+    return this.#support;
+  }
+
+  yieldToReplicas(): void {
+    if (this.#yields) return;
+    this.#yields = true;
+    for (const slot of this.#slots) this.#lower(slot);
+  }
+
+  #lower(slot: ProcessSlot | undefined): void {
+    if (this.#yields && slot?.livePid !== undefined) lowerPriority(slot.livePid);
+  }
+
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     let slot: ProcessSlot | undefined;
+    // By now the slot has started all its threads, and it has not run a task yet.
+    const onReady = () => {
+      this.#lower(slot);
+      handlers.onReady();
+    };
     const onExit = (reason: string) => {
       if (slot) this.#slots.delete(slot);
       handlers.onExit(reason);
       if (this.#slots.size === 0) this.#onEmpty?.();
     };
     try {
-      slot = new ProcessSlot(job, id, { ...handlers, onExit }, this.#support);
+      slot = new ProcessSlot(job, id, { ...handlers, onReady, onExit }, this.#support);
       this.#slots.add(slot);
       return slot;
     } catch (error) {
@@ -236,7 +261,7 @@ function noFiles(): never {
   throw new Error("this executor was created without access to stored files");
 }
 
-function deadSlot(id: number, handlers: SlotHandlers, reason: string): Slot {
+export function deadSlot(id: number, handlers: SlotHandlers, reason: string): Slot {
   queueMicrotask(() => handlers.onExit(reason));
   return {
     id,

@@ -125,6 +125,11 @@ export class ProcessSlot implements Slot {
     return this.#child.pid;
   }
 
+  /** Undefined once the process has exited, because its pid may be reused. */
+  get livePid(): number | undefined {
+    return this.#gone ? undefined : this.pid;
+  }
+
   /** A slot that the next worker could not find must not run. */
   #record(pid: number): void {
     try {
@@ -445,7 +450,7 @@ export class ProcessSlot implements Slot {
   }
 }
 
-function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
+export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
   const { memory } = needs.amounts;
   const least = code.kind === "function" ? functionMiBLeast : 1;
   return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));

@@ -19,8 +19,8 @@ export interface ChildExit {
   readonly problem: string | undefined;
 }
 
-export interface ChildHandlers {
-  readonly onMessages: (messages: readonly FromSlot[]) => void;
+export interface ChildHandlers<From> {
+  readonly onMessages: (messages: readonly From[]) => void;
   readonly onRaw: (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
   /** Called once, after all messages have been delivered. */
   readonly onExit: (exit: ChildExit) => void;
@@ -34,6 +34,10 @@ export interface SlotChildOptions {
   readonly pipes: RealPipes;
   /** The command that starts Node in a sandbox, if there is one. */
   readonly sandbox?: readonly string[] | undefined;
+  /** The entry point. The default is slot-main.ts. */
+  readonly main?: URL;
+  /** More variables. They also reach the programs that set up the sandbox. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** How long to drain the pipes after the exit. A grandchild may be holding them open. */
@@ -45,25 +49,25 @@ const drainMs = 500;
 const frameBytesMax = 2 * limits.logBytesMax;
 const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipes to the worker";
 
-export class SlotChild {
+export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly pid: number | undefined;
   readonly #child: ChildProcess;
-  readonly #handlers: ChildHandlers;
+  readonly #handlers: ChildHandlers<From>;
   readonly #sandboxed: boolean;
   readonly #pipe: Duplex | undefined;
   /** Empty if the process never started. */
   readonly #streams: readonly Readable[] = [];
-  #outgoing: ToSlot[] = [];
-  #incoming: FromSlot[] = [];
+  #outgoing: To[] = [];
+  #incoming: From[] = [];
   /** Messages from the watchdog thread. They are delivered after those from the main thread. */
-  #aside: FromSlot[] = [];
+  #aside: From[] = [];
   #deliverComes = false;
   /** Set if the process was killed for sending an invalid frame. */
   #problem: string | undefined;
   #exit: ChildExit | undefined;
   #finished = false;
 
-  constructor(options: SlotChildOptions, handlers: ChildHandlers) {
+  constructor(options: SlotChildOptions, handlers: ChildHandlers<From>) {
     this.#handlers = handlers;
     this.#sandboxed = options.sandbox !== undefined;
     const { child, stdout, stderr } = startProcess(options);
@@ -95,7 +99,7 @@ export class SlotChild {
   }
 
   /** Messages of one turn go in one frame. */
-  send(message: ToSlot): void {
+  send(message: To): void {
     if (this.#outgoing.push(message) > 1) return;
     queueMicrotask(() => {
       const messages = this.#outgoing;
@@ -113,6 +117,13 @@ export class SlotChild {
     this.#pipe?.resume();
   }
 
+  /** Stops reading raw output until the returned function is called, or the process exits. */
+  pauseRaw(): () => void {
+    const streams = this.#exit ? [] : this.#streams.slice(0, 2);
+    for (const stream of streams) stream.pause();
+    return () => streams.forEach((stream) => stream.resume());
+  }
+
   kill(): void {
     if (this.pid === undefined) return;
     killGroup(this.pid);
@@ -125,12 +136,12 @@ export class SlotChild {
     return this.pid === undefined || this.#exit ? 0 : outerPid(this.pid, reported);
   }
 
-  #read(pipe: Duplex, push: (message: FromSlot) => void): void {
+  #read(pipe: Duplex, push: (message: From) => void): void {
     const reader = new SlotFrameReader(frameBytesMax);
     pipe.on("data", (chunk: Buffer) => {
       if (this.#problem !== undefined) return;
       try {
-        for (const message of reader.push(chunk)) push(checked(message));
+        for (const message of reader.push(chunk)) push(checked(message) as From);
       } catch (error) {
         // A task wrote to the pipe, so the frame boundaries are lost.
         this.#problem = `${nonsense} (${(error as Error).message})`;
@@ -161,11 +172,9 @@ export class SlotChild {
 
   #ended(exit: ChildExit): void {
     this.#exit ??= exit;
+    for (const stream of this.#streams) stream.resume();
     if (this.#pipe?.closed) this.#finish();
-    else {
-      this.#pipe?.resume();
-      setTimeout(() => this.#finish(), drainMs).unref();
-    }
+    else setTimeout(() => this.#finish(), drainMs).unref();
   }
 
   #finish(): void {
@@ -181,13 +190,14 @@ export class SlotChild {
   }
 }
 
-function checked(message: unknown): FromSlot {
+function checked(message: unknown): object {
   if (typeof message !== "object" || message === null) throw new TypeError("it is not a message");
-  return message as FromSlot;
+  return message;
 }
 
-function startProcess({ folder, cookie, heapMiB, pipes, sandbox = [] }: SlotChildOptions): Piped {
-  const main = runnableFile(new URL("../slot-main.ts", import.meta.url));
+function startProcess(options: SlotChildOptions): Piped {
+  const { folder, cookie, heapMiB, pipes, sandbox = [] } = options;
+  const main = runnableFile(options.main ?? new URL("../slot-main.ts", import.meta.url));
   const thread = runnableFile(new URL("../slot-thread.ts", import.meta.url));
   const [heap, memory] =
     heapMiB === undefined ? [[], []] : [[`--max-old-space-size=${heapMiB}`], [String(heapMiB)]];
@@ -196,7 +206,7 @@ function startProcess({ folder, cookie, heapMiB, pipes, sandbox = [] }: SlotChil
   return pipes.spawn(program, args, {
     folder,
     cwd: folder,
-    env: slotEnvironment(cookie),
+    env: { ...slotEnvironment(cookie), ...options.env },
     detached: true,
     stdin: "ignore",
     more: ["pipe", "pipe"],

@@ -37,6 +37,11 @@ export function makeSlotFolder(dataDir: string, id: number, cookie: string): str
   return folder;
 }
 
+/** The folder for a replica's socket, if the slot's own path is too long for one. */
+export function shortFolder(cookie: string): string {
+  return `/tmp/skein-${cookie}`;
+}
+
 export function inputsFolder(dataDir: string): string {
   return join(dataDir, "slots", "inputs");
 }
@@ -108,6 +113,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
       log.warn("killed processes that the last worker in this directory left", { folder });
     }
     try {
+      if (folderPattern.test(name)) removeTreeSync(shortFolder(name.slice(-16)));
       removeTreeSync(folder);
     } catch (error) {
       log.warn(notRemoved, { path: folder, error });

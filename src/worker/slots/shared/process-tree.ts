@@ -6,6 +6,7 @@
 
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { statFields } from "../../../lib/proc.ts";
 
 export const cookieName = "SKEIN_SLOT";
 
@@ -16,7 +17,7 @@ export function killGroup(group: number, signal: NodeJS.Signals = "SIGKILL"): bo
   return tryKill(-group, signal);
 }
 
-export function tryKill(pid: number, signal: NodeJS.Signals): boolean {
+export function tryKill(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
   } catch {
@@ -43,6 +44,35 @@ export function killStrays(cookie: string, before?: ReadonlySet<string>): number
   return killed;
 }
 
+/** The living processes with this cookie, except those in `before`. */
+export function processesOf(cookie: string, before: ReadonlySet<string>): number[] {
+  const isAlive = (pid: string) => !["Z", undefined].includes(statFields(pid)?.[0]);
+  return listPids()
+    .filter((pid) => !before.has(pid) && isOf(pid, cookie) && isAlive(pid))
+    .map(Number);
+}
+
+/** A process and its descendants. Without Linux's /proc, only the process itself. */
+export function treeOf(root: number): number[] {
+  const tree = new Set([root]);
+  for (const pid of tree) {
+    for (const thread of threadsOf(pid)) {
+      const children = readProc(`${pid}/task/${thread}/children`).match(/\d+/g) ?? [];
+      for (const child of children) tree.add(Number(child));
+    }
+  }
+  return [...tree];
+}
+
+export function threadsOf(pid: number): number[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).map(Number);
+  } catch {
+    // The process has exited, or there is no /proc.
+    return [];
+  }
+}
+
 /** Like `killStrays`, but yields to the event loop, because there may be thousands of processes. */
 export async function killStraysGently(cookie: string): Promise<void> {
   for (const [i, pid] of listPids().entries()) {
@@ -60,14 +90,15 @@ function killIfMarked(pid: string, cookie: string): boolean {
 }
 
 function isOf(pid: string, cookie: string): boolean {
-  const variables = environment(pid);
+  const variables = readProc(`${pid}/environ`);
   if (variables.includes(`${cookieName}=`)) return variables.includes(`${cookieName}=${cookie}`);
   return hasMark(pid, cookie);
 }
 
-function environment(pid: string): string {
+/** A file below /proc, or nothing if it cannot be read. */
+export function readProc(path: string): string {
   try {
-    return readFileSync(`/proc/${pid}/environ`, "latin1");
+    return readFileSync(`/proc/${path}`, "latin1");
   } catch {
     // The process has exited or belongs to another user.
     return "";
@@ -100,10 +131,5 @@ export function markProcess(cookie: string): void {
 }
 
 function hasMark(pid: string, cookie: string): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/limits`, "latin1").includes(` ${markOf(cookie)} `);
-  } catch {
-    // The process has exited.
-    return false;
-  }
+  return readProc(`${pid}/limits`).includes(` ${markOf(cookie)} `);
 }

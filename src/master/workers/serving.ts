@@ -1,0 +1,162 @@
+// Passes what workers say about their replicas to the core, with the address at which other machines reach
+// them. It also keeps the cores that each replica uses, which are never journaled.
+//
+// - A worker repeats its whole list. The core hears only the items that differ from what it has heard.
+// - The list waits a moment for the check of the worker's port. Otherwise an old replica could leave in favor
+//   of one that gateways on other machines cannot reach yet.
+
+import { isCurrent } from "../../core/tasks.ts";
+import { replicaKey } from "../../core/service.ts";
+import type { ReplicaAttempt } from "../../core/services/serving.ts";
+import type { State } from "../../core/state.ts";
+import type { ReplicaLoad, WorkerPort, WorkerServing } from "../../protocol/messages.ts";
+import type { ReplicaPlace } from "../../protocol/model.ts";
+import { replicaId } from "../../protocol/services/calls.ts";
+import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
+
+/** A firewall may never answer the check of a port. */
+const probeWaitMs = 2_000;
+const againMs = { first: 1_000, max: 60_000 };
+/** A worker measures each second, so an older figure is of a replica that has ended or is cut off. */
+const loadFreshMs = 5_000;
+
+type Way = Omit<ReplicaPlace, "local">;
+const noWay: Way = { via: "", pin: "" };
+
+/** What one registration of a worker has said. */
+interface Said {
+  replicas: WorkerServing["replicas"];
+  /** The port as JSON, to notice a change. */
+  port: string;
+  /** Undefined while the port is being checked. */
+  way: Way | undefined;
+  /** What the core has heard, as JSON by `replicaId`. */
+  passed: Map<string, string>;
+}
+
+export class ServingReplicas {
+  readonly #ports: SessionsPorts;
+  readonly #isBound: (session: WorkerSession) => boolean;
+  readonly #said = new WeakMap<WorkerSession, Said>();
+  /** By `replicaKey`, the oldest figure first. */
+  readonly #loads = new Map<string, ReplicaLoad & { worker: number; at: number }>();
+
+  constructor(ports: SessionsPorts, isBound: (session: WorkerSession) => boolean) {
+    this.#ports = ports;
+    this.#isBound = isBound;
+  }
+
+  /** Call this when the worker registers, because a request of an earlier term may have been lost. */
+  forget(session: WorkerSession): void {
+    this.#said.delete(session);
+  }
+
+  take(session: WorkerSession, { replicas, port }: WorkerServing): void {
+    const before = this.#said.get(session);
+    const portText = JSON.stringify(port ?? null);
+    if (before?.port === portText) {
+      before.replicas = replicas;
+      return this.#pass(session, before);
+    }
+    const said: Said = {
+      replicas,
+      port: portText,
+      way: undefined,
+      passed: new Map(before?.passed),
+    };
+    this.#said.set(session, said);
+    if (!port || !this.#ports.probe) return this.#found(session, said, noWay);
+    this.#ports.clock.after(probeWaitMs, () => this.#found(session, said, said.way ?? noWay));
+    this.#probe(session, said, port, againMs.first);
+  }
+
+  #isCurrent(session: WorkerSession, said: Said): boolean {
+    return this.#said.get(session) === said && this.#isBound(session);
+  }
+
+  #probe(session: WorkerSession, said: Said, offer: WorkerPort, waitMs: number): void {
+    if (!this.#isCurrent(session, said)) return;
+    const { clock, log, probe } = this.#ports;
+    const { incarnation, connection, hello } = session;
+    const id = hello?.id ?? "";
+    probe?.({ id, incarnation, offer, remote: connection.remote }, (found) => {
+      if (!(found instanceof Error)) {
+        return this.#found(session, said, { via: found.address, pin: offer.pin ?? "" });
+      }
+      if (waitMs === againMs.first) {
+        const text = "gateways on other machines cannot reach the replicas of a worker";
+        log.warn(text, { worker: id, reason: found.message });
+      }
+      this.#found(session, said, noWay);
+      const next = Math.min(2 * waitMs, againMs.max);
+      clock.after(waitMs, () => this.#probe(session, said, offer, next));
+    });
+  }
+
+  #found(session: WorkerSession, said: Said, way: Way): void {
+    said.way = way;
+    this.#pass(session, said);
+  }
+
+  #pass(session: WorkerSession, said: Said): void {
+    const { way, passed: before } = said;
+    if (!way || !this.#isCurrent(session, said)) return;
+    const { loop, clock } = this.#ports;
+    const { worker, incarnation } = session;
+    said.passed = new Map();
+    for (const { job, task, attempt, state, local, functions: told } of said.replicas) {
+      const id = replicaId(job, task, attempt);
+      const functions = told.map(({ name, repeatable }) => ({ name, repeatable }));
+      const known = way === noWay && loop.peek((all) => wayBefore(all, { job, task, attempt }));
+      const replica = { job, task, attempt, state, place: { local, ...(known || way) }, functions };
+      const text = JSON.stringify(replica);
+      said.passed.set(id, text);
+      if (before.get(id) === text) continue;
+      const request = { kind: "serving", worker, incarnation, replicas: [replica] } as const;
+      loop.request(request, text.length, (answer) => {
+        if (answer.ok || answer.code === "not_leading") return;
+        said.passed.delete(id);
+        clock.after(againMs.first, () => this.#pass(session, said));
+      });
+    }
+  }
+
+  takeLoads(worker: number, loads: readonly ReplicaLoad[] | undefined): void {
+    if (!loads) return;
+    const at = this.#ports.clock.now();
+    for (const [key, load] of this.#loads) {
+      if (at - load.at <= loadFreshMs) break;
+      this.#loads.delete(key);
+    }
+    for (const { job, task, attempt, cpu } of loads) {
+      const load = { job, task, attempt, cpu, worker, at };
+      if (!this.#ports.loop.peek((state) => runs(state, load))) continue;
+      this.#loads.delete(replicaKey(job, task));
+      this.#loads.set(replicaKey(job, task), load);
+    }
+  }
+
+  coresOf(job: number, task: number): number | undefined {
+    const { clock, loop } = this.#ports;
+    const load = this.#loads.get(replicaKey(job, task));
+    if (!load || clock.now() - load.at > loadFreshMs) return undefined;
+    return loop.peek((state) => runs(state, load)) ? load.cpu / 1_000 : undefined;
+  }
+}
+
+/** A new leader that cannot reach a worker's port must not take the way from gateways that can. */
+function wayBefore(state: State, { job, task, attempt }: ReplicaAttempt): Way | undefined {
+  const service = state.services.get(state.jobs.get(job)?.spec.serves?.service ?? "");
+  const record = service?.replicas.get(replicaKey(job, task));
+  if (record?.attempt !== attempt || !record.place) return undefined;
+  return { via: record.place.via, pin: record.place.pin };
+}
+
+function runs(
+  state: State,
+  { job, task, attempt, worker }: ReplicaLoad & { worker: number },
+): boolean {
+  const found = state.jobs.get(job);
+  if (!found?.spec.serves || task >= found.tasks.count) return false;
+  return isCurrent(found, task, attempt, worker);
+}

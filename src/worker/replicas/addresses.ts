@@ -1,0 +1,18 @@
+// Knows where each replica of this worker takes calls, from the moment it is ready until it has exited.
+
+export class ReplicaAddresses {
+  /** `ReplicaPlace.local` by `replicaId`. */
+  readonly all = new Map<string, string>();
+  /** Called before the leader hears of a replica. `local` is undefined when the replica has exited. */
+  onChange: (id: string, local: string | undefined) => void = () => {};
+
+  set(id: string, local: string): void {
+    if (this.all.get(id) === local) return;
+    this.all.set(id, local);
+    this.onChange(id, local);
+  }
+
+  delete(id: string): void {
+    if (this.all.delete(id)) this.onChange(id, undefined);
+  }
+}

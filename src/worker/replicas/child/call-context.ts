@@ -1,0 +1,58 @@
+// The `ctx` argument of a task's `run` in a call. Job, task and attempt are those of the replica.
+
+import type { Labels } from "../../../protocol/model.ts";
+import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
+import type { SlotFiles } from "../../slots/child/slot-files.ts";
+import type { ReplicaOrder } from "../shared/wire.ts";
+
+export class CallContext {
+  readonly job: string;
+  readonly task: number;
+  readonly attempt: number;
+  readonly fence: number;
+  readonly labels: Labels;
+  readonly worker: string;
+  readonly setup: unknown;
+  readonly traceparent: string | undefined;
+  readonly log: SlotTaskLog = taskLog;
+  readonly #files: SlotFiles;
+  /** Most calls never look at their signal, so it is made late. */
+  #controller: AbortController | undefined;
+
+  constructor(order: ReplicaOrder, files: SlotFiles, setup: unknown, traceparent: unknown) {
+    this.job = order.job;
+    this.task = order.task;
+    this.attempt = order.attempt;
+    this.fence = order.fence;
+    this.labels = order.labels;
+    this.worker = order.worker;
+    this.setup = setup;
+    this.traceparent = typeof traceparent === "string" ? traceparent : undefined;
+    this.#files = files;
+  }
+
+  /** Aborted when the caller leaves, or `timeouts.run` is over. */
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted === true;
+  }
+
+  abort(reason: string): void {
+    (this.#controller ??= new AbortController()).abort(new DOMException(reason, "AbortError"));
+  }
+
+  /** Nobody watches the progress of a call. */
+  progress(): void {}
+
+  put(): Promise<never> {
+    const why = "ctx.put works only in jobs, because nothing keeps the result of a call";
+    return Promise.reject(new Error(`${why}. Return the bytes instead`));
+  }
+
+  get kept(): (name: string) => Promise<unknown> {
+    return (name) => this.#files.kept(name);
+  }
+}

@@ -1,0 +1,175 @@
+// Runs a module's tasks for calls: one JSON value in, and one JSON value or a problem out (see
+// protocol/services/calls.ts). Schema, codec, `setup` and `timeouts.run` work as they do in a job. Unlike
+// there, many calls run at once.
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { validateJson } from "../../../lib/validate-json.ts";
+import { codecMark } from "../../../protocol/data/codec.ts";
+import { parseDuration } from "../../../protocol/data/duration.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { ServedFunction } from "../../../protocol/model.ts";
+import { callHeaders } from "../../../protocol/services/calls.ts";
+import { slotEnd, taskLog } from "../../slots/child/slot-context.ts";
+import type { SlotFiles } from "../../slots/child/slot-files.ts";
+import {
+  issuesText,
+  ModuleProblem,
+  type TaskDefinition,
+  taskNamed,
+} from "../../slots/child/slot-module.ts";
+import { serialise } from "../../slots/child/slot-result.ts";
+import { toTaskError } from "../../slots/shared/task-errors.ts";
+import type { ReplicaOrder } from "../shared/wire.ts";
+import { CallContext } from "./call-context.ts";
+import { type Handler, sendJson, sendProblem } from "./module-server.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+interface Prepared {
+  readonly task: TaskDefinition;
+  readonly setup: unknown;
+  /** 0 means no limit. */
+  readonly runMs: number;
+}
+
+export class FunctionCalls {
+  readonly #order: ReplicaOrder;
+  readonly #files: SlotFiles;
+  readonly #prepared = new Map<string, Prepared>();
+
+  /** Runs the `setup` of every task, so that a replica is ready only when its models are loaded. */
+  static async setUp(
+    host: ReplicaHost,
+    order: ReplicaOrder,
+    tasks: readonly TaskDefinition[],
+  ): Promise<FunctionCalls> {
+    const names = new Set(tasks.map(({ name }) => name));
+    if (names.size > limits.functionsMax) {
+      const problem = `it exports ${names.size} tasks, and a service has at most ${limits.functionsMax}`;
+      throw new ModuleProblem(problem, false);
+    }
+    const files = await host.files();
+    const calls = new FunctionCalls(order, files);
+    const kept = (name: string) => files.kept(name);
+    const context = { worker: order.worker, signal: slotEnd.signal, log: taskLog, kept };
+    for (const task of [...names].map((name) => taskNamed(name, tasks))) {
+      const runMs = parseDuration(task.policy?.timeouts?.run ?? 0, "timeouts.run");
+      calls.#prepared.set(task.name, { task, runMs, setup: await task.setup?.(context) });
+    }
+    return calls;
+  }
+
+  private constructor(order: ReplicaOrder, files: SlotFiles) {
+    this.#order = order;
+    this.#files = files;
+  }
+
+  get functions(): ServedFunction[] {
+    return [...this.#prepared.values()].map(({ task }) => ({
+      name: task.name,
+      repeatable: (task.policy?.retry?.attempts ?? 1) > 1,
+    }));
+  }
+
+  stop(): void {
+    slotEnd.abort(new Error("the replica stops"));
+  }
+
+  readonly handle: Handler = (request, response, returned) => {
+    void this.#answer(request, response).finally(returned);
+  };
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const name = String(request.headers[callHeaders.call]);
+    try {
+      const prepared = this.#prepared.get(name);
+      if (!prepared) {
+        throw new SkeinError(
+          "unknown_service",
+          `${this.#order.serves.service} has no function "${name}".`,
+        );
+      }
+      const input = await this.#inputOf(prepared.task, await readBody(request));
+      if (!response.destroyed) await this.#run(prepared, input, request, response);
+    } catch (error) {
+      sendProblem(response, error instanceof SkeinError ? error : failure(name, error));
+    }
+  }
+
+  async #inputOf(task: TaskDefinition, text: string): Promise<unknown> {
+    let input: unknown;
+    try {
+      const codec = task[codecMark];
+      input = codec ? codec.decode(text, this.#files.makeFile) : JSON.parse(text);
+    } catch (error) {
+      throw new SkeinError(
+        "bad_input",
+        `The input of ${task.name} cannot be read: ${toTaskError(error).message}`,
+      );
+    }
+    const schema = task.input?.["~standard"];
+    if (!schema) return input;
+    const validated = await validateJson((value) => schema.validate(value), input);
+    if (!validated.issues) return validated.value;
+    throw new SkeinError("bad_input", `${task.name}: ${issuesText(validated.issues)}`);
+  }
+
+  async #run(
+    { task, setup, runMs }: Prepared,
+    input: unknown,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const context = new CallContext(
+      this.#order,
+      this.#files,
+      setup,
+      request.headers["traceparent"],
+    );
+    response.on("close", () => response.writableEnded || context.abort("the caller has left"));
+    const expire = () => {
+      const message = `${task.name} ran longer than its timeouts.run of ${runMs} ms.`;
+      sendProblem(
+        response,
+        new SkeinError("call_timeout", message, { hint: "Raise timeouts.run in the task." }),
+      );
+      context.abort(message);
+    };
+    const timer = runMs > 0 ? setTimeout(expire, Math.min(runMs, 2 ** 31 - 1)) : undefined;
+    try {
+      const result = (await task.run?.(input, context)) ?? null;
+      const text = task[codecMark]?.encode(result) ?? serialise(result);
+      sendJson(response, 200, "application/json", text);
+    } catch (error) {
+      // After an abort, the error is the task's way to stop, and nobody waits for it.
+      if (!context.isAborted) throw failure(task.name, error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+/** The caller gets the message, and the log gets the stack. */
+function failure(task: string, thrown: unknown): SkeinError {
+  const { name, message, stack = message, hint } = toTaskError(thrown);
+  process.stderr.write(`[skein] a call of ${task} failed: ${stack}\n`);
+  const detail = `${task} failed: ${name}: ${message}`.slice(0, limits.errorBytesMax);
+  return new SkeinError("task_failed", detail, hint === undefined ? {} : { hint });
+}
+
+/** An empty body is the input of a function that takes none. */
+function readBody(request: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes <= limits.callInputBytesMax) return void chunks.push(chunk);
+      if (chunks.splice(0).length === 0) return;
+      const message = `The input of a call has at most ${limits.callInputBytesMax / 2 ** 20} MiB.`;
+      reject(new SkeinError("bad_input", message, { hint: "Submit it as a job instead." }));
+    });
+    request.on("end", () => resolve(Buffer.concat(chunks).toString() || "null"));
+    request.on("error", () => reject(new SkeinError("bad_input", "The input was cut off.")));
+  });
+}

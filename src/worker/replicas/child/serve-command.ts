@@ -1,0 +1,90 @@
+// Runs the command of a replica, in the folder and environment that the command of a task has.
+//
+// SIGTERM goes to all its processes, and the slot waits for all of them. Under `npm start` or `sh -c`, the
+// first process exits at once, while the server behind it is still finishing its calls.
+
+import { spawn } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { statFields } from "../../../lib/proc.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { commandEnvironment, startFailure } from "../../slots/child/command-start.ts";
+import { slotFolder } from "../../slots/child/own-folder.ts";
+import { cookieName, killGroup, listPids, processesOf } from "../../slots/shared/process-tree.ts";
+import { tryKill } from "../../slots/shared/process-tree.ts";
+import type { SlotCode } from "../../slots/shared/wire.ts";
+import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+type Command = Extract<SlotCode, { kind: "command" }>;
+
+const lookMs = 25;
+const cookie = process.env[cookieName] ?? "";
+const work = join(slotFolder, "work");
+
+export async function serveCommand(
+  host: ReplicaHost,
+  order: ReplicaOrder,
+  code: Command,
+): Promise<void> {
+  for (const name of ["work", "out", "tmp"]) mkdirSync(join(slotFolder, name));
+  writeFileSync(join(slotFolder, "input.json"), "null\n");
+  if (code.files) {
+    host.send({ kind: "step", step: "files" });
+    const { placeFiles } = await import("../../slots/child/command-inputs.ts");
+    const placed = await placeFiles(await host.files(), work, code.files, "null");
+    if (placed.kind === "failed") return host.fail(placed.reason, placed.error);
+  }
+  const [program = "", ...args] = code.argv;
+  const cannotStart = (error: NodeJS.ErrnoException) =>
+    host.fail(endReasons.load, {
+      message: startFailure(program, error, code.cwd ?? (code.files && work)).message,
+    });
+  const ofTask = commandEnvironment(
+    order.job,
+    code.env,
+    { ...order, trace: undefined },
+    slotFolder,
+  );
+  const env = { ...ofTask, ...order.env, [cookieName]: cookie };
+  const before = new Set(listPids());
+  try {
+    const stdio = ["ignore", "inherit", "inherit"] as const;
+    const child = spawn(program, args, {
+      cwd: code.cwd ?? work,
+      env,
+      detached: true,
+      stdio: [...stdio],
+    });
+    const { pid } = child.on("error", cannotStart);
+    if (pid === undefined) return;
+    host.setGroup(pid);
+    host.send({ kind: "running", onSocket: false, functions: [] });
+    child.on("exit", (exitCode, signal) => host.fail(endReasons.exit, errorOf(exitCode, signal)));
+    host.onStop = () => {
+      child.removeAllListeners("exit");
+      stopAll(pid, before, () => host.exit());
+    };
+  } catch (error) {
+    cannotStart(error as NodeJS.ErrnoException);
+  }
+}
+
+function errorOf(exitCode: number | null, signal: NodeJS.Signals | null) {
+  const name = "CommandFailed";
+  if (exitCode === null)
+    return { name, message: `it was killed by ${signal}`, signal: String(signal) };
+  const advice = exitCode === 0 ? ". A server must keep running in the foreground" : "";
+  return { name, message: `it exited with code ${exitCode}${advice}`, exitCode };
+}
+
+function stopAll(group: number, before: ReadonlySet<string>, done: () => void): void {
+  const left = processesOf(cookie, before).filter((pid) => Number(statFields(pid)?.[2]) !== group);
+  killGroup(group, "SIGTERM");
+  for (const pid of left) tryKill(pid, "SIGTERM");
+  // On Linux a group may consist of zombies that nobody collects.
+  const isGone = () =>
+    process.platform === "linux" ? processesOf(cookie, before).length === 0 : !tryKill(-group, 0);
+  const look = () => void (isGone() ? done() : setTimeout(look, lookMs));
+  setTimeout(look, 1);
+}

@@ -1,0 +1,88 @@
+// Loads the module of a replica. What it exports decides how it is called:
+//
+//   `fetch`, alone or in its default export   it answers HTTP on the slot's socket (fetch-handler.ts)
+//   tasks                                     they are functions on the same socket (function-calls.ts)
+//   neither                                   it is a server, and listens on $PORT itself
+
+import { endReasons } from "../../../protocol/model.ts";
+import { loadModule, ModuleProblem, tasksAmong } from "../../slots/child/slot-module.ts";
+import { cookieName } from "../../slots/shared/process-tree.ts";
+import { toTaskError } from "../../slots/shared/task-errors.ts";
+import type { ReplicaOrder } from "../shared/wire.ts";
+import type { Fetch } from "./fetch-handler.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+const idle =
+  "its module has ended. It must export `fetch` or a task, or else keep listening on $PORT";
+
+export async function serveModule(
+  host: ReplicaHost,
+  order: ReplicaOrder,
+  file: string,
+): Promise<void> {
+  Object.assign(process.env, order.env, { [cookieName]: process.env[cookieName] });
+  process.on("uncaughtException", (error, origin) => {
+    const what =
+      origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
+    fail(host, endReasons.error, `${what}: `, error);
+  });
+  host.onStop = () => stop(host, Promise.resolve());
+  host.send({ kind: "step", step: "load" });
+  try {
+    const exported = await loadModule(file);
+    const fetch = fetchOf(exported);
+    const tasks = tasksAmong(exported).filter((task) => task.run);
+    if (!fetch && tasks.length === 0) {
+      host.onceIdle(() => host.fail(endReasons.exit, { message: idle }));
+      return host.send({ kind: "running", onSocket: false, functions: [] });
+    }
+    host.send({ kind: "step", step: "setup" });
+    const { ModuleServer } = await import("./module-server.ts");
+    const calls =
+      tasks.length === 0
+        ? undefined
+        : await (await import("./function-calls.ts")).FunctionCalls.setUp(host, order, tasks);
+    const http = fetch && (await import("./fetch-handler.ts")).fetchHandler(fetch);
+    const server = new ModuleServer(order.serves, { http, calls: calls?.handle });
+    await server.listen(order.socket);
+    host.onStop = () =>
+      stop(
+        host,
+        server.finish().then(() => calls?.stop()),
+      );
+    host.send({ kind: "running", onSocket: true, functions: calls?.functions ?? [] });
+  } catch (error) {
+    if (!(error instanceof ModuleProblem))
+      return fail(host, endReasons.error, "its setup failed: ", error);
+    const reason = error.insideTask ? endReasons.insideTask : endReasons.load;
+    fail(host, reason, "its module could not be loaded: ", error.cause ?? error);
+  }
+}
+
+/** A CommonJS bundle has its exports under `default`, so its own default export lies one step deeper. */
+function fetchOf(exported: Record<string, unknown>): Fetch | undefined {
+  let holder: unknown = exported;
+  for (let depth = 0; depth < 3 && holder; depth++) {
+    const { fetch, default: inner } = holder as { fetch?: unknown; default?: unknown };
+    if (typeof fetch === "function") return fetch.bind(holder) as Fetch;
+    holder = inner;
+  }
+  return undefined;
+}
+
+/** A module with a handler for SIGTERM gets the time to close what it has opened. */
+function stop(host: ReplicaHost, finished: Promise<unknown>): void {
+  const hasHandlers = host.signalModule();
+  void finished.then(() => (hasHandlers ? host.onceIdle(() => host.exit()) : host.exit()));
+}
+
+function fail(
+  host: ReplicaHost,
+  reason: Parameters<ReplicaHost["fail"]>[0],
+  what: string,
+  thrown: unknown,
+): void {
+  const error = toTaskError(thrown);
+  process.stderr.write(`${error.stack ?? error.message}\n`);
+  host.fail(reason, { ...error, message: what + error.message });
+}

@@ -1,0 +1,31 @@
+// The variables that a replica has beside those of a task.
+
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { Labels } from "../../protocol/model.ts";
+
+export interface ReplicaIdentity {
+  readonly job: JobDescriptor;
+  readonly task: number;
+  readonly attempt: number;
+  readonly port: number;
+}
+
+export function replicaEnvironment({ job, task, port }: ReplicaIdentity): Labels {
+  const { serves } = job;
+  return {
+    ...serves?.env,
+    PORT: String(port),
+    SKEIN_SERVICE: serves?.service ?? "",
+    SKEIN_VERSION: String(serves?.version),
+    SKEIN_REPLICA: String(task),
+  };
+}
+
+/**
+ * The variables that Node reads only at its start. A module gets all others after it, because the sandbox is
+ * set up by programs that would obey a variable such as LD_PRELOAD.
+ */
+export function nodeEnvironment({ code, serves }: JobDescriptor): Labels {
+  const all = code.kind === "function" ? Object.entries(serves?.env ?? {}) : [];
+  return Object.fromEntries(all.filter(([name]) => /^(?:NODE|UV)_/.test(name)));
+}

@@ -1,0 +1,67 @@
+// Decides when a replica is ready, and when it is sick (V9).
+//
+// Before it is ready, checks follow each other closely, so that a start costs little more than the program
+// needs. A replica that hangs is sick after one interval and three timeouts at most.
+
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Check } from "./checks.ts";
+
+/** The pause between two checks of a starting replica is a share of the time that it has taken so far. */
+const starting = { share: 0.05, minMs: 3, maxMs: 250 };
+
+export interface HealthWatchOptions {
+  readonly clock: Clock;
+  /** All must pass. */
+  readonly checks: readonly Check[];
+  readonly onChange: (state: "ready" | "sick", problem: string | undefined) => void;
+}
+
+export class HealthWatch {
+  /** What the last check found. */
+  problem: string | undefined;
+  readonly #o: HealthWatchOptions;
+  readonly #since: number;
+  #state: "starting" | "ready" | "sick" | "stopped" = "starting";
+  #failures = 0;
+  #timer: CancelTimer | undefined;
+
+  constructor(options: HealthWatchOptions) {
+    this.#o = options;
+    this.#since = options.clock.now();
+    void this.#look();
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#timer?.();
+  }
+
+  async #look(): Promise<void> {
+    const { clock, checks } = this.#o;
+    const began = clock.now();
+    const timeout = new AbortController();
+    // The timer also outlives a check that has passed, and ends the connection that it may have left.
+    clock.after(limits.healthTimeoutMs, () => timeout.abort());
+    const problems = await Promise.all(checks.map((check) => check(timeout.signal)));
+    if (this.#state === "stopped") return;
+    this.problem = problems.find((problem) => problem !== undefined);
+    this.#failures = this.problem === undefined ? 0 : this.#failures + 1;
+    const before = this.#state;
+    if (this.#failures === 0) this.#state = "ready";
+    else if (before === "ready" && this.#failures >= limits.healthFailuresMax) this.#state = "sick";
+    this.#timer = clock.after(this.#pauseMs(began), () => void this.#look());
+    if (this.#state !== before && this.#state !== "starting")
+      this.#o.onChange(this.#state, this.problem);
+  }
+
+  #pauseMs(began: number): number {
+    const now = this.#o.clock.now();
+    if (this.#state === "starting") {
+      const { share, minMs, maxMs } = starting;
+      return Math.min(maxMs, Math.max(minMs, (now - this.#since) * share));
+    }
+    const intervalMs = this.#failures === 0 ? limits.healthCheckMs : limits.healthTimeoutMs;
+    return Math.max(0, began + intervalMs - now);
+  }
+}

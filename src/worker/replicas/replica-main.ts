@@ -1,0 +1,26 @@
+// The entry point of a replica's slot. It gets one order over fd 3, and then runs a command or a module until
+// it is stopped. A start should cost little, so it loads only the code that the order needs.
+//
+// Argument: the watchdog thread's file (../slots/slot-thread.ts).
+//
+// Do not move this file. A running worker still starts replicas from this path after the package is upgraded
+// under it.
+
+import { cookieName, markProcess } from "../slots/shared/process-tree.ts";
+import { ReplicaHost } from "./child/replica-host.ts";
+import type { ReplicaOrder } from "./shared/wire.ts";
+
+const host = new ReplicaHost((order) => void serve(order));
+markProcess(process.env[cookieName] ?? "0");
+
+async function serve(order: ReplicaOrder): Promise<void> {
+  const { code } = order;
+  if (code.kind === "command") {
+    const { serveCommand } = await import("./child/serve-command.ts");
+    return serveCommand(host, order, code);
+  }
+  // A module may block this thread for ever, and must still die with its worker (W7).
+  host.startWatchdog(process.argv[2] ?? "");
+  const { serveModule } = await import("./child/serve-module.ts");
+  return serveModule(host, order, code.file);
+}

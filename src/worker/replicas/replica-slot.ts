@@ -1,0 +1,359 @@
+// The life of a replica's slot, seen from the worker: start it, watch its health, stop it, and clean up. The
+// other end of the pipe is replica-main.ts.
+//
+// - The slot runs one attempt, which ends with the process. So its outcome comes when no process is left.
+// - The first reason for an end stands. What a stopping program says afterwards is only in its log.
+// - A module can write to the pipe. Masters refuse a worker for an invalid message, so all is checked here.
+
+import { randomBytes } from "node:crypto";
+import { chmodSync, mkdirSync } from "node:fs";
+import { resolve } from "node:path";
+import { asError } from "../../lib/as-error.ts";
+import type { CancelTimer } from "../../lib/clock.ts";
+import { namePattern } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { endReason, endReasons, type Serves, type TaskError } from "../../protocol/model.ts";
+import { replicaId } from "../../protocol/services/calls.ts";
+import { isReplicaAddress, portAddress } from "../../protocol/services/replica-address.ts";
+import { replicaSocketName } from "../../protocol/services/replica-address.ts";
+import type { Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
+import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
+import { exitText } from "../slots/parent/exit-cause.ts";
+import { FileAnswers } from "../slots/parent/file-answers.ts";
+import type { WatchedSlot } from "../slots/parent/memory-watch.ts";
+import { errorItem } from "../slots/parent/outcome-items.ts";
+import { memoryLimitMiB } from "../slots/parent/process-slot.ts";
+import { sandboxCommand } from "../slots/parent/sandbox.ts";
+import { type ChildExit, SlotChild } from "../slots/parent/slot-child.ts";
+import { makeSlotFolder, recordGroup } from "../slots/parent/slot-folder.ts";
+import { removeFiles, shortFolder } from "../slots/parent/slot-folder.ts";
+import type { SlotSupport } from "../slots/parent/slot-support.ts";
+import { OutputTail } from "../slots/shared/command-output.ts";
+import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
+import type { ReplicaAddresses } from "./addresses.ts";
+import { type Check, pathCheck, portCheck } from "./checks.ts";
+import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
+import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
+import { HealthWatch } from "./health-watch.ts";
+import type { ReplicaPorts } from "./ports.ts";
+import { cpuMsOf, portsOf } from "./processes.ts";
+import type { FromReplica, ToReplica } from "./shared/wire.ts";
+
+export interface ReplicaSupport extends SlotSupport {
+  readonly ports: ReplicaPorts;
+  readonly addresses: ReplicaAddresses;
+}
+
+type ReplicaJob = JobDescriptor & { readonly serves: Serves };
+
+const outputBytes = 16 * 1_024;
+/** `systemctl stop` signals a worker and its slots one by one, so the worker's signal may come later. */
+const signalMs = 500;
+
+export class ReplicaSlot implements Slot {
+  readonly id: number;
+  readonly #job: ReplicaJob;
+  readonly #handlers: SlotHandlers;
+  readonly #support: ReplicaSupport;
+  readonly #cookie = randomBytes(8).toString("hex");
+  readonly #folder: string;
+  readonly #child: SlotChild<FromReplica, ToReplica>;
+  readonly #files: FileAnswers;
+  readonly #output = new OutputTail(outputBytes);
+  readonly #memory: WatchedSlot | undefined;
+  #entry: SentAttempt | undefined;
+  #beganAt = 0;
+  #step: StartView["step"] = "code";
+  #port = 0;
+  #socket = "";
+  /** The process group of a command, as the worker numbers it. */
+  #group = 0;
+  #watch: HealthWatch | undefined;
+  #wasReady = false;
+  #onPong: (() => void) | undefined;
+  #measured: { readonly at: number; readonly cpuMs: number } | undefined;
+  #end: ReplicaEnd | undefined;
+  #killTimer: CancelTimer | undefined;
+  #isGone = false;
+
+  // ── 1. start ───────────────────────────────────────────────────────────────────────────
+
+  constructor(job: ReplicaJob, id: number, handlers: SlotHandlers, support: ReplicaSupport) {
+    const { dataDir, sandbox, pipes } = support;
+    const cookie = this.#cookie;
+    const folder = makeSlotFolder(dataDir, id, cookie);
+    chmodSync(folder, 0o700);
+    this.id = id;
+    this.#job = job;
+    this.#handlers = handlers;
+    this.#support = support;
+    this.#folder = folder;
+    this.#files = new FileAnswers(folder, support, {
+      send: (answer) => this.#child.send(answer),
+      // Once the replica serves, a file that cannot be had fails only the call that wants it.
+      abort: (_, { code, reason, hash }) => {
+        if (!this.#wasReady) this.#stop(code, reason, 0, hash === undefined ? {} : { hash });
+      },
+      onWaiting: () => {},
+    });
+    const limitMiB = job.serves.limitsMemory ? memoryLimitMiB(job) : undefined;
+    this.#memory = limitMiB === undefined ? undefined : this.#memoryWatch(limitMiB);
+    this.#child = new SlotChild<FromReplica, ToReplica>(
+      {
+        main: new URL("./replica-main.ts", import.meta.url),
+        env: nodeEnvironment(job),
+        heapMiB: this.#heapMiB,
+        sandbox: sandbox && sandboxCommand(sandbox, dataDir, folder),
+        ...{ folder, cookie, pipes },
+      },
+      {
+        onMessages: (messages) => messages.forEach((message) => this.#onMessage(message)),
+        onRaw: (stream, bytes) => this.#print(stream, bytes),
+        onExit: (exit) => void this.#onExit(exit),
+      },
+    );
+    if (this.pid === undefined) return;
+    if (this.#memory) support.memory.add(this.#memory);
+    try {
+      recordGroup(folder, this.pid, cookie);
+    } catch (error) {
+      // A slot that the next worker could not find must not run.
+      this.#stop(endReasons.crashed.code, `it could not be recorded: ${asError(error).message}`, 0);
+    }
+    // The pipe keeps the order, so the port and the code are found while Node starts.
+    queueMicrotask(() => handlers.onReady());
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
+  get #isModule(): boolean {
+    return this.#job.code.kind === "function";
+  }
+
+  get #heapMiB(): number | undefined {
+    return this.#isModule ? this.#memory?.limitMiB : undefined;
+  }
+
+  give([given]: readonly SlotAttempt[]): void {
+    if (!given) return;
+    if (this.#isGone) return queueMicrotask(() => this.#handlers.onDropped([given]));
+    const fresh = { done: false, logBytes: 0, verdict: undefined, interrupted: false };
+    this.#entry = { seq: 1, given, job: this.#job, ...fresh };
+    this.#beganAt = this.#support.clock.now();
+    this.#order(given).catch((error: unknown) => {
+      this.#stop(endReasons.crashed.code, `it could not start: ${asError(error).message}`, 0);
+    });
+  }
+
+  async #order({ task, attempt, fence }: SlotAttempt): Promise<void> {
+    const job = this.#job;
+    const { ports, workerId: worker } = this.#support;
+    const port = (this.#port = await ports.take());
+    if (this.#isGone) return ports.release(port);
+    const code = await this.#support.codeOf(job, this.#folder);
+    if (this.#isGone || this.#end) return;
+    const socket = (this.#socket = this.#isModule ? this.#socketPath() : "");
+    const env = replicaEnvironment({ job, task, attempt, port });
+    const { service, concurrency, timeoutMs } = job.serves;
+    const who = { job: job.id, task, attempt, fence, labels: job.labels, worker };
+    const serves = { service, concurrency, timeoutMs };
+    this.#child.send({ kind: "serve", ...who, code, env, socket, serves });
+  }
+
+  #socketPath(): string {
+    const own = resolve(this.#folder, replicaSocketName);
+    if (isReplicaAddress(own)) return own;
+    // This fails if the folder exists, so no other user can have prepared it.
+    mkdirSync(shortFolder(this.#cookie), { mode: 0o700 });
+    return resolve(shortFolder(this.#cookie), replicaSocketName);
+  }
+
+  // ── 2. serve ───────────────────────────────────────────────────────────────────────────
+
+  #onMessage(message: FromReplica): void {
+    switch (message.kind) {
+      case "step":
+        this.#step = message.step;
+        return;
+      case "running":
+        return this.#watchHealth(message);
+      case "pong":
+        return this.#onPong?.();
+      case "group":
+        if (!this.#isModule) this.#group = this.#child.groupOf(message.pid);
+        return;
+      case "question":
+        return void this.#files.answer(this.#entry, message);
+      case "read":
+        return this.#files.read(message.path);
+      case "signalled":
+        return void this.#support.clock.after(signalMs, () => this.#signalled());
+      case "failed":
+        return this.#failed(message);
+      default:
+        message satisfies never;
+    }
+  }
+
+  #watchHealth({ onSocket, functions: said }: Extract<FromReplica, { kind: "running" }>): void {
+    if (this.#watch || this.#end || !this.#entry) return;
+    const { clock, addresses } = this.#support;
+    const { health } = this.#job.serves;
+    const local = onSocket && this.#socket !== "" ? this.#socket : portAddress(this.#port);
+    const functions = (Array.isArray(said) ? (said as typeof said) : [])
+      .filter((one) => typeof one?.name === "string" && namePattern.test(one.name))
+      .map(({ name, repeatable }) => ({ name, repeatable: Boolean(repeatable) }))
+      .slice(0, limits.functionsMax);
+    const checks = [health === "" ? portCheck(local) : pathCheck(local, health)];
+    if (this.#isModule) checks.push(this.#askEventLoop);
+    this.#step = onSocket ? "socket" : "port";
+    const onChange = (state: "ready" | "sick", problem: string | undefined) => {
+      if (state === "sick") this.#note(`this replica is sick: ${problem}`);
+      else if (this.#wasReady) this.#note("this replica is healthy again");
+      this.#wasReady = true;
+      addresses.set(this.#replicaId, local);
+      this.#handlers.onServing?.({ state, local, functions });
+    };
+    this.#watch = new HealthWatch({ clock, checks, onChange });
+  }
+
+  get #replicaId(): string {
+    const { task = 0, attempt = 0 } = this.#entry?.given ?? {};
+    return replicaId(this.#job.number, task, attempt);
+  }
+
+  readonly #askEventLoop: Check = (signal) =>
+    new Promise((done) => {
+      this.#onPong = () => done(undefined);
+      signal.addEventListener("abort", () => done("its event loop is blocked"));
+      this.#child.send({ kind: "ping" });
+    });
+
+  /** Tells the agent how many cores the replica has used since the last call. */
+  measure(): void {
+    const cpuMs = this.#wasReady && !this.#isGone ? cpuMsOf(this.pid ?? 0) : undefined;
+    if (cpuMs === undefined) return;
+    const before = this.#measured;
+    const at = this.#support.clock.now();
+    this.#measured = { at, cpuMs };
+    if (!before || at <= before.at) return;
+    this.#handlers.onLoad?.(
+      Math.max(0, Math.round((1_000 * (cpuMs - before.cpuMs)) / (at - before.at))),
+    );
+  }
+
+  #print(stream: "stdout" | "stderr", bytes: Uint8Array): void {
+    this.#output.push(bytes);
+    this.#append(stream, bytes);
+    const { logs } = this.#support;
+    if (logs.behind) logs.onceCaughtUp(this.#child.pauseRaw());
+  }
+
+  #note(text: string): void {
+    this.#append("stderr", Buffer.from(`[skein] ${text}\n`));
+  }
+
+  #append(stream: "stdout" | "stderr", bytes: Uint8Array): void {
+    const entry = this.#entry;
+    if (!entry) return;
+    const { task, attempt } = entry.given;
+    entry.logBytes += this.#support.logs.append(this.#job.id, task, attempt, { stream, bytes });
+  }
+
+  // ── 3. stop ────────────────────────────────────────────────────────────────────────────
+
+  drop(): void {
+    queueMicrotask(() => this.#handlers.onDropped([]));
+  }
+
+  cancel(_task: number, _attempt: number, code: number, graceMs: number): void {
+    const isLate = code === endReasons.notReady.code && !this.#isGone;
+    this.#stop(code, isLate ? whyNotReady(this.#startView()) : endReason(code).text, graceMs);
+  }
+
+  #startView(): StartView {
+    const { startMs } = this.#job.serves;
+    const listens = portsOf(this.pid ?? 0);
+    return { step: this.#step, startMs, port: this.#port, listens, problem: this.#watch?.problem };
+  }
+
+  stop(force: boolean): void {
+    const { code, text } = endReasons.drained;
+    this.#stop(code, text, force ? 0 : this.#job.killGraceMs);
+  }
+
+  /** If the signal has also reached the worker, the replica serves on until the leader has moved it. */
+  #signalled(): void {
+    if (this.#support.isLeaving()) return;
+    const message = "it was stopped by a signal that did not come from its worker";
+    this.#stop(endReasons.crashed.code, message, this.#job.killGraceMs);
+  }
+
+  #failed({ code, error }: ReplicaEnd): void {
+    const { state, code: known } = endReason(code);
+    if (state !== "failed" || typeof error?.message !== "string") return;
+    this.#end ??= { code: known, error: { ...error, name: String(error.name) } };
+    this.#stop(known, error.message, this.#job.killGraceMs);
+  }
+
+  #memoryWatch(limitMiB: number): WatchedSlot {
+    return {
+      limitMiB,
+      // The slot's own 50 MiB do not count against a command.
+      groups: () => [this.#isModule ? (this.pid ?? 0) : this.#group],
+      onExceeded: (usedMiB) => {
+        const message = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
+        this.#stop(endReasons.outOfMemory.code, message, 0);
+      },
+    };
+  }
+
+  #stop(code: number, message: string, graceMs: number, more?: Partial<TaskError>): void {
+    if (this.#isGone) return;
+    this.#end ??= { code, error: { name: endReason(code).name, message, ...more } };
+    this.#watch?.stop();
+    if (graceMs === 0) return this.#kill();
+    if (this.#killTimer) return;
+    this.#child.send({ kind: "stop" });
+    this.#killTimer = this.#support.clock.after(graceMs, () => this.#kill());
+  }
+
+  #kill(): void {
+    this.#child.kill();
+    killGroup(this.#group);
+  }
+
+  // ── 4. clean up ────────────────────────────────────────────────────────────────────────
+
+  async #onExit(exit: ChildExit): Promise<void> {
+    const { addresses, clock, log, logs, memory, ports } = this.#support;
+    this.#isGone = true;
+    this.#killTimer?.();
+    this.#watch?.stop();
+    killGroup(this.#group);
+    if (this.#memory) memory.remove(this.#memory);
+    addresses.delete(this.#replicaId);
+    ports.release(this.#port);
+    const output = this.#output.toString();
+    const { code, error } = this.#end ?? endOfExit(exit, output, this.#heapMiB);
+    await killStraysGently(this.#cookie);
+    const entry = this.#entry;
+    if (entry) {
+      entry.done = true;
+      if (endReason(code).charged || code === endReasons.load.code) {
+        this.#note(`this replica has ended: ${error.message}`);
+      }
+      logs.ended(this.#job.id, entry.given.task, entry.given.attempt);
+      const micros = (clock.now() - this.#beganAt) * 1_000;
+      this.#handlers.onOutcomes([errorItem(entry, code, withLastWords(error, output), micros)]);
+    }
+    this.#files.close();
+    await Promise.all(
+      [this.#folder, shortFolder(this.#cookie)].map((one) => removeFiles(one, log)),
+    );
+    this.#handlers.onExit(this.#end?.error.message ?? `its process ${exitText(exit)}`);
+  }
+}

@@ -1,0 +1,91 @@
+// Builds the environment of a command, and explains why it could not start. Tasks and replicas share both.
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Labels } from "../../../protocol/model.ts";
+import { keptEnvironment } from "../shared/kept-environment.ts";
+import { cookieName } from "../shared/process-tree.ts";
+import type { RunnerAttempt } from "./slot-runner.ts";
+
+const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/**
+ * Builds a command's environment.
+ *
+ * A command inherits only some of the worker's variables (kept-environment.ts) and gets its own TMPDIR. The
+ * job's `env` overrides those, and SKEIN_* overrides everything.
+ *
+ *   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   identify the attempt
+ *   SKEIN_INPUT   a file with the input as JSON
+ *   SKEIN_OUT     a folder whose files become outputs
+ *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
+ *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
+ */
+export function commandEnvironment(
+  job: string,
+  env: Labels,
+  attempt: Pick<RunnerAttempt, "task" | "attempt" | "fence" | "trace">,
+  folder: string,
+): Record<string, string> {
+  return {
+    PATH: defaultPath,
+    LANG: "C.UTF-8",
+    ...keptEnvironment(process.env),
+    TMPDIR: join(folder, "tmp"),
+    ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
+    ...env,
+    SKEIN_JOB: job,
+    SKEIN_TASK: String(attempt.task),
+    SKEIN_ATTEMPT: String(attempt.attempt),
+    SKEIN_FENCE: String(attempt.fence),
+    SKEIN_INPUT: join(folder, "input.json"),
+    SKEIN_OUT: join(folder, "out"),
+    [cookieName]: process.env[cookieName] ?? "",
+  };
+}
+
+interface StartFailure {
+  readonly message: string;
+  /** 127 if the program does not exist, 126 if it cannot be executed. */
+  readonly exitCode: 126 | 127;
+}
+
+const pathCharsMax = 200;
+
+/** Explains why a command could not start, with the exit code that shells, env, and xargs would use. */
+export function startFailure(
+  program: string,
+  error: NodeJS.ErrnoException,
+  folder?: string,
+): StartFailure {
+  const failed = `the command "${program}" could not be started`;
+  if (folder !== undefined && !existsSync(folder)) {
+    const message = `${failed}: there is no folder ${folder} on this worker`;
+    return { message, exitCode: 126 };
+  }
+  if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
+    const why =
+      error.code === "EACCES" ? "it is not a program, or may not be executed" : error.message;
+    return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
+  }
+  return { message: `${failed}: ${whyMissing(program, folder)}`, exitCode: 127 };
+}
+
+function whyMissing(program: string, folder: string | undefined): string {
+  if (!program.includes("/")) {
+    const { PATH: path = "" } = process.env;
+    const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
+    const hint = `Install it on this worker, or name it by its path (PATH is ${shown})`;
+    return `there is no such program. ${hint}`;
+  }
+  if (program.startsWith("/")) {
+    return existsSync(program)
+      ? "the program that its first line names does not exist on this worker"
+      : "there is no such file on this worker";
+  }
+  if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
+  return (
+    "it runs in an empty folder of its own on a worker. " +
+    "Give an absolute path, send its folder (skein run --dir), or name the folder to start in (--cwd)"
+  );
+}
