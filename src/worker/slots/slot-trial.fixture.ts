@@ -41,7 +41,7 @@ export interface TrialEnd {
   readonly value: any;
 }
 
-const prelude = `const task = (name, run, more = {}) =>
+export const taskPrelude = `const task = (name, run, more = {}) =>
   ({ [Symbol.for("skein.task")]: true, name, run, ...more });\n`;
 
 export class Trial {
@@ -63,7 +63,7 @@ export class Trial {
   constructor(options: TrialOptions) {
     mkdirSync(join(this.dataDir, "bundles"));
     const bundle = join(this.dataDir, "bundles", "bundle.mjs");
-    writeFileSync(bundle, prelude + (options.module ?? ""));
+    writeFileSync(bundle, taskPrelude + (options.module ?? ""));
     this.executor = createExecutor({
       dataDir: this.dataDir,
       workerId: "w1",
@@ -191,12 +191,13 @@ export class Trial {
   }
 }
 
-function withoutHeads(records: Buffer): string {
+export function withoutHeads(records: Buffer): string {
   let text = "";
   let offset = 0;
   while (offset < records.length) {
     const end = offset + 5 + records.readUInt32BE(offset + 1);
-    text += records.subarray(offset + 5, end).toString("utf8");
+    const isTime = records[offset] === 3;
+    if (!isTime) text += records.subarray(offset + 5, end).toString("utf8");
     offset = end;
   }
   return text;
