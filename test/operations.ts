@@ -2,6 +2,7 @@
 
 import { createClient } from "../src/client/client.ts";
 import type { Client } from "../src/client/index.ts";
+import { firstBeat } from "../src/master/services/services.fixture.ts";
 import { routes, type RouteName } from "../src/protocol/routes.ts";
 
 const patterns = Object.entries(routes).map(([name, { method, path }]) => {
@@ -68,6 +69,7 @@ function callsOf(
     why: () => client.why("4f2a", 0),
     logs: () => first(client.logs("4f2a", 0)),
     ...dataCallsOf(client),
+    ...serviceCallsOf(client),
     eventList: () => client.eventList(),
     // This stream reconnects until it is aborted.
     events: () => first(client.events({ signal: AbortSignal.timeout(100) })),
@@ -113,5 +115,18 @@ function dataCallsOf(client: Client) {
     keep: () => client.keep("genome", "1"),
     removeName: () => client.removeName("genome"),
     freeResults: () => client.freeResults("4f2a"),
+  };
+}
+
+function serviceCallsOf(client: Client) {
+  return {
+    services: () => client.services(),
+    service: () => client.service("web"),
+    serviceWhy: () => client.serviceWhy("web"),
+    setService: () => client.setService("web", { restart: true }),
+    waitForVersion: () => client.waitForVersion("web", 1),
+    removeService: () => client.removeService("web"),
+    gateways: () => client.gateways(),
+    gatewayBeat: () => client.gatewayBeat("gw", firstBeat),
   };
 }

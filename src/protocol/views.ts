@@ -233,6 +233,8 @@ export const bulkSchema = z.object({
   matched: z.int(),
   done: z.int(),
   dryRun: z.boolean(),
+  /** Says which jobs match the filter and are left alone, because they are versions of services. */
+  note: z.string().optional(),
   items: z.array(
     z.object({
       id: z.string(),

@@ -47,6 +47,7 @@ export async function changeMatching(
   const { expect, dryRun = false, json = false } = options;
   const expected = expect === undefined ? {} : { expectedCount: expect };
   const plan = await ask({ filter, ...expected, dryRun: true });
+  if (plan.note !== undefined && !json) cli.say(plan.note);
   const jobs = plural(plan.matched, "job");
   if (dryRun || plan.matched === 0) {
     if (json) return cli.json(plan);

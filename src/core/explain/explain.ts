@@ -162,6 +162,11 @@ function backoff(job: Job, task: number, time: number, absent: WorkerFacts["abse
 }
 
 function waiting(state: State, job: Job, task: number, time: number): Reason[] {
+  const { serves } = job.spec;
+  if (serves) {
+    const text = `It waits for nothing: the service ${serves.service} has no replica with this number now.`;
+    return [reason("unused", text)];
+  }
   const reasons: Reason[] = [];
   for (const number of job.waitsFor) {
     const upstream = state.jobs.get(number);

@@ -5,7 +5,7 @@
 // blocks of successes, where a sample of sixteen stands for all.
 //
 // Only the leader counts tasks, waits and retries, so the sum over all masters is the cluster's total. If a
-// leader dies between an append and the count, that batch is not counted.
+// leader dies between an append and the count, that batch is not counted. Replicas have metrics of their own.
 
 import { partOf } from "../../core/tasks.ts";
 import type { Effect } from "../../core/effect.ts";
@@ -147,7 +147,9 @@ export class Metrics {
         assigned += effect.count;
         this.#assigned(state, effect);
       } else if (effect.kind === "outcomes") this.#outcomes(state, effect);
-      else if (effect.kind === "attempt") this.#retries.add(1, endReason(effect.reason).name);
+      else if (effect.kind === "attempt" && !state.jobs.get(effect.job)?.spec.serves) {
+        this.#retries.add(1, endReason(effect.reason).name);
+      }
     }
     if (assigned === 0) return;
     this.#dispatch.at().observe((performance.now() - this.#appendAt) / 1_000, assigned);
@@ -164,13 +166,16 @@ export class Metrics {
   /** The tasks of a range became ready together, so they waited equally long. */
   #assigned(state: State, { job: number, first, count, attempt }: Of<"start">): void {
     const job = state.jobs.get(number);
-    if (!job || attempt !== 1 || job.pairedWith.length > 0 || job.spec.after.length > 0) return;
+    if (!job || attempt !== 1 || job.spec.serves) return;
+    if (job.pairedWith.length > 0 || job.spec.after.length > 0) return;
     const waited = Math.max(0, state.time - readyTime(job, first));
     this.#wait.at(this.queues.of(job.spec.queue)).observe(waited / 1_000, count);
   }
 
   #outcomes(state: State, { job, block }: Of<"outcomes">): void {
-    const queue = this.queues.of(state.jobs.get(job)?.spec.queue ?? other);
+    const spec = state.jobs.get(job)?.spec;
+    if (spec?.serves) return;
+    const queue = this.queues.of(spec?.queue ?? other);
     const run = this.#run.at();
     const counts = { succeeded: 0, failed: 0, cancelled: 0 };
     countEnds(block, (code, micros, times) => {

@@ -63,9 +63,9 @@ export class Gateways {
     gateway.heardAt = heardAt;
     if (beat.n === before.n) return { ok: true, kind: "repeated", gateway };
     Object.assign(gateway, { beat, url });
-    if (beat.journalId === this.#journalId && beat.have === gateway.sent) {
-      gateway.confirmed = beat.have;
-    }
+    // A gateway may also go back, because it takes a `rewound` table however late that arrives.
+    const isOurs = beat.have === gateway.sent || beat.have === gateway.confirmed;
+    gateway.confirmed = isOurs && beat.journalId === this.#journalId ? beat.have : 0;
     return { ok: true, kind: "new", gateway, before };
   }
 

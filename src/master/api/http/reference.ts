@@ -3,6 +3,7 @@
 
 import { hash } from "node:crypto";
 import { tokenRoutes } from "../../../protocol/access/token-routes.ts";
+import { serviceRoutes } from "../../../protocol/services/service-routes.ts";
 import { errorCauses } from "../../../protocol/error-causes.ts";
 import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
 import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
@@ -103,7 +104,8 @@ function grouped(entries: readonly Entry[]): ReadonlyMap<string, readonly Entry[
     ].includes(first)
       ? first
       : "cluster";
-    const group = entry.operation.operationId in tokenRoutes ? "tokens" : title;
+    const { operationId: id } = entry.operation;
+    const group = id in tokenRoutes ? "tokens" : id in serviceRoutes ? "services" : title;
     groups.set(group, [...(groups.get(group) ?? []), entry]);
   }
   return groups;

@@ -1,15 +1,18 @@
 // POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter. The jobs are listed once,
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
+// The jobs of services never match, so that a script that cancels everything goes on working beside them.
 
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { ask } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { listJobs, liveStates } from "./list.ts";
 import { requireOwner } from "./owner.ts";
@@ -25,9 +28,9 @@ export async function handleCancelJobs(
   { bearer: asker, body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  const fitting = await fittingJobs(context, asker, body, liveStates);
-  if (body.dryRun) return planned(fitting);
-  return changeAll(fitting, atOnce, async ({ number }) => {
+  const { fitting, note } = await fittingJobs(context, asker, body, liveStates);
+  if (body.dryRun) return { ...planned(fitting), note };
+  const changed = await changeAll(fitting, atOnce, async ({ number }) => {
     await ask(master, {
       kind: "cancelJob",
       job: number,
@@ -37,16 +40,17 @@ export async function handleCancelJobs(
     });
     return {};
   });
+  return { ...changed, note };
 }
 
 export async function handleRetryJobs(
   context: ApiContext,
   { bearer: asker, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const fitting = await fittingJobs(context, asker, body, ["failed", "cancelled"]);
-  if (body.dryRun) return planned(fitting);
+  const { fitting, note } = await fittingJobs(context, asker, body, ["failed", "cancelled"]);
+  if (body.dryRun) return { ...planned(fitting), note };
   const { traceparent: trace } = request.headers;
-  return changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
+  const changed = await changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
     const keyOf: KeyOf = (scope, content) => {
       const key = requestKey({ request, own: undefined, scope, content });
       // One request creates many jobs, so each gets its own key, derived from the request's key.
@@ -57,6 +61,7 @@ export async function handleRetryJobs(
     const { id: job } = await retry(context, number, { asker, keyOf, trace });
     return { job };
   });
+  return { ...changed, note };
 }
 
 async function fittingJobs(
@@ -67,7 +72,7 @@ async function fittingJobs(
     expectedCount,
   }: { readonly filter: string; readonly expectedCount?: number | undefined },
   states: readonly JobView["state"][],
-): Promise<readonly JobView[]> {
+): Promise<{ readonly fitting: readonly JobView[]; readonly note: string | undefined }> {
   if (filter.trim() === "") {
     throw new SkeinError("invalid", "filter: an empty filter would match all jobs.", {
       hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
@@ -80,17 +85,26 @@ async function fittingJobs(
   }
   const byName = { kind: "is", field: "by", not: false, values: [bearer.name] } as const;
   const own = isAmong(bearer, may.operate) ? [] : [byName];
+  const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
+  const ordinary = [...own, { ...inServices, not: true }];
   const fitting: JobView[] = [];
   let cursor: string | undefined;
   do {
-    const page = await listJobs(context, { filter, limit: 1_000, cursor }, states, own);
+    const page = await listJobs(context, { filter, limit: 1_000, cursor }, states, ordinary);
     if (cursor === undefined) checkCount(page.total, expectedCount);
     fitting.push(...page.items);
     cursor = page.nextCursor ?? undefined;
   } while (cursor !== undefined);
   // Some jobs may have ended between two pages.
   checkCount(fitting.length, expectedCount);
-  return fitting;
+  const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
+  return { fitting, note: leftAlone(versions) };
+}
+
+function leftAlone({ items: [first], total }: ListPage<JobView>): string | undefined {
+  if (!first) return undefined;
+  const which = total === 1 ? `${first.task} is` : `${first.task} and ${total - 1} more are`;
+  return `${which} left alone, because only \`skein service\` changes the versions of services.`;
 }
 
 function checkCount(count: number, expected: number | undefined): void {

@@ -1,7 +1,8 @@
 // What `skein status` and the overview say about services.
 
+import { isStuck } from "../../../core/explain/stuck.ts";
 import type { Service } from "../../../core/service.ts";
-import { isHealthy, replicasOf } from "../../../core/services/replicas.ts";
+import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import type { StatusView } from "../../../protocol/views.ts";
@@ -48,8 +49,13 @@ function problemOf(
   const lost = lostSecrets(master, state, service);
   if (lost) return { level: "bad", text: lost.text, hint: lost.step.command, link };
   const word = serviceState(state, service);
-  if (word !== "failed" && word !== "short") return undefined;
-  const serves = replicasOf(state, service).some(isHealthy);
-  const text = `Service ${explained(master, state, service, time).verdict}`;
-  return { level: serves ? "warn" : "bad", text, hint: `skein why ${name}`, link };
+  if (word === "ready" || word === "asleep") return undefined;
+  const all = replicasOf(state, service);
+  // A start or a deploy is no problem, unless no worker could ever run the version.
+  const waits = all.findLast(needsRoom);
+  const isHopeless = waits && isStuck(state, waits.job, master.sessions.conditions.ailing(state));
+  if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
+  const { verdict } = explained(master, state, service, time);
+  const text = `Service ${verdict.startsWith(`${name} `) ? "" : `${name} `}${verdict}`;
+  return { level: all.some(isHealthy) ? "warn" : "bad", text, hint: `skein why ${name}`, link };
 }

@@ -4,7 +4,9 @@
 import { hash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { socketsOf } from "../../serve.ts";
+import { firstBeat } from "../../services/services.fixture.ts";
 import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
+import { patch, server } from "../services/service-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
 import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
@@ -66,6 +68,13 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/jobs/:job/results": "SOAC",
   "POST /v1/jobs:cancel": "SOAC",
   "POST /v1/jobs:retry": "SOAC",
+  "GET /v1/services": people,
+  "GET /v1/services/:service": people,
+  "GET /v1/services/:service/why": people,
+  "PATCH /v1/services/:service": "SOAC",
+  "DELETE /v1/services/:service": "SOAC",
+  "GET /v1/gateways": "SsOAC",
+  "POST /v1/gateways/:gateway": "CG",
   "PATCH /v1/queues/:queue": "OAC",
   "POST /v1/workers/:worker/cordon": "OAC",
   "POST /v1/workers/:worker/drain": "OACW",
@@ -127,6 +136,7 @@ beforeAll(async () => {
   await world.register("w1", { gpu: 1_000 });
   const job = await submitAs(world, owner, { open: true, inputs: [] });
   params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
+  Object.assign(params, { service: "web", gateway: "gw" });
 });
 afterAll(() => world[Symbol.asyncDispose]());
 
@@ -174,8 +184,9 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
   );
 });
 
-/** Gives the name in the path back to S. */
+/** Gives the name or the service in the path back to S. */
 async function keepAsOwner(route: string): Promise<void> {
+  if (route.includes(":service")) await patch(world, "web", server, callers["S"]);
   if (!/^(PUT|DELETE) \/v1\/data/.test(route)) return;
   await world.call("DELETE", "/v1/data/target");
   await world.call("PUT", "/v1/data/target", { ...callers["S"], body: "1" });
@@ -200,6 +211,8 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:retry": json({ filter: "by:sam" }),
     "PATCH /v1/queues/:queue": json({ weight: 7 }),
+    "PATCH /v1/services/:service": json({ concurrency: 7 }),
+    "POST /v1/gateways/:gateway": json(firstBeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
     "POST /v1/join": json({ hash: stranger().hash, on: "laptop" }),
   };
