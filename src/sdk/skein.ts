@@ -282,6 +282,8 @@ export class Skein implements AsyncDisposable {
   }
 
   #calls(): Promise<Calling> {
+    if (this.#closed)
+      throw new SkeinError("unreachable", "The connection to the cluster was closed.");
     this.#calling ??= import("./services/calling.ts").then(({ openCalling }) =>
       openCalling(this.client, this.#isOwnCluster),
     );

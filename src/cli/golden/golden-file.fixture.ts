@@ -51,6 +51,7 @@ function scrubbed(text: string): string {
     .replaceAll(version, "1.2.3")
     .replaceAll(process.version, "v20.20.2")
     .replace(/127\.0\.0\.1:\d{5}/g, "127.0.0.1:17420")
+    .replace(/\.localhost:\d{5}/g, ".localhost:17420")
     .replace(/skn_[\w-]{43}/g, `skn_${"x".repeat(43)}`)
     .replace(/tried for [\d.]+ s/g, "tried for 1.0 s")
     .replace(/within [\d.]+ m?s/g, "within 2 ms")

@@ -17,6 +17,7 @@ import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
+import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
 import type { Case, Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
@@ -44,7 +45,12 @@ let home = "";
 
 beforeAll(async () => {
   const fake = closer.use(
-    await fakeCluster({ ...tokenRoutes, ...dataRoutes, ...worldRoutes(() => places.fake.url) }),
+    await fakeCluster({
+      ...tokenRoutes,
+      ...dataRoutes,
+      ...serviceRoutes(() => places.fake.url),
+      ...worldRoutes(() => places.fake.url),
+    }),
   );
   places.fake.url = fake.url;
   const dir = await realpath(await mkdtemp(join(tmpdir(), "skein-golden-")));

@@ -113,7 +113,7 @@ function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli:
 /** A forgotten --dir is the likeliest reason why a first command does not start. */
 function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
-  if (code?.kind !== "command" || code.files !== undefined) return error;
+  if (code?.kind !== "command" || code.files?.length) return error;
   const hint = `${error.hint} The command ran in an empty folder. To send your files along, add \`--dir .\``;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }

@@ -26,6 +26,8 @@ const selfExplaining: ReadonlySet<ErrorCode> = new Set([
   "not_found",
   "conflict",
   "unreachable",
+  "unknown_service",
+  "start_failed",
 ]);
 
 /** System errors that mean the user gave an unusable path. */
