@@ -1,0 +1,25 @@
+/** Installs the apps in test/frameworks. They are packages of their own, so that `npm ci` here stays small. */
+import { spawnSync } from "node:child_process";
+import { cp } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+import type { Terminal } from "./terminal.ts";
+
+/** Copies an app into the terminal's project and installs it there. Without a registry it returns false. */
+export async function installApp(terminal: Terminal, app: "servers" | "next"): Promise<boolean> {
+  const source = fileURLToPath(new URL(`../frameworks/${app}`, import.meta.url));
+  await cp(source, terminal.project, { recursive: true });
+  const flags = "--prefer-offline --ignore-scripts --no-audit --no-fund --fetch-retries 1";
+  const { code, stderr } = await terminal.type(`npm ci ${flags}`);
+  return code === 0 || unlessCi(`the app ${app} cannot be installed: ${stderr}`);
+}
+
+export function hasUvicorn(): boolean {
+  const found = spawnSync("uvicorn", ["--version"], { stdio: "ignore" }).status === 0;
+  return found || unlessCi("there is no uvicorn on PATH");
+}
+
+/** With CI=true it throws, so that skipped tests cannot look like a pass. */
+function unlessCi(problem: string): false {
+  if (process.env["CI"] === "true") throw new Error(problem);
+  return false;
+}
