@@ -60,7 +60,7 @@ export function defineUp(up: Command, cli: Cli): void {
     )
     .option(
       "--gateway-port <port>",
-      `port for calls to services; 0 picks a free one (default: ${gatewayPort}, or 0 with --port 0)`,
+      `port for calls to services; 0 picks a free one (default: ${gatewayPort} or the next free one)`,
       wholeNumber(0, 65_535),
     )
     .option(
@@ -121,7 +121,8 @@ class Up {
       listening: options,
       masters: options.masters,
       workers,
-      gateway: { id: host, port: options.gatewayPort ?? (options.port === 0 ? 0 : gatewayPort) },
+      // Whoever asks for any free port, as a test does, must not take the usual one of a gateway either.
+      gateway: { id: host, port: options.gatewayPort ?? (options.port === 0 ? 0 : undefined) },
       logLevel: options.logLevel,
       // A token in the environment is a person's. A joined master needs the one in its directory.
       env: joinedId === undefined ? cli.io.env : { ...cli.io.env, SKEIN_TOKEN: "" },

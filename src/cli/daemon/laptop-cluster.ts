@@ -23,7 +23,8 @@ export interface LaptopClusterOptions {
   readonly workerWords?: readonly string[] | undefined;
   /** Ids of the workers. */
   readonly workers: readonly string[];
-  readonly gateway: { readonly id: string; readonly port: number };
+  /** Without a port, the gateway takes its usual one or the next that is free. */
+  readonly gateway: { readonly id: string; readonly port: number | undefined };
   readonly logLevel: string;
   readonly env: Io["env"];
   /** Receives each line that a child prints on stderr. */
@@ -106,11 +107,17 @@ export class LaptopCluster {
 
   /** Starts all workers, each with its share of this machine. */
   startWorkers(): void {
-    const { workers, dataDir } = this.#options;
+    const { workers } = this.#options;
     const share = shareOf(workers.length);
     for (const id of workers) {
-      const place = ["--data", dataDir, ...this.urls.flatMap((url) => ["--master", url])];
-      const args = ["worker", ...place, "--id", id, ...share, ...(this.#options.workerWords ?? [])];
+      const args = [
+        "worker",
+        ...this.#place(),
+        "--id",
+        id,
+        ...share,
+        ...(this.#options.workerWords ?? []),
+      ];
       this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
     }
   }
@@ -133,7 +140,7 @@ export class LaptopCluster {
   /** Starts the gateway as soon as the cluster has a service. Rejects if the signal is aborted before that. */
   async startGateway(signal: AbortSignal): Promise<Service> {
     await firstService(this.#clientOf(this.urls), signal);
-    const { dataDir, gateway, listening } = this.#options;
+    const { gateway, listening } = this.#options;
     // A port in --advertise is the master's.
     const { advertise } = listening;
     const own = {
@@ -141,8 +148,9 @@ export class LaptopCluster {
       advertise: advertise && !hasPort(advertise) ? advertise : undefined,
     };
     const listen = listening.listen === undefined ? [] : listenWords(own);
-    const args = ["gateway", "--data", dataDir, "--id", gateway.id, ...listen];
-    const start = (port: number) => this.#start("gateway", [...args, "--port", String(port)]);
+    const args = ["gateway", ...this.#place(), "--id", gateway.id, ...listen];
+    const start = (port: number | undefined) =>
+      this.#start("gateway", port === undefined ? args : [...args, "--port", String(port)]);
     this.#gateway = new Gateway(gateway.id, gateway.port, start);
     return this.#gateway;
   }
@@ -226,6 +234,10 @@ export class LaptopCluster {
       }),
     );
     return living[leads.indexOf(true)];
+  }
+
+  #place(): readonly string[] {
+    return ["--data", this.#options.dataDir, ...this.urls.flatMap((url) => ["--master", url])];
   }
 
   #clientOf(masters: readonly string[]): Client {

@@ -24,10 +24,10 @@ export class Gateway implements Service {
   readonly kind = "gateway";
   readonly id: string;
   child: Child;
-  #port: number;
-  readonly #start: (port: number) => Child;
+  #port: number | undefined;
+  readonly #start: (port: number | undefined) => Child;
 
-  constructor(id: string, port: number, start: (port: number) => Child) {
+  constructor(id: string, port: number | undefined, start: (port: number | undefined) => Child) {
     this.id = id;
     this.#port = port;
     this.#start = start;

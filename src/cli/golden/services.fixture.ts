@@ -133,13 +133,16 @@ export function serviceRoutes(url: () => string): FakeRoutes {
       const { version = 5 }: ServiceChangeInput = JSON.parse(body);
       return changed({ ...web, state: "ready" }, version);
     },
-    "PATCH /v1/services/api": ({ query }) => !query.has("for") ? { ...changed(square, 1), name: "api", done: false } : ({
-      ...problem(
-        "start_failed",
-        "api v1 did not start: it ended 3 times, last with `Cannot find module`.",
-      ),
-      hint: "Read its output with `skein logs api --version 1`.",
-    }),
+    "PATCH /v1/services/api": ({ query }) =>
+      !query.has("for")
+        ? { ...changed(square, 1), name: "api", done: false }
+        : {
+            ...problem(
+              "start_failed",
+              "api v1 did not start: it ended 3 times, last with `Cannot find module`.",
+            ),
+            hint: "Read its output with `skein logs api --version 1`.",
+          },
     "DELETE /v1/services/web": () => ({ name: "web", done: true }),
     "DELETE /v1/services/what": unknown("what"),
     [`GET /v1/jobs/${v3.job}/logs`]: linesOf("GET /users 200"),
