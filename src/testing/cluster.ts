@@ -1,8 +1,9 @@
-// Runs a master and workers inside the current process, for tests. Only slots are separate processes.
+// Runs a master, workers and a gateway inside the current process, for tests. Only slots are separate processes.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { startGateway } from "../gateway/gateway.ts";
 import { Closer } from "../lib/closer.ts";
 import { silentLog, type Log } from "../lib/log.ts";
 import { version } from "../lib/version.ts";
@@ -24,6 +25,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly skein: Skein;
   readonly url: string;
   readonly token: string;
+  /** Where the routes of services answer, such as "http://127.0.0.1:40123". */
+  readonly gatewayUrl: string;
   readonly master: RunningMaster;
   readonly workers: readonly RunningWorker[];
 }
@@ -48,11 +51,15 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     );
   }
   const skein = opening.use(await connect({ url: master.url, token: master.token }));
+  const gateway = opening.use(
+    await startGateway({ id: "gateway-1", client: skein.client, port: 0, log }),
+  );
   const closer = opening.move();
   return {
     skein,
     url: master.url,
     token: master.token,
+    gatewayUrl: gateway.url,
     master,
     workers,
     [Symbol.asyncDispose]: () => closer[Symbol.asyncDispose](),
