@@ -348,6 +348,14 @@ export interface ErrorDetails {
   readonly bundle?: string;
   /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
   readonly ended?: true;
+  /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
+  readonly thrown?: Thrown;
+}
+
+interface Thrown {
+  readonly name: string;
+  readonly message: string;
+  readonly stack?: string;
 }
 
 /** The one error class. `message` says what and why; `hint` says what to do. */
@@ -398,6 +406,7 @@ export interface Problem {
   readonly job?: string;
   readonly bundle?: string;
   readonly ended?: true;
+  readonly thrown?: Thrown;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -414,6 +423,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.leader === undefined ? {} : { leader: error.details.leader }),
     ...(error.details.job === undefined ? {} : { job: error.details.job }),
     ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
+    ...(error.details.thrown && { thrown: error.details.thrown }),
     ...(error.details.ended ? { ended: true } : {}),
   };
 }
@@ -428,6 +438,14 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(typeof problem.leader === "string" ? { leader: problem.leader } : {}),
     ...(typeof problem.job === "string" ? { job: problem.job } : {}),
     ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
+    ...(problem.thrown && { cause: errorOf(problem.thrown) }),
     ...(problem.ended === true ? { ended: true } : {}),
   });
+}
+
+/** Rebuilds an error that was thrown in another process. */
+export function errorOf({ name, message, stack }: Thrown): Error {
+  const error = Object.assign(new Error(message), { name });
+  if (stack !== undefined) error.stack = stack;
+  return error;
 }

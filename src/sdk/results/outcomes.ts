@@ -3,7 +3,7 @@
 import type { CallOptions, Client } from "../../client/index.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import { endReason, type TaskError } from "../../protocol/model.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
@@ -136,8 +136,7 @@ export function taskFailed(
   const { error, attempt, reason, state } = outcome;
   const { ranAs = { job, task: outcome.task } } = outcome;
   const place = `${ranAs.job}/${ranAs.task}`;
-  const cause = Object.assign(new Error(error.message), { name: error.name });
-  if (error.stack !== undefined) cause.stack = error.stack;
+  const cause = errorOf(error);
   const others = failures > 1 ? `${failures} of ${tasks} tasks did not succeed; the first: ` : "";
   const said = reason === "error" || reason === "final_error" ? "" : ` (${reason})`;
   const message =

@@ -125,6 +125,19 @@ describe("the choice of a gateway", () => {
     );
   });
 
+  test("a gateway that reaches no replica passes the call on to one other gateway", async () => {
+    const down: RequestListener = (_, response) => {
+      response.writeHead(503, { "skein-error": "service_down" });
+      response.end(JSON.stringify(toProblem(new SkeinError("service_down", "No table."))));
+    };
+    const { skein } = await connected([await gateway(down), await gateway()]);
+    expect(await Promise.all([skein.call(square, 1), skein.call(square, 2)])).toEqual([1, 2]);
+    const all = [await gateway(down), await gateway(down), await gateway(down)];
+    const call = (await connected(all)).skein.call(square, 1);
+    await expect(call).rejects.toMatchObject({ code: "service_down" });
+    expect(all.filter(({ seen }) => seen.calls > 0)).toHaveLength(2);
+  });
+
   test("a new gateway is found, an empty list is ignored, and calls go on without a master", async () => {
     const skip = skipTime();
     const [first, second] = [await gateway(), await gateway()];
@@ -151,7 +164,10 @@ describe("the choice of a gateway", () => {
     const hopeless = skein.call("echo", 1).catch((error: unknown) => error);
     await expect.poll(() => master.asked).toBeGreaterThan(2);
     skip(limits.gatewayWaitMs);
-    expect(await hopeless).toMatchObject({ code: "unreachable", message: expect.stringContaining("ECONNREFUSED") });
+    expect(await hopeless).toMatchObject({
+      code: "unreachable",
+      message: expect.stringContaining("ECONNREFUSED"),
+    });
     const call = skein.call("echo", 2);
     master.items = [next.listed];
     expect(await call).toBe(2);

@@ -51,7 +51,8 @@ export async function fetchService(
       path: pathname + search,
       headers,
       body,
-      isRepeatable: mayRepeat && !isStreamed,
+      isStreamed,
+      isRepeatable: mayRepeat,
       repeatHint:
         "If the call may be repeated, give it an Idempotency-Key and a body that is not a stream.",
       signal: own.signal,

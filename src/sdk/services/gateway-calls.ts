@@ -3,6 +3,7 @@
 // - A call that was not sent, because no connection opened, always goes to the next gateway.
 // - If the connection breaks, the call may have been carried out. It is sent again only if it may be repeated,
 //   and only once, as gateways do with replicas (G5).
+// - After `service_down` one other gateway is asked, because the first may lack a table or be cut off.
 
 import type { Readable } from "node:stream";
 import { readProblem } from "../../client/calls.ts";
@@ -25,6 +26,8 @@ export interface GatewayCall<T> {
   readonly headers: Record<string, string>;
   /** A function opens a streamed body. It is called for each try, and read only on an open connection. */
   readonly body: string | Uint8Array | (() => AsyncIterable<Uint8Array>) | null;
+  /** The body can be read only once. */
+  readonly isStreamed?: boolean;
   readonly isRepeatable: boolean;
   /** What a caller can do to make such a call repeatable. */
   readonly repeatHint: string;
@@ -49,11 +52,12 @@ export class GatewayCalls {
 
   async send<T>(call: GatewayCall<T>): Promise<T> {
     const search: Search = {};
-    for (let breaks = 0; ;) {
+    for (;;) {
       if (call.signal?.aborted) throw abortReason(call.signal);
       if (this.#list.isClosed) throw closed();
       const link = this.#list.choose(search.tried);
       if (!link) {
+        if (search.down) throw search.down;
         await this.#awaitGateway(call, search);
         continue;
       }
@@ -62,17 +66,7 @@ export class GatewayCalls {
       try {
         return await this.#try(link, call, exchange);
       } catch (error) {
-        if (call.signal?.aborted) throw abortReason(call.signal);
-        if (error instanceof SkeinError) throw this.#explained(error);
-        if (isRefusedByUndici(error))
-          throw new SkeinError("invalid", error.message, { cause: error });
-        if (this.#list.isClosed) throw closed();
-        link.avoidedUntil = performance.now() + limits.gatewayListMs;
-        this.#list.renewSoon();
-        if (exchange.wasSent && (!call.isRepeatable || ++breaks > 1))
-          throw broken(link, call, error);
-        (search.tried ??= new Set()).add(link);
-        search.failure = `${link.url}: ${asError(error).message}`;
+        this.#failed(call, { link, error, wasSent: exchange.wasSent }, search);
       } finally {
         link.calls--;
       }
@@ -92,6 +86,27 @@ export class GatewayCalls {
     const response = await exchange.response;
     if (response.header(callHeaders.error) === undefined) return call.read(response, exchange);
     throw await readProblem(response, false);
+  }
+
+  /** Returns if the call may go to another gateway, and throws otherwise. */
+  #failed(call: GatewayCall<unknown>, { link, error, wasSent }: Failure, search: Search): void {
+    if (call.signal?.aborted) throw abortReason(call.signal);
+    if (this.#list.isClosed) throw closed();
+    if (isRefusedByUndici(error)) throw new SkeinError("invalid", error.message, { cause: error });
+    if (error instanceof SkeinError && error.code !== "service_down") throw this.#explained(error);
+    link.avoidedUntil = performance.now() + limits.gatewayListMs;
+    if (error instanceof SkeinError) {
+      if (search.down || call.isStreamed) throw error;
+      search.down = error;
+    } else {
+      this.#list.renewSoon();
+      if (wasSent && (search.hasBroken || !call.isRepeatable || call.isStreamed)) {
+        throw broken(link, call, error);
+      }
+      search.hasBroken ||= wasSent;
+      search.failure = `${link.url}: ${asError(error).message}`;
+    }
+    (search.tried ??= new Set()).add(link);
   }
 
   /** Every gateway has been tried, or none is known. One may be starting right now. */
@@ -141,10 +156,18 @@ export class GatewayCalls {
   }
 }
 
+interface Failure {
+  readonly link: Link;
+  readonly error: unknown;
+  readonly wasSent: boolean;
+}
+
 /** What one call has found out about the gateways. */
 interface Search {
   tried?: Set<Link>;
   failure?: string;
+  hasBroken?: boolean;
+  down?: SkeinError;
   /** The time at which it gives up. */
   until?: number;
 }
@@ -165,7 +188,7 @@ function closed(): SkeinError {
 
 function broken({ id }: Link, call: GatewayCall<unknown>, cause: unknown): SkeinError {
   const what = `The connection to the gateway ${id} broke during a call to ${call.to}`;
-  if (call.isRepeatable) {
+  if (call.isRepeatable && !call.isStreamed) {
     const hint = "Look at the log of the gateway.";
     return new SkeinError("call_broken", `${what}, which had been sent again.`, { cause, hint });
   }

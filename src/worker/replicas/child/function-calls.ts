@@ -149,12 +149,14 @@ export class FunctionCalls {
   }
 }
 
-/** The caller gets the message, and the log gets the stack. */
+/** The caller gets the error as `run` gives it, and the log gets it too. */
 function failure(task: string, thrown: unknown): SkeinError {
   const { name, message, stack = message, hint } = toTaskError(thrown);
   process.stderr.write(`[skein] a call of ${task} failed: ${stack}\n`);
   const detail = `${task} failed: ${name}: ${message}`.slice(0, limits.errorBytesMax);
-  return new SkeinError("task_failed", detail, hint === undefined ? {} : { hint });
+  const cut = (text: string) => text.slice(0, limits.errorBytesMax);
+  const details = { thrown: { name: cut(name), message: cut(message), stack: cut(stack) } };
+  return new SkeinError("task_failed", detail, { ...details, ...(hint !== undefined && { hint }) });
 }
 
 /** An empty body is the input of a function that takes none. */
