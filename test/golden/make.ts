@@ -8,7 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { Entry } from "../../src/core/entry.ts";
 import { createState } from "../../src/core/state.ts";
 import { openTurn } from "../../src/core/machine.ts";
-import { emit } from "../../src/core/turn.ts";
+import { emit, type BatchPosition } from "../../src/core/turn.ts";
 import { decodeBatch, encodeBatch } from "../../src/journal/batch.ts";
 import type { EncodedBatch } from "../../src/journal/journal.ts";
 import { encodeEntries, entriesFormat } from "../../src/master/replica/codec.ts";
@@ -16,6 +16,7 @@ import { createDigestCheck, foldBatch } from "../../src/master/replica/replay.ts
 import { digestOf } from "../simulator/check-state.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
+import { tellOfServices } from "./service-story.ts";
 
 const folder = new URL(".", import.meta.url);
 const manifest = JSON.parse(
@@ -54,6 +55,9 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     made.push(encodeTurn(made.at(-1) ?? last, turn));
   };
   const { term } = state;
+  tellOfServices(state, (entries) => {
+    made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries }));
+  });
   const lost = [...state.workers.values()].find((worker) => worker.state === "lost");
   add(term, { kind: "masterJoined", v: 1, id: "m2", incarnation: "1", addresses });
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
@@ -67,7 +71,10 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   return made;
 }
 
-function encodeTurn(previous: EncodedBatch, turn: ReturnType<typeof openTurn>): EncodedBatch {
+function encodeTurn(
+  previous: EncodedBatch,
+  turn: BatchPosition & { readonly entries: readonly Entry[] },
+): EncodedBatch {
   return encodeBatch({
     journalId: previous.journalId,
     index: turn.index,
