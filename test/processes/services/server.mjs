@@ -1,0 +1,15 @@
+// A web server for the tests of services. $KIND makes it a bad version, and $LEDGER notes each POST.
+import { appendFileSync } from "node:fs";
+import { createServer } from "node:http";
+
+const { KIND = "good", LEDGER, PORT, SKEIN_VERSION } = process.env;
+
+const server = createServer((request, response) => {
+  if (KIND === "crashing") throw new Error("this version cannot answer");
+  if (request.method === "POST") appendFileSync(LEDGER, `${request.url.slice(1)} ${process.pid}\n`);
+  // Each call takes a moment, so that a fault always meets some that are under way.
+  setTimeout(() => response.end(`${SKEIN_VERSION} ${process.pid}`), 5);
+});
+
+if (KIND === "never-ready") setInterval(() => {}, 1_000);
+else server.listen(Number(PORT));
