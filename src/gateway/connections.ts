@@ -12,7 +12,7 @@ const sweepMs = 250;
 const patienceMax = 4;
 
 export class Connections {
-  readonly #dialer: ReplicaDialer;
+  readonly #dialer: Pick<ReplicaDialer, "dial">;
   readonly #clock: Clock;
   readonly #log: Log;
   /** The newest is last and is taken first, so that a surplus grows old and is closed. */
@@ -21,7 +21,7 @@ export class Connections {
   readonly #unreached = new WeakSet<Replica>();
   #cancelSweep: CancelTimer | undefined;
 
-  constructor(dialer: ReplicaDialer, clock: Clock, log: Log) {
+  constructor(dialer: Pick<ReplicaDialer, "dial">, clock: Clock, log: Log) {
     this.#dialer = dialer;
     this.#clock = clock;
     this.#log = log;

@@ -154,7 +154,8 @@ export class Front {
       if (isStopping()) return this.#refuse(response, notReady("is stopping"));
       response.writeHead(200, { "Content-Type": "text/plain", "Cache-Control": "no-store" });
       response.end("ready\n");
-      return void discardBody(request, this.#parts.clock);
+      discardBody(request, this.#parts.clock);
+      return undefined;
     }
     const admitted = door.admit(request, target, directory);
     if ("error" in admitted) return this.#refuse(response, admitted);

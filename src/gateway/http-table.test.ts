@@ -85,7 +85,13 @@ describe("the fields of a request", () => {
     const dropped = ["Connection: X-Hop", "X-Hop: 1", "Keep-Alive: 5", "Proxy-Authorization: a"];
     dropped.push("TE: trailers", "Trailer: X-Sum", "Skein-Key: k", "Skein_Call: f");
     dropped.push("X_Forwarded_Proto: https", "Content_Length: 7");
-    const { headers } = await echoed(port, "GET / HTTP/1.1", "Host: localhost", "A_b: c", ...dropped);
+    const { headers } = await echoed(
+      port,
+      "GET / HTTP/1.1",
+      "Host: localhost",
+      "A_b: c",
+      ...dropped,
+    );
     expect(headers).toEqual({
       host: "localhost",
       a_b: "c",
@@ -125,7 +131,12 @@ describe("a response", () => {
       ok(...kept, ...dropped, "Content-Length: 2", `Content-Disposition: ${name}`),
     );
     const response = await new RawClient(port, get("/", "Connection: close")).closed;
-    const lines = ["HTTP/1.1 200 Fine", ...kept, `Content-Disposition: ${name}`, "Content-Length: 2"];
+    const lines = [
+      "HTTP/1.1 200 Fine",
+      ...kept,
+      `Content-Disposition: ${name}`,
+      "Content-Length: 2",
+    ];
     expect(response.replace(/Date: .*\r\n/, "")).toBe(`${head(...lines, "Connection: close")}hi`);
   });
 

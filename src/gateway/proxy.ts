@@ -7,6 +7,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Clock } from "../lib/clock.ts";
 import type { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { callHeaders } from "../protocol/services/calls.ts";
 import type { Balancer, Failure } from "./balancing/balancer.ts";
 import { Call, type CallPort, type CallRequest, type Replica } from "./balancing/call.ts";
@@ -81,12 +82,12 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     const call = this.#call;
     // A call's last try takes a new connection, because a kept one may be dead without showing it.
     const kept = call.wasBroken ? undefined : connections.takeIdle(replica);
-    if (kept) {
-      const head = isRepeatable(call, replica) ? this.#head : kept.probe(this.#head);
-      if (this.#writeRequest(kept, head)) return;
+    if (!kept) return void this.#open(replica);
+    const head = isRepeatable(call, replica) ? this.#head : kept.probe(this.#head);
+    this.#writeRequest(kept, head, () => {
       connections.dropIdle(replica);
-    }
-    void this.#open(replica);
+      void this.#open(replica);
+    });
   }
 
   recall(): void {
@@ -153,26 +154,38 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     );
     if (this.#opening !== opening) return connection?.destroy();
     this.#opening = undefined;
-    if (connection && this.#writeRequest(connection, this.#head)) {
-      this.#parts.balancer.reached(this.#call);
-    } else this.#failTry({ kind: "unreached" });
+    const unreached = () => this.#failTry({ kind: "unreached" });
+    if (!connection) return unreached();
+    this.#parts.balancer.reached(this.#call);
+    this.#writeRequest(connection, this.#head, unreached);
   }
 
-  /** Returns false if the connection refused the head. The replica has then not got the call. */
-  #writeRequest(connection: Connection, head: string): boolean {
-    connection.socket.write(head, "latin1");
-    if (!connection.takesBytes) {
-      connection.destroy();
-      return false;
-    }
+  /** Calls `onUnsent` if the connection refuses the head. The replica has then not got the call. */
+  #writeRequest(connection: Connection, head: string, onUnsent: () => void): void {
+    const { socket } = connection;
+    const upload = this.#upload;
+    const isRefused = (): boolean => {
+      if (connection.takesBytes || this.#connection !== connection) return false;
+      this.recall();
+      onUnsent();
+      return true;
+    };
     this.#connection = connection;
     connection.begin(this, this.#request.method === "HEAD");
+    if (upload?.isSmall) socket.cork();
+    socket.write(head, "latin1");
+    if (isRefused()) return;
     if (this.#owesContinue) this.#response.writeContinue();
     this.#owesContinue = false;
-    if (!this.#upload) this.#waitFor("replica");
-    this.#upload?.replayTo(connection);
-    this.#upload?.flow();
-    return true;
+    if (!upload) return this.#waitFor("replica");
+    upload.replayTo(connection);
+    upload.flow();
+    if (!upload.isSmall) return;
+    // A small body has usually come with its head, and Node hands it over in the next tick. Both share a write.
+    process.nextTick(() => {
+      socket.uncork();
+      isRefused();
+    });
   }
 
   /** Once the response has begun, the upload may pause for as long as it likes. */
@@ -220,6 +233,10 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     else connection?.destroy();
     this.#dropUpload();
     this.#parts.balancer.end(this.#call, "complete");
+    if (this.#response.writableLength === 0) return;
+    // The call has ended, but a client that never reads the rest must not keep its connection.
+    const cancel = this.#parts.clock.after(limits.clientStalledMs, () => this.#response.destroy());
+    this.#response.once("close", cancel);
   }
 
   #dropUpload(): void {

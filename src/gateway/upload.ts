@@ -26,8 +26,11 @@ export function discardBody(request: IncomingMessage, clock: Clock): void {
 }
 
 export class Upload {
+  /** The body is known to be one that is kept. */
+  readonly isSmall: boolean;
   readonly #request: IncomingMessage;
-  readonly #isChunked: boolean;
+  /** It is undefined for a body in chunks. */
+  readonly #length: number | undefined;
   /** Told whenever bytes have moved, with the side that has to act next. */
   readonly #waitFor: (side: "replica" | "client") => void;
   /** All that was read, or undefined once that is too much or no longer needed. */
@@ -39,7 +42,9 @@ export class Upload {
 
   constructor(request: IncomingMessage, waitFor: (side: "replica" | "client") => void) {
     this.#request = request;
-    this.#isChunked = request.headers["transfer-encoding"] !== undefined;
+    const length = request.headers["content-length"];
+    this.#length = length === undefined ? undefined : Number(length);
+    this.isSmall = (this.#length ?? Infinity) <= limits.resendBytesMax;
     this.#waitFor = waitFor;
   }
 
@@ -49,8 +54,7 @@ export class Upload {
 
   /** Whether the whole body was written to the connection. */
   get isSent(): boolean {
-    const length = Number(this.#request.headers["content-length"]);
-    return this.#hasEnded || this.#readBytes === length;
+    return this.#hasEnded || this.#readBytes === this.#length;
   }
 
   /** Writes what an earlier replica got. `flow` continues from there. */
@@ -62,7 +66,7 @@ export class Upload {
 
   flow(): void {
     if (!this.#to) return;
-    this.#waitFor(this.#hasEnded ? "replica" : "client");
+    this.#waitFor(this.isSent ? "replica" : "client");
     if (!this.#isReading) this.#request.on("data", this.#read).on("end", this.#ended);
     this.#isReading = true;
     this.#request.resume();
@@ -105,7 +109,7 @@ export class Upload {
   };
 
   #write({ socket }: Connection, chunk: Buffer): void {
-    if (!this.#isChunked) return void socket.write(chunk);
+    if (this.#length !== undefined) return void socket.write(chunk);
     socket.cork();
     socket.write(`${chunk.length.toString(16)}\r\n`, "latin1");
     socket.write(chunk);
@@ -114,6 +118,6 @@ export class Upload {
   }
 
   #writeEnd({ socket }: Connection): void {
-    if (this.#isChunked) socket.write("0\r\n\r\n", "latin1");
+    if (this.#length === undefined) socket.write("0\r\n\r\n", "latin1");
   }
 }

@@ -13,7 +13,14 @@ export interface ServiceShape extends Partial<Omit<TableService, "replicas">> {
 }
 
 export function versionOf(shape: Partial<Version> = {}): Version {
-  return { number: 1, concurrency: 100, timeoutMs: 60_000, startMs: 60_000, functions: [], ...shape };
+  return {
+    number: 1,
+    concurrency: 100,
+    timeoutMs: 60_000,
+    startMs: 60_000,
+    functions: [],
+    ...shape,
+  };
 }
 
 /** Unless told otherwise, the service is "web" with the route "/", and each replica has a worker of its own. */
