@@ -122,7 +122,12 @@ class RunningGateway implements Gateway {
       id: this.#options.id,
       client: this.#options.client,
       log: this.#log,
-      describe: () => ({ ...own, state: this.#state, ...this.#balancer.report() }),
+      describe: () => ({
+        ...own,
+        uptimeMs: performance.now(),
+        state: this.#state,
+        ...this.#balancer.report(),
+      }),
       onTable: (table) => this.#take(table),
       onShutOut: (error) => this.#end(error),
     });
