@@ -16,7 +16,7 @@ import { isDraining, type DrainRequest } from "./worker.ts";
 /** The holder of the token that a request came with. */
 export interface Asker {
   readonly name: string;
-  /** The token's hash. The cluster's own token has none. */
+  /** The token's hash. The cluster's own token has none, and neither has a pass. */
   readonly hash?: string | undefined;
 }
 

@@ -170,6 +170,15 @@ test("a first key keeps the tokens, and a new key ends them once", () => {
   expect([result(cluster, key("k2", true)), valid(cluster)]).toEqual(["ok", ["b"]]);
 });
 
+test("a gateway gets a token once all masters can read its role, and never an invitation", () => {
+  const cluster = after();
+  const gateway = make("g", "gw", { role: "gateway" });
+  expect(result(cluster, gateway)).toBe("not_yet");
+  cluster.state.featureLevel = 4;
+  expect(result(cluster, gateway)).toBe("ok tokenMade");
+  expect(result(cluster, invite("i", { role: "gateway" }))).toBe("bad_request");
+});
+
 test("a journal moves to one place only", () => {
   const cluster = after();
   const results = ["/a", "/a", "/b"].map((prefix) => result(cluster, move(prefix)));

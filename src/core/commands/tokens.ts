@@ -9,7 +9,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Asker } from "./audit.ts";
-import { checkFleetLevel } from "./feature-level.ts";
+import { checkFleetLevel, checkServicesLevel } from "./feature-level.ts";
 import { checkName, invitationName } from "./token-names.ts";
 import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
 
@@ -35,7 +35,9 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const { hash, role, name = invitationName(hash), connected = false } = request;
   const by = request.asker.name;
   const named = request.name !== undefined;
-  const refusal = checkFleetLevel(turn.state, "tokens") ?? checkShape(request);
+  const checkLevel = role === "gateway" ? checkServicesLevel : checkFleetLevel;
+  const what = role === "gateway" ? "the tokens of gateways" : "tokens";
+  const refusal = checkLevel(turn.state, what) ?? checkShape(request);
   if (refusal) return refusal;
   const { uses = role === "worker" && !named ? 0 : 1 } = request;
   const invitation = request.invitation ? { uses, named } : null;

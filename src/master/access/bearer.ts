@@ -9,7 +9,7 @@ import { ownTokenName } from "../../protocol/model.ts";
 import type { May, Party } from "../../protocol/route.ts";
 
 export interface Bearer {
-  /** The token's hash. The cluster's own token has none. */
+  /** The token's hash. The cluster's own token has none, and neither has a pass. */
   readonly hash: string | undefined;
   readonly name: string;
   readonly party: Party;

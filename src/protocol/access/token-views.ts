@@ -60,6 +60,8 @@ export const endedTokensSchema = z.object({
   /** The newest unfinished jobs of this name, which go on. `jobsTotal` counts all of them. */
   jobs: z.array(z.object({ id: z.string(), name: z.string() })),
   jobsTotal: z.int(),
+  /** The services whose replicas act in this name. They go on, but their passes are refused. */
+  services: z.array(z.string()).optional(),
   /** The tokens and invitations that this name has made, and that still work. */
   made: z.array(tokenSchema),
 });

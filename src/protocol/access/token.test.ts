@@ -28,3 +28,13 @@ test("new tokens differ, and a pin of zeros means none", () => {
   expect(newToken(undefined)).not.toBe(newToken(undefined));
   expect(parseToken(newToken(undefined))).toMatchObject({ pin: undefined });
 });
+
+test("a pass has a pin as every token does, and one spelling", () => {
+  const pass = { job: 7, task: 0, attempt: 12 };
+  const parts = { secret: new Uint8Array(16).fill(9), pin: "ab".repeat(16), pass };
+  const text = formatToken(parts);
+  expect(parseToken(text)).toEqual(parts);
+  for (const other of [`${text}.1`, text.replace(".7.", ".07."), text.replace(".12", "")]) {
+    expect(parseToken(other)).toBeUndefined();
+  }
+});

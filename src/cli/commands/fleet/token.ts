@@ -172,12 +172,18 @@ function defineEnd(end: Command, cli: Cli): void {
   });
 }
 
-function sayEnded({ name, jobs, jobsTotal, made }: EndedTokensView, cli: Cli): void {
+function sayEnded(ended: EndedTokensView, cli: Cli): void {
+  const { name, jobs, jobsTotal, made, services = [] } = ended;
   cli.say(`${cli.err.symbols.ok} Every token of ${name} has ended.`);
   if (jobsTotal > 0) {
     const text = `${plural(jobsTotal, "job")} of ${name} will go on.`;
     cli.sayNext(text, ["cancel", `skein job cancel --filter ${shellWord(`by:${name}`)}`]);
     cli.print(jobs.map((job) => `${shortId(job.id)}  ${job.name}\n`).join(""));
+  }
+  if (services.length > 0) {
+    const text = `${plural(services.length, "service")} that ${name} deployed will go on, but can no longer use the API.`;
+    cli.sayNext(text, ["take over", "skein service restart NAME"]);
+    cli.print(`${services.join("\n")}\n`);
   }
   if (made.length === 0) return;
   cli.sayNext(`${plural(made.length, "token")} that ${name} made will still work.`, [

@@ -26,7 +26,7 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
       const bearer = bearerOf(request.raw);
       const refusal = checkAccess(bearer, access);
       // An invitation holds nothing open, and a repeated join comes with a spent one.
-      if (!refusal && bearer.hash !== undefined && bearer.party !== "invitation") {
+      if (!refusal && bearer.party !== "master" && bearer.party !== "invitation") {
         requests.add(bearer, reply.raw);
       }
       done(refusal);

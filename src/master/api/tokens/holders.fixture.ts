@@ -1,5 +1,6 @@
 // Holders of tokens for API tests: their requests, streams and sockets.
 
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { json } from "node:stream/consumers";
 import { decode, encode } from "@msgpack/msgpack";
@@ -8,9 +9,18 @@ import { WebSocket } from "ws";
 import { present } from "../../../core/invariants.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import { hashOfSecret } from "../../../lib/tls/certificate.ts";
-import { newToken, parseToken } from "../../../protocol/access/token.ts";
+import { workerKey } from "../../../payloads/transfer/grants.ts";
+import { makePass } from "../../../payloads/transfer/passes.ts";
+import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
 import { protocolVersion, type MasterMessage } from "../../../protocol/messages.ts";
-import { commandSpec, workerInfo, type Answered, type ApiWorld } from "../api-world.fixture.ts";
+import { ask } from "../../loop/ask.ts";
+import {
+  commandSpec,
+  token,
+  workerInfo,
+  type Answered,
+  type ApiWorld,
+} from "../api-world.fixture.ts";
 
 /** It has the shape of a request's options, so `world.get(path, ana)` sends Ana's token. */
 export interface Holder {
@@ -33,6 +43,29 @@ export async function holder(world: ApiWorld, role: string, name?: string, more:
 
 export function invitation(world: ApiWorld, role: string, name?: string, more: object = {}) {
   return holder(world, role, name, { invitation: true, ...more });
+}
+
+export function bearing(text: string): Holder {
+  return { hash: "", headers: { authorization: `Bearer ${text}` } };
+}
+
+/** The pass that the worker w1 makes for an attempt. */
+export function passOf(attempt: PassAttempt): Holder {
+  const key = workerKey(token, "w1", workerInfo("w1", {}).incarnation);
+  return bearing(makePass(key, attempt, undefined));
+}
+
+/** Deploys a service in a name, and waits until its replica is placed on w1, which must have memory. */
+export async function replicaOf({ master }: ApiWorld, by: string, name = "web") {
+  const id = randomBytes(16).toString("hex");
+  const change = { code: { kind: "command", argv: ["serve"] } } as const;
+  const common = { name, by, anyOwner: false, key: null, namespace: "default" };
+  await ask(master, { kind: "setService", ...common, id, change });
+  const job = master.loop.peek(({ jobNumbers }) => present(jobNumbers.get(id), "the version"));
+  const placed = () => master.loop.peek(({ jobs }) => jobs.get(job)?.attempts);
+  await expect.poll(placed).toBe(1);
+  const attempt = { job, task: 0, attempt: 1 };
+  return { id, attempt, pass: passOf(attempt) };
 }
 
 export async function browserOf(world: ApiWorld, who: Holder): Promise<Holder> {

@@ -79,16 +79,26 @@ export async function handleEndTokens(
       .map(({ ended }) => ended?.at ?? "")
       .sort()
       .at(-1);
-    const jobs = [...state.jobs.values()].filter(({ spec, ended }) => spec.by === name && !ended);
+    const own = [...state.jobs.values()].filter(({ spec, ended }) => spec.by === name && !ended);
+    const jobs = own.filter(({ spec }) => !spec.serves);
     return {
       name,
       // These come from the state, so that a request whose answer was lost gets the same answer again.
       ended: named.filter(({ ended }) => ended?.at === last),
       jobs: jobs.slice(-jobsShownMax).map(({ id, spec }) => ({ id, name: spec.task })),
       jobsTotal: jobs.length,
+      services: servicesActingAs(state, name),
       made: views.filter((view) => view.by === name && isActive(view)),
     };
   });
+}
+
+function servicesActingAs({ services }: State, name: string): string[] {
+  const records = [...services.values()].map(({ record }) => record);
+  const acting = records.filter(({ versions, current, next }) =>
+    versions.some(({ number, by }) => by === name && (number === current || number === next)),
+  );
+  return acting.map((record) => record.name).sort();
 }
 
 /** Leaves out the receipts of masters' joins. They open nothing, and ending one would not remove the master. */

@@ -1,0 +1,113 @@
+// The pass of a replica, at a leader and at a standby. roles.test.ts tries it on every route.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { MemoryStore } from "../../../journal/memory.ts";
+import { workerKey } from "../../../payloads/transfer/grants.ts";
+import { makePass } from "../../../payloads/transfer/passes.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
+import { bearing, endName, holder, invitation, passOf, replicaOf } from "./holders.fixture.ts";
+import { said, skipAhead, stall, submitAs, type Holder } from "./holders.fixture.ts";
+
+let leader: ApiWorld;
+let standby: ApiWorld;
+let worker: number;
+beforeEach(async () => {
+  const store = new MemoryStore();
+  leader = await ApiWorld.open({}, "m1", store);
+  standby = await ApiWorld.open({}, "m2", store);
+  leader.master.sessions.stop();
+  worker = await leader.register("w1", { cpu: 4_000, memory: 4_096_000 });
+});
+afterEach(async () => {
+  for (const world of [standby, leader]) await world[Symbol.asyncDispose]();
+});
+
+const statusOf = async (who: Holder, at = leader) => (await at.get("/v1/whoami", who)).status;
+
+test("a pass submits in the name of whoever deployed, and cannot touch the jobs of others", async () => {
+  const [ana, bob] = [await holder(leader, "admin", "ana"), await holder(leader, "admin", "bob")];
+  const { pass, id } = await replicaOf(leader, "ana");
+  expect((await standby.get("/v1/whoami", pass)).json).toMatchObject({
+    name: "ana",
+    role: "submitter",
+    own: false,
+    pass: { job: id, task: 0, attempt: 1 },
+  });
+  const job = await submitAs(leader, pass);
+  expect((await leader.get(`/v1/jobs/${job}`, ana)).json).toMatchObject({ by: "ana" });
+  const foreign = await leader.post(`/v1/jobs/${await submitAs(leader, bob)}/cancel`, {}, pass);
+  expect(said(foreign)).toMatch(/^403 This is the pass of a replica, which cannot change a job/);
+});
+
+test("the pass of a service that the cluster's own token deployed is still only a submitter", async () => {
+  const { pass } = await replicaOf(leader, "token");
+  expect(await statusOf(pass)).toBe(200);
+  expect((await leader.get("/v1/tokens", pass)).status).toBe(403);
+  expect((await leader.post("/v1/login-codes", {}, pass)).status).toBe(403);
+});
+
+test("a standby that lags reads the journal before it judges a pass", async () => {
+  const reads = stall(standby, "readAfter");
+  const { pass } = await replicaOf(leader, "token");
+  const heads = stall(standby, "head");
+  const status = statusOf(pass, standby);
+  await expect.poll(() => heads.calls).toBeGreaterThan(0);
+  for (const gate of [heads, reads]) gate.release();
+  expect(await status).toBe(200);
+});
+
+test("only the worker process that runs a replica can make its pass", async () => {
+  const { attempt } = await replicaOf(leader, "token");
+  const { incarnation } = workerInfo("w1", {});
+  const own = workerKey(token, "w1", incarnation);
+  const forged = [
+    makePass(workerKey(token, "w2", incarnation), attempt, undefined),
+    makePass(workerKey(token, "w1", "bbbbbbbbbbbbbbbb"), attempt, undefined),
+    makePass(own, { ...attempt, attempt: 2 }, undefined),
+    makePass(own, { ...attempt, task: 2 ** 40 }, undefined),
+    makePass(own, { ...attempt, task: 1 }, undefined).replace(/1\.1$/, "0.1"),
+    makePass(own, attempt, undefined).replace(/\..*/, ""),
+  ];
+  for (const text of forged) expect([text, await statusOf(bearing(text))]).toEqual([text, 401]);
+});
+
+test("a worker gains nothing by signing a pass for an ordinary task", async () => {
+  const id = await leader.submit([1]);
+  await expect.poll(() => leader.assigned(worker, id)).toHaveLength(1);
+  const job = leader.master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
+  expect(await statusOf(passOf({ job, task: 0, attempt: 1 }))).toBe(401);
+});
+
+test("a pass ends with its attempt, and every master cuts its streams", async () => {
+  const { pass, id, attempt } = await replicaOf(leader, "token");
+  const opened = new Set<ApiWorld>();
+  const streams = [leader, standby].map((world) => {
+    const headers = { ...pass.headers, accept: "text/event-stream" };
+    const stream = world.get("/v1/events", { headers, onPiece: () => opened.add(world) });
+    return expect(stream).rejects.toThrow("aborted");
+  });
+  await expect.poll(() => opened.size).toBe(2);
+  await leader.report(worker, id, [{ code: endReasons.crashed.code }]);
+  await Promise.all(streams);
+  expect((await standby.get("/v1/whoami", pass)).json).toMatchObject({ status: 401, ended: true });
+  await expect.poll(() => statusOf(passOf({ ...attempt, attempt: 2 }))).toBe(200);
+  expect(await statusOf(pass)).toBe(401);
+});
+
+test("a pass works only while its person has a token that may submit", async () => {
+  await holder(leader, "submitter", "ana");
+  const { pass } = await replicaOf(leader, "ana");
+  expect(await statusOf(pass)).toBe(200);
+  expect((await endName(leader, "ana")).json).toMatchObject({ services: ["web"], jobsTotal: 0 });
+  expect(said(await leader.get("/v1/whoami", pass))).toBe(
+    "401 This pass acts in the name of ana, who no longer has a token that may submit.",
+  );
+  await holder(leader, "viewer", "ana");
+  await invitation(leader, "submitter", "ana");
+  expect(await statusOf(pass)).toBe(401);
+  await holder(leader, "submitter", "ana", { forMs: 600_000 });
+  expect(await statusOf(pass)).toBe(200);
+  skipAhead(600_000);
+  expect(await statusOf(pass)).toBe(401);
+});
