@@ -166,10 +166,7 @@ class WorkerProcess implements Life {
       fromPeers: (hash) => this.#data.reader.bundle(hash, signal),
     });
     this.#executor = this.#createExecutor();
-    this.#replicas = new ReplicaExecutor({
-      tasks: this.#executor,
-      onStart: () => this.#data.servesReplicas(this.#sessions.welcomeOf(this.agent.leader)),
-    });
+    this.#replicas = this.#createReplicas();
     this.#health = new Health({
       clock: systemClock,
       executor: this.#replicas,
@@ -273,6 +270,17 @@ class WorkerProcess implements Life {
     });
   }
 
+  #createReplicas(): ReplicaExecutor {
+    const data = this.#data;
+    const replicas = new ReplicaExecutor({
+      tasks: this.#executor,
+      issuePass: (attempt) => data.issuePass(attempt),
+      onStart: () => data.servesReplicas(this.#sessions.welcomeOf(this.agent.leader)),
+    });
+    replicas.addresses.onChange = (id, local) => data.forwardTo(id, local);
+    return replicas;
+  }
+
   #removeBundles(): void {
     if (this.#exit) return;
     try {
@@ -341,7 +349,9 @@ class WorkerProcess implements Life {
     this.agent.receive(session, messages);
     if (session !== this.agent.leader || !messages.some(({ kind }) => kind === "verdict")) return;
     const url = this.#sessions.urlOf(session);
-    if (url !== undefined) this.#o.onConnected?.(url);
+    if (url === undefined) return;
+    this.#data.follow(url);
+    this.#o.onConnected?.(url);
   }
 
   drain(deadlineMs = 0): void {

@@ -4,8 +4,11 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock as clock } from "../../lib/clock.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
+import { makePass } from "../../payloads/transfer/passes.ts";
+import type { PassAttempt } from "../../protocol/access/token.ts";
 import type { Peer } from "../../protocol/data/blob-messages.ts";
 import type { MasterWelcome } from "../../protocol/messages.ts";
+import type { Labels } from "../../protocol/model.ts";
 import { InputResolver, type ResolveInput } from "../payloads/inputs.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Results } from "../payloads/results.ts";
@@ -85,6 +88,8 @@ export class WorkerData {
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
   #hasReplicas = false;
+  /** Every master tells the same key. The pin stays known once any master has told it. */
+  #signing: { readonly key: string; readonly pin: string | undefined } | undefined;
 
   constructor(options: DataOptions, around: DataSurroundings) {
     const { dataDir, dataBytesMax: bytesMax, token = "", log } = options;
@@ -125,6 +130,7 @@ export class WorkerData {
   welcomed(welcome: MasterWelcome): void {
     const { key, wall = clock.wall() } = welcome;
     if (key === undefined) return;
+    this.#signing = { key, pin: welcome.pin ?? this.#signing?.pin };
     this.#thread.calls.send("trust", [key, wall]);
     if (this.#keepsBlobs) this.port.welcomed(welcome);
     else if (this.#hasReplicas) this.port.listen(welcome);
@@ -134,6 +140,22 @@ export class WorkerData {
   servesReplicas(welcome: MasterWelcome | undefined): void {
     this.#hasReplicas = true;
     if (welcome) this.port.listen(welcome);
+  }
+
+  /** Lets gateways reach a replica through the port. Without `local`, the replica has ended. */
+  forwardTo(id: string, local: string | undefined): void {
+    this.#thread.calls.send("replica", [id, local]);
+  }
+
+  /** Sets where `SKEIN_URL` leads. */
+  follow(leaderUrl: string): void {
+    this.#thread.calls.send("leader", [leaderUrl]);
+  }
+
+  async issuePass(attempt: PassAttempt): Promise<Labels> {
+    if (!this.#signing) return {};
+    const pass = makePass(this.#signing.key, attempt, this.#signing.pin);
+    return { SKEIN_URL: await this.#thread.calls.call("tunnel"), SKEIN_TOKEN: pass };
   }
 
   readonly resolveInput: ResolveInput = (job, line, done) => {

@@ -1,5 +1,6 @@
 // The variables that a replica has beside those of a task.
 
+import type { PassAttempt } from "../../protocol/access/token.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
 
@@ -10,9 +11,19 @@ export interface ReplicaIdentity {
   readonly port: number;
 }
 
-export function replicaEnvironment({ job, task, port }: ReplicaIdentity): Labels {
-  const { serves } = job;
+/** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt. */
+export type IssuePass = (attempt: PassAttempt) => Promise<Labels>;
+
+export async function replicaEnvironment(
+  { job, task, attempt, port }: ReplicaIdentity,
+  issuePass: IssuePass,
+): Promise<Labels> {
+  const { serves, code } = job;
+  // One of the two alone would send the pass to another cluster, or the user's token to this one.
+  const given = { ...(code.kind === "command" && code.env), ...serves?.env };
+  const hasOwn = "SKEIN_URL" in given || "SKEIN_TOKEN" in given;
   return {
+    ...(!hasOwn && (await issuePass({ job: job.number, task, attempt }))),
     ...serves?.env,
     PORT: String(port),
     SKEIN_SERVICE: serves?.service ?? "",

@@ -7,6 +7,7 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import { deadSlot, type SlotExecutor } from "../slots/parent/process-executor.ts";
 import { ReplicaAddresses } from "./addresses.ts";
+import type { IssuePass } from "./environment.ts";
 import { ReplicaPorts } from "./ports.ts";
 import { ReplicaSlot, type ReplicaSupport } from "./replica-slot.ts";
 
@@ -15,6 +16,7 @@ const closeMs = 10_000;
 
 export interface ReplicaExecutorOptions {
   readonly tasks: SlotExecutor;
+  readonly issuePass: IssuePass;
   /** Called before each replica starts. */
   readonly onStart?: () => void;
 }
@@ -31,7 +33,7 @@ export class ReplicaExecutor implements Executor {
     this.#o = options;
     const { support } = options.tasks;
     const ports = new ReplicaPorts(join(support.dataDir, "ports"), support.clock);
-    this.#support = { ...support, ports, addresses: this.addresses };
+    this.#support = { ...support, ports, addresses: this.addresses, issuePass: options.issuePass };
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {

@@ -34,7 +34,7 @@ import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
 import { type Check, pathCheck, portCheck } from "./checks.ts";
 import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
-import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
+import { type IssuePass, nodeEnvironment, replicaEnvironment } from "./environment.ts";
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
 import { cpuMsOf, portsOf } from "./processes.ts";
@@ -43,6 +43,7 @@ import type { FromReplica, ToReplica } from "./shared/wire.ts";
 export interface ReplicaSupport extends SlotSupport {
   readonly ports: ReplicaPorts;
   readonly addresses: ReplicaAddresses;
+  readonly issuePass: IssuePass;
 }
 
 type ReplicaJob = JobDescriptor & { readonly serves: Serves };
@@ -154,9 +155,9 @@ export class ReplicaSlot implements Slot {
     const port = (this.#port = await ports.take());
     if (this.#isGone) return ports.release(port);
     const code = await this.#support.codeOf(job, this.#folder);
+    const env = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
     if (this.#isGone || this.#end) return;
     const socket = (this.#socket = this.#isModule ? this.#socketPath() : "");
-    const env = replicaEnvironment({ job, task, attempt, port });
     const { service, concurrency, timeoutMs } = job.serves;
     const who = { job: job.id, task, attempt, fence, labels: job.labels, worker };
     const serves = { service, concurrency, timeoutMs };

@@ -83,7 +83,7 @@ export class ReplicaTrial {
       clock: quickChecks,
       ...executor,
     });
-    this.executor = new ReplicaExecutor({ tasks: this.tasks });
+    this.executor = new ReplicaExecutor({ tasks: this.tasks, issuePass: async () => ({}) });
     const code = argv && ({ kind: "command", argv, env: {}, stdin: "none" } as const);
     this.job = { ...replicaJob(1, serves), ...(code && { code }), ...job };
     this.slot = this.executor.start(this.job, 1, {
