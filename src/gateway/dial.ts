@@ -1,8 +1,13 @@
 // Opens a connection to a replica. Only this file knows where replicas are and how they are reached.
 
-import { connect, type Socket } from "node:net";
-import { opened } from "../lib/tls/opening.ts";
+import type { Socket } from "node:net";
+import { systemCode } from "../lib/files/no-space.ts";
+import { dialLocal } from "../lib/tls/opening.ts";
 import type { Listing } from "./balancing/call.ts";
+import { dialThroughWorker } from "./through-worker.ts";
+
+/** A module's socket is closed to other users, and missing in a container that shares only the network. */
+const hiddenCodes = new Set<unknown>(["EACCES", "ENOENT"]);
 
 export class ReplicaDialer {
   readonly #network: string;
@@ -17,17 +22,14 @@ export class ReplicaDialer {
    * reached, because only then may every call go to another one. It must also reject when the signal aborts.
    */
   async dial({ entry, worker }: Listing, signal: AbortSignal): Promise<Socket> {
-    if (this.#network !== "" && worker?.network === this.#network) {
-      return dialLocal(entry.local, signal);
+    if (!worker) throw new Error(`the table lacks worker ${entry.worker}`);
+    if (this.#network !== "" && worker.network === this.#network) {
+      try {
+        return await dialLocal(entry.local, signal);
+      } catch (error) {
+        if (worker.via === "" || !hiddenCodes.has(systemCode(error))) throw error;
+      }
     }
-    throw new Error(`worker ${entry.worker} is on another machine`);
+    return dialThroughWorker(worker, entry.id, signal);
   }
-}
-
-/** `local` is "127.0.0.1:PORT" or the path of a Unix socket. */
-function dialLocal(local: string, signal: AbortSignal): Promise<Socket> {
-  const colon = local.lastIndexOf(":");
-  const place = { host: local.slice(0, colon), port: Number(local.slice(colon + 1)) };
-  const socket = connect(local.startsWith("/") ? { path: local } : place);
-  return opened(socket, "connect", { ...place, name: local, signal });
 }

@@ -7,6 +7,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { callHeaders } from "../protocol/services/calls.ts";
 import { unknownService } from "./balancing/call-errors.ts";
 import type { Directory } from "./balancing/table.ts";
+import type { Peer } from "./peers.ts";
 import type { Refusal } from "./problems.ts";
 import { isAddress, mayClimb, parseTarget, type Target } from "./target.ts";
 
@@ -48,10 +49,21 @@ export class Door {
     for (const name of names) this.#ownNames.add(name);
   }
 
-  admit(request: IncomingMessage, target: Target, directory: Directory): Admitted | Refusal {
+  admit(
+    request: IncomingMessage,
+    peer: Peer,
+    target: Target,
+    directory: Directory,
+  ): Admitted | Refusal {
     const { headers } = request;
     const [to, fn] = [headers[callHeaders.to], headers[callHeaders.call]];
     if (to === undefined && fn === undefined) return this.#byRoute(target, directory);
+    // The key is not looked at, so a client that would expose it fails at its first call and not after a leak.
+    if (peer.scheme !== "https" && !peer.isLocal) {
+      const message = "From another machine, a call by Skein-To or Skein-Call must use TLS.";
+      const hint = "Use `skein call` or the SDK, or https on this same port.";
+      return { error: new SkeinError("forbidden", message, { hint }) };
+    }
     if (!isKey(headers[callHeaders.key], directory.table.key)) {
       const message = "A call by Skein-To or Skein-Call needs the cluster's Skein-Key.";
       const hint = "Use `skein call` or the SDK, or get the key from GET /v1/gateways.";

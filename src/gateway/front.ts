@@ -157,7 +157,7 @@ export class Front {
       discardBody(request, this.#parts.clock);
       return undefined;
     }
-    const admitted = door.admit(request, target, directory);
+    const admitted = door.admit(request, peer, target, directory);
     if ("error" in admitted) return this.#refuse(response, admitted);
     const { service, fn, hasKey } = admitted;
     const { headers, method = "" } = request;

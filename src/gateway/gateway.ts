@@ -162,11 +162,12 @@ class RunningGateway implements Gateway {
     const cancel = this.#clock.after(limits.gatewayDrainMs, () => this.#patience.abort());
     // These waits reject only when patience has run out, and the calls that are left are then cut off.
     await unlessAborted(this.#front.idle(), signal).catch(() => {});
-    this.#listening?.close();
+    this.#listening?.stopAccepting();
     await delay(stragglersMs, signal).catch(() => {});
     await unlessAborted(this.#front.idle(), signal).catch(() => {});
     cancel();
     await this.#front.closeConnections();
+    await this.#listening?.close();
     this.#connections.close();
     this.#state = "gone";
     await this.#beats?.close();

@@ -1,15 +1,24 @@
-// Gives the gateway's HTTP server its port.
+// Gives the gateway's HTTP server its port: on loopback, or with --listen for everybody, by plain HTTP and by TLS.
+//
+// The gateway makes a key at each start, and programs learn its pin from the leader. They ask for the fixed name, so
+// they get that key also beside --cert, whatever names the operator's certificate has.
 
 import { once } from "node:events";
 import type { Server } from "node:http";
 import { Server as NetServer, type AddressInfo } from "node:net";
+import { hostname } from "node:os";
 import { asError } from "../lib/as-error.ts";
 import type { Log } from "../lib/log.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { planListening, type ListenPlan } from "../lib/port/listen-options.ts";
+import type { ListenOptions as PortOptions } from "../lib/port/listen-options.ts";
+import { openShared } from "../lib/port/listeners.ts";
+import { certificateFor, newKey, pinOf } from "../lib/tls/certificate.ts";
+import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { gatewayPort } from "../protocol/services/calls.ts";
 import type { Beat } from "../protocol/services/gateway-views.ts";
 
-export interface ListenOptions {
+export interface ListenOptions extends Omit<PortOptions, "host" | "nextPort"> {
   /** 0 takes any free port. If this is omitted, the gateway takes 7480 or the next free one. */
   readonly port?: number | undefined;
 }
@@ -20,7 +29,9 @@ export interface Listening {
   /** The host names, in lower case, for which routes without a host count. */
   readonly names: readonly string[];
   /** Accepts no more connections. Those that are open stay so. */
-  close(): void;
+  stopAccepting(): void;
+  /** Closes the connections that the HTTP server does not know, such as those in a TLS handshake. */
+  close(): Promise<void>;
 }
 
 const portsTriedMax = 100;
@@ -28,13 +39,43 @@ const portsTriedMax = 100;
 const backlog = 4_096;
 
 export async function listen(server: Server, options: ListenOptions, log: Log): Promise<Listening> {
+  const plan = await planGateway(options, log);
+  if (plan.hasTls) return listenForAll(server, plan, log).catch(withSkeinCode);
   const port = await bind(server, options.port);
   server.on("error", (error) => log.warn("a connection could not be accepted", { error }));
   // Anybody can open a connection and then stay. Closing the idle ones lets this client's retry in.
   server.on("drop", () => server.closeIdleConnections());
   // The HTTP server's own `close` would also close idle connections, on which a request may be on its way.
-  const close = () => void NetServer.prototype.close.call(server);
-  return { address: { port, listens: "loopback" }, names: [], close };
+  const stopAccepting = () => void NetServer.prototype.close.call(server);
+  const address = { port, listens: "loopback" } as const;
+  return { address, names: [], stopAccepting, close: async () => {} };
+}
+
+/** Checks the options. @throws SkeinError `usage` */
+export async function planGateway(options: ListenOptions, log: Log): Promise<ListenPlan> {
+  const { port = gatewayPort, advertise } = options;
+  if (advertise !== undefined && options.listen === undefined) {
+    const message = "Other machines cannot reach a gateway without --listen.";
+    throw new SkeinError("usage", message, { hint: "Add --listen, or leave out --advertise." });
+  }
+  const nextPort = options.port === undefined;
+  return planListening({ ...options, port, nextPort }, log).catch(withSkeinCode);
+}
+
+async function listenForAll(http: Server, plan: ListenPlan, log: Log): Promise<Listening> {
+  const key = newKey();
+  // Unless an address is named, the leader uses the one that the beats come from, and so follows a move.
+  const options = { http, plan, log, onMoved() {}, silentMs: limits.callHeadMs };
+  const pair = { key, certificate: certificateFor(key) };
+  const shared = await openShared({ ...options, isPlainForAll: true }, pair);
+  const url = new URL(shared.address);
+  const isBound = plan.host !== undefined && !["0.0.0.0", "::"].includes(plan.host);
+  const advertise = plan.advertise || isBound ? `${url.hostname}:${url.port || 443}` : undefined;
+  return {
+    ...shared,
+    address: { port: shared.port, listens: "pinned", pin: pinOf(key), advertise },
+    names: [url.hostname, hostname().toLowerCase()],
+  };
 }
 
 async function bind(server: Server, wanted: number | undefined): Promise<number> {

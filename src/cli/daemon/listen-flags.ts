@@ -1,4 +1,4 @@
-// The options with which `skein master` and `skein up` listen for other machines.
+// The options with which `skein master`, `skein gateway` and `skein up` listen for other machines.
 
 import type { Command } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -10,9 +10,9 @@ export interface ListenFlags {
   readonly key?: string | undefined;
 }
 
-export function listenOptions(command: Command): Command {
+export function listenOptions(command: Command, how = "by TLS"): Command {
   return command
-    .option("--listen [address]", "also serve other machines, by TLS (default: on all addresses)")
+    .option("--listen [address]", `also serve other machines, ${how} (default: on all addresses)`)
     .option("--advertise <address>", "address that others connect to, as behind NAT or a tunnel")
     .option("--cert <file>", "your own certificate for browsers, as PEM; read again on change")
     .option("--key <file>", "the private key of --cert");

@@ -1,13 +1,16 @@
 // Runs a gateway in this process until it exits.
 
-import { createClient } from "../../client/client.ts";
+import { createClient, type Client } from "../../client/client.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Cluster } from "../connection/connection.ts";
 import { httpTransportBy } from "../connection/http-transport.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { listenForShutdown, logsAsText, makeLog, type LogFlags } from "./daemon.ts";
+import type { ListenFlags } from "./listen-flags.ts";
 import { idOfHost } from "./worker-offer.ts";
 
-export interface GatewayFlags extends LogFlags {
+export interface GatewayFlags extends LogFlags, ListenFlags {
   readonly json?: boolean | undefined;
   readonly id?: string;
   readonly port?: number;
@@ -17,7 +20,7 @@ export interface GatewayFlags extends LogFlags {
 
 /** Resolves when the gateway has exited, and rejects if the cluster has shut it out. */
 export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Cluster): Promise<void> {
-  const { id = idOfHost(), port, trust } = options;
+  const { port, trust, listen, advertise, cert: certFile, key: keyFile } = options;
   // Imported lazily to keep `--help` fast.
   const { startGateway } = await import("../../gateway/gateway.ts");
   const log = makeLog(options, cli);
@@ -25,7 +28,9 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   // A leader can vanish without closing its connections, and only a probe notices that.
   const transport = Object.assign(send, { aside: httpTransportBy(cluster.dialer) });
   const client = createClient({ masters: cluster.masters, token: cluster.token, transport });
-  const gateway = await startGateway({ id, client, port, trust, log });
+  const id = options.id ?? (parseToken(cluster.token) ? await tokenName(client, cli) : idOfHost());
+  const place = { port, listen, advertise, certFile, keyFile };
+  const gateway = await startGateway({ id, client, trust, log, ...place });
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   const { url } = gateway;
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, url, port: gateway.port });
@@ -35,4 +40,13 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   void shutdown.insisted.then(() => gateway.stop());
   const reason = await gateway.closed;
   if (reason) throw reason;
+}
+
+/** A gateway's token is good only for the gateway of its name. */
+async function tokenName(client: Client, { io }: Cli): Promise<string> {
+  const { name, role } = await client.whoami({ signal: io.signal });
+  if (role === "gateway") return name;
+  throw new SkeinError("forbidden", `The token of ${name} has the role ${role}, not gateway.`, {
+    hint: "Run `skein token create NAME --role gateway` as an admin, and set the two variables that it prints.",
+  });
 }

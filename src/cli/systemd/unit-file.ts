@@ -10,6 +10,8 @@ export interface Unit {
   readonly args: readonly string[];
   readonly dataDir: string;
   readonly env: Readonly<Record<string, string>>;
+  /** Only root may listen on a port below 1024, unless the unit grants it. */
+  readonly bindsLowPort?: boolean;
   readonly memoryMax: string | undefined;
   readonly tasksMax: string | undefined;
 }
@@ -33,6 +35,7 @@ export function unitText(unit: Unit): string {
     "",
     "[Service]",
     `User=${unit.user}`,
+    ...(unit.bindsLowPort ? ["AmbientCapabilities=CAP_NET_BIND_SERVICE"] : []),
     ...env.map(([name, value]) => `Environment=${quoted(`${name}=${value}`)}`),
     `ExecStart=${[unit.program, ...args].map(quoted).join(" ")}`,
     "SyslogIdentifier=%N",

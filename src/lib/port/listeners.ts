@@ -32,9 +32,15 @@ export interface Listeners {
 const lookMs = 1_000;
 const portsTriedMax = 100;
 
-export async function openListeners(options: ListenersOptions): Promise<Listeners> {
-  const { plan, tls } = options;
-  if (!tls) return openPlain(options);
+export function openListeners(options: ListenersOptions): Promise<Listeners> {
+  return options.tls ? openShared(options, options.tls) : openPlain(options);
+}
+
+export async function openShared(
+  options: Omit<ListenersOptions, "tls">,
+  tls: KeyPair,
+): Promise<Listeners & { readonly port: number; stopAccepting(): void }> {
+  const { plan } = options;
   const shared = new SharedPort({ ...options, tls, clock: systemClock });
   const { certificate, host } = plan;
   if (certificate) shared.present(certificate.pair);
@@ -53,7 +59,9 @@ export async function openListeners(options: ListenersOptions): Promise<Listener
     clearInterval(timer);
     return shared.close();
   };
-  return { url: `http://127.0.0.1:${bound.port}`, address, close };
+  const { port } = bound;
+  const stopAccepting = () => shared.stopAccepting();
+  return { url: `http://127.0.0.1:${port}`, address, port, stopAccepting, close };
 }
 
 async function openPlain({ http, plan }: ListenersOptions): Promise<Listeners> {
@@ -79,7 +87,7 @@ async function listenOnFree(shared: SharedPort, { host, port, nextPort }: Listen
 /** A chosen address is kept for as long as the machine has it, even if a better one appears. */
 function addressOf(
   { address: bound, port }: AddressInfo,
-  { plan, log, onMoved }: ListenersOptions,
+  { plan, log, onMoved }: Omit<ListenersOptions, "tls">,
 ): { readonly address: string; readonly look?: () => void } {
   const urlOf = (host: string) => `https://${inUrl(host)}:${port}`;
   if (plan.advertise) return { address: plan.advertise(port) };

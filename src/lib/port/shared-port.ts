@@ -42,6 +42,8 @@ export class SharedPort {
   readonly #tls: TlsServer;
   readonly #redirects = createHttpServer(redirect);
   readonly #listeners: Server[] = [];
+  /** Each resolves when the last connection of a listener has closed. */
+  readonly #closing: Promise<unknown>[] = [];
 
   constructor(options: SharedPortOptions) {
     const { http, tls, clock } = options;
@@ -80,15 +82,20 @@ export class SharedPort {
     this.#tls.setSecureContext(contextOf(pair));
   }
 
+  /** The connections that are open stay so. */
+  stopAccepting(): void {
+    for (const one of this.#listeners.splice(0)) this.#closing.push(once(one.close(), "close"));
+  }
+
   async close(): Promise<void> {
-    const closed = this.#listeners.splice(0).map((listener) => once(listener.close(), "close"));
+    this.stopAccepting();
     const closeIdle = () => {
       this.#connections.closeSilent();
       this.#options.http.closeIdleConnections();
     };
     const idle = setInterval(closeIdle, 20);
     const late = setTimeout(() => this.#connections.closeAll(), closeMs);
-    await Promise.all(closed);
+    await Promise.all(this.#closing);
     clearInterval(idle);
     clearTimeout(late);
   }

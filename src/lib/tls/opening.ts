@@ -1,6 +1,6 @@
 // Waits for a socket to open, and defines the error for one that must not be used.
 
-import type { Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 
 export interface Endpoint {
   readonly host: string;
@@ -40,6 +40,14 @@ export class DialRefused extends Error {
 const openMs = 5_000;
 /** Probes keep an idle connection in the tables of firewalls and NAT routers. */
 const keepAliveMs = 15_000;
+
+/** Connects on this machine. `local` is "127.0.0.1:PORT" or the path of a Unix socket. */
+export function dialLocal(local: string, signal?: AbortSignal): Promise<Socket> {
+  const colon = local.lastIndexOf(":");
+  const place = { host: local.slice(0, colon), port: Number(local.slice(colon + 1)) };
+  const socket = connect(local.startsWith("/") ? { path: local } : place);
+  return opened(socket, "connect", { ...place, name: local, signal });
+}
 
 /** Resolves at the event. Destroys the socket after a timeout, or when the signal aborts before the event. */
 export function opened<S extends Socket>(

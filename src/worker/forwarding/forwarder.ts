@@ -6,10 +6,10 @@
 // - Nothing here asks a master or looks at a clock, so calls go on while all masters are dead (P10).
 
 import { STATUS_CODES, type IncomingMessage } from "node:http";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { asError } from "../../lib/as-error.ts";
 import { splice } from "../../lib/port/splice.ts";
-import { opened } from "../../lib/tls/opening.ts";
+import { dialLocal } from "../../lib/tls/opening.ts";
 import type { Grant } from "../../payloads/transfer/grants.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -74,13 +74,6 @@ export class Forwarder {
 }
 
 const hint = "This is a worker's port. Programs call a service through a gateway.";
-
-function dialLocal(local: string): Promise<Socket> {
-  const colon = local.lastIndexOf(":");
-  const [host, port] = [local.slice(0, colon), Number(local.slice(colon + 1))];
-  const socket = local.startsWith("/") ? connect(local) : connect({ host, port });
-  return opened(socket, "connect", { host, port, name: local, signal: undefined });
-}
 
 function refuse(socket: Socket, error: SkeinError): void {
   const problem = toProblem(error);

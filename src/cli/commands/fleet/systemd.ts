@@ -1,4 +1,4 @@
-// skein systemd: prints a unit file that runs a master, a worker or both at every boot.
+// skein systemd: prints a unit file that runs a master, a worker, both, or a gateway at every boot.
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -20,6 +20,7 @@ const services = {
   join: { is: "worker", load: async () => (await import("./join.ts")).defineJoin },
   master: { is: "master", load: async () => (await import("../master.ts")).defineMaster },
   worker: { is: "worker", load: async () => (await import("../worker.ts")).defineWorker },
+  gateway: { is: "gateway", load: async () => (await import("../gateway.ts")).defineGateway },
   up: { is: "cluster", load: async () => (await import("../up.ts")).defineUp },
 };
 
@@ -46,6 +47,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
   described(systemd, "Print a systemd unit that runs a command as you, at every boot.", [
     "skein systemd join | sudo tee /etc/systemd/system/skein-worker.service",
     "skein systemd master --listen",
+    "skein systemd gateway --listen --url 10.0.0.5 --token-file gateway.token",
     "skein systemd --memory-max 48GiB join --sandbox --label zone=b",
   ]);
   const names = Object.keys(services);
@@ -64,7 +66,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
     await checkFlags(name, flags, cli);
     const dataDir = resolve(flags.data ?? defaultDataDir(cli.io.env));
     const kind = name === "join" && readJoinedMaster(dataDir) ? "master" : services[name].is;
-    const ceiling = name === "master" ? undefined : ceilingDefault;
+    const ceiling = hasWorker(name) ? ceilingDefault : undefined;
     const text = unitText({
       description: `Skein ${kind}`,
       user: userName(),
@@ -72,6 +74,8 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
       args: [skeinFile(), ...args],
       dataDir,
       env: environmentOf(name, cli),
+      // A worker would hand this right on to its tasks.
+      bindsLowPort: name === "gateway" && (flags.port || Infinity) < 1_024,
       memoryMax: ceilings.memoryMax ?? ceiling,
       tasksMax: ceilings.tasksMax?.toString() ?? ceiling,
     });
@@ -83,15 +87,23 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
   });
 }
 
+function hasWorker(name: Service): boolean {
+  return name !== "master" && name !== "gateway";
+}
+
 async function checkFlags(name: Service, flags: Flags, cli: Cli): Promise<void> {
-  if (name !== "master") await checkWorkerFlags(flags, cli);
+  const files = { certFile: flags.cert, keyFile: flags.key };
+  if (name === "gateway") {
+    const { planGateway } = await import("../../../gateway/listen.ts");
+    return void (await planGateway({ ...flags, ...files }, silentLog));
+  }
+  if (hasWorker(name)) await checkWorkerFlags(flags, cli);
   if (name === "worker") return checkWorkerAddress(flags);
   checkSharedFlags(flags, flags.masters ?? 1);
   const { planListening } = await import("../../../lib/port/listen-options.ts");
   // A machine that has joined as a master listens without being told.
   const listen = flags.listen ?? name === "join";
-  const options = { ...flags, listen, certFile: flags.cert, keyFile: flags.key };
-  await planListening(options, silentLog).catch(withSkeinCode);
+  await planListening({ ...flags, ...files, listen }, silentLog).catch(withSkeinCode);
 }
 
 function memoryCeiling(text: string): string {
@@ -104,7 +116,8 @@ function memoryCeiling(text: string): string {
 function environmentOf(name: Service, { io }: Cli): Record<string, string> {
   const path = lastingPath(io.env["PATH"] ?? "");
   const env: Record<string, string> = path === "" ? {} : { PATH: path };
-  for (const variable of name === "worker" ? [...copiedNames, "SKEIN_URL"] : copiedNames) {
+  const takesUrl = name === "worker" || name === "gateway";
+  for (const variable of takesUrl ? [...copiedNames, "SKEIN_URL"] : copiedNames) {
     const value = io.env[variable];
     if (!value) continue;
     checkNoSecret(value);
@@ -122,12 +135,15 @@ function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: C
   if (name === "worker" && flags.tokenFile === undefined && !has("token") && !has("joined")) {
     yield `${dataDir} has no token yet. Start a master there before the unit, or use --token-file.`;
   }
+  if (name === "gateway" && flags.tokenFile === undefined && !has("token")) {
+    yield "A gateway needs a token from `skein token create NAME --role gateway`. Put it in a file of mode 0600, and use --token-file.";
+  }
   const passed = flags.passEnv ?? io.env["SKEIN_PASS_ENV"]?.split(",") ?? [];
   const secrets = ["SKEIN_TOKEN", "SKEIN_JOIN", ...passed].filter((one) => io.env[one]);
   if (secrets.length > 0) {
     yield `Every user can read a unit, so it leaves out ${secrets.join(", ")}. If needed, add an EnvironmentFile= of mode 0600.`;
   }
-  if (name !== "master" && process.getuid?.() === 0) {
+  if (hasWorker(name) && process.getuid?.() === 0) {
     yield "Tasks will run as root. To avoid that, type this command as another user.";
   }
 }
