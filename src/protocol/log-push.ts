@@ -1,6 +1,7 @@
 // The body of POST /v1/worker-logs: a sequence of log pieces (docs/logs.md). Sizes are in bytes, big endian:
 //
-//   1 flags    1: the log ends here. 2: possibly pushed before. 4, 8: stdout, stderr start in mid-line
+//   1 flags    1: the log ends here. 2: possibly pushed before. 4, 8: stdout, stderr start in mid-line.
+//              16: the log keeps only its newest output. 32: the output before this piece was dropped
 //   1 length of the job's id, then the id
 //   4 task     4 attempt     8 from (position in the log)     8 at (wall time of the first record; 0: unknown)
 //   4 length   4 CRC-32 of the bytes     bytes: whole log records
@@ -10,7 +11,14 @@ import { jobIdPattern } from "./ids.ts";
 import { limits } from "./limits.ts";
 import { logHeadBytes, logStreams, markAt, recordSize } from "./log-record.ts";
 
-export const pieceFlags = { ends: 1, again: 2, midStdout: 4, midStderr: 8 } as const;
+export const pieceFlags = {
+  ends: 1,
+  again: 2,
+  midStdout: 4,
+  midStderr: 8,
+  rolls: 16,
+  afterGap: 32,
+} as const;
 
 export interface LogPiece {
   readonly flags: number;
@@ -28,6 +36,9 @@ export const pieceBytesMax = 256 * 1024;
 /** The largest record that a worker writes, so that a piece can always end at a record boundary. */
 export const recordBytesMax = 64 * 1024;
 const fixedBytes = 34;
+/** A rolling log drops its oldest output in steps of this share of what it keeps. */
+export const rollSteps = 8;
+export const droppedWords = `earlier output was dropped: a replica's log keeps its newest ${limits.logBytesMax / 2 ** 20} MiB`;
 
 export function pieceBytes(piece: Pick<LogPiece, "job" | "bytes">): number {
   return fixedBytes + piece.job.length + piece.bytes.length;
@@ -82,14 +93,15 @@ export function decodePieces(body: Uint8Array, crc32: Crc32): LogPiece[] {
   return pieces;
 }
 
-function check({ job, from, at, crc, bytes }: LogPiece, crc32: Crc32): void {
+function check({ flags, job, from, at, crc, bytes }: LogPiece, crc32: Crc32): void {
   if (!jobIdPattern.test(job)) throw invalid("a piece has an invalid job id");
-  const sane = Number.isSafeInteger(from) && from >= 0 && from + bytes.length <= positionMax;
+  const endMax = (flags & pieceFlags.rolls) === 0 ? positionMax : Number.MAX_SAFE_INTEGER;
+  const sane = Number.isSafeInteger(from) && from >= 0 && from + bytes.length <= endMax;
   if (!sane || !Number.isFinite(at)) throw invalid("a piece has an impossible position or time");
   if (crc32(bytes) !== crc) throw invalid("the CRC of a piece does not match its bytes");
 }
 
-/** An upper bound for log positions, with room for time marks and record headers. */
+/** An upper bound for the positions of a log that does not roll, with room for time marks and record headers. */
 const positionMax = limits.logBytesMax * 16;
 
 function invalid(why: string): SkeinError {

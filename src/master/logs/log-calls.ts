@@ -12,6 +12,8 @@ export interface LogRead extends LogAddress {
 
 /** Contiguous bytes of a log. */
 export interface LogBytes {
+  /** The output before `offset` was dropped on purpose. Other masters do not say this. */
+  readonly isAfterGap?: true;
   /** The position of the first byte. It is later than requested if this master has a gap there. */
   readonly offset: number;
   readonly bytes: Uint8Array;

@@ -1,5 +1,5 @@
-// One segment of a master's logs: an append-only SQLite file of pieces that is deleted as a whole. Runs in
-// the log thread.
+// One segment of a master's logs: an SQLite file of pieces that is deleted as a whole. Only the old output of
+// replicas goes earlier. Runs in the log thread.
 //
 // The `DatabaseSync` must outlive its statements. @photostructure/sqlite does not keep it alive, and a
 // statement of a garbage-collected database crashes the process. A closed database also keeps its file open
@@ -149,6 +149,26 @@ export class LogSegment {
     return row?.number;
   }
 
+  /** Removes the pieces of a log that end before `position`. Returns whether there were any. */
+  dropBefore({ job, task, attempt }: LogAddress, position: number): boolean {
+    const number = this.#jobNumber(job);
+    if (number === undefined) return false;
+    if (this.#sql.drop.run(number, task, attempt, position, position).changes === 0) return false;
+    this.#db.exec("PRAGMA incremental_vacuum; PRAGMA wal_checkpoint(TRUNCATE)");
+    this.#bytes = fileBytes(this.file);
+    return true;
+  }
+
+  /** Notes in the piece that holds `position` that the output before it was dropped. */
+  markGap({ job, task, attempt }: LogAddress, position: number): void {
+    const number = this.#jobNumber(job);
+    if (number !== undefined) this.#sql.markGap.run(number, task, attempt, position);
+  }
+
+  get isEmpty(): boolean {
+    return (this.#sql.newest.get() as { id: number | null }).id === null;
+  }
+
   has(job: string): boolean {
     return this.#jobNumber(job) !== undefined;
   }
@@ -240,6 +260,10 @@ function prepare(db: DatabaseSyncInstance) {
     job: db.prepare("SELECT number FROM jobs WHERE id = ?"),
     newJob: db.prepare("INSERT INTO jobs (id) VALUES (?)"),
     insert: db.prepare(insertSql),
+    drop: db.prepare(`DELETE FROM pieces WHERE ${ofAttempt} AND start < ? AND start + length <= ?`),
+    markGap: db.prepare(
+      `UPDATE pieces SET flags = flags | ${pieceFlags.afterGap} WHERE ${ofAttempt} AND start <= ?`,
+    ),
     before: db.prepare(
       `SELECT ${columns} FROM pieces WHERE ${ofAttempt} AND start <= ? ORDER BY start DESC LIMIT 1`,
     ),
@@ -271,6 +295,7 @@ function piecesSql(how: string): string {
 
 function configure(db: DatabaseSyncInstance): void {
   db.exec("PRAGMA page_size = 16384");
+  db.exec("PRAGMA auto_vacuum = INCREMENTAL");
   db.exec("PRAGMA journal_mode = WAL");
   // A process crash loses nothing. docs/logs.md describes what a power failure can lose.
   db.exec("PRAGMA synchronous = NORMAL");

@@ -4,7 +4,8 @@ import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { asError } from "../../lib/as-error.ts";
-import { decodePieces, pieceFlags, type LogPiece } from "../../protocol/log-push.ts";
+import { limits } from "../../protocol/limits.ts";
+import { decodePieces, pieceFlags, rollSteps, type LogPiece } from "../../protocol/log-push.ts";
 import type { LogAddress, LogBytes, LogExtent, LogRead, PruneAsk } from "./log-calls.ts";
 import { isDamage, LogSegment, type PieceSpan, type StoredPiece } from "./log-segment.ts";
 import { newParts } from "./new-parts.ts";
@@ -62,13 +63,27 @@ export class LogSegments {
 
   /** Returns the number of pieces written. */
   add(body: Uint8Array, wall: number): number {
-    const pieces = decodePieces(body, crc32).flatMap((piece) => this.#newOf(piece));
+    const sent = decodePieces(body, crc32);
+    const pieces = sent.flatMap((piece) => this.#newOf(piece));
     if (pieces.length === 0) return 0;
     // Ids are based on time so that they keep rising for followers even after all segments are deleted.
     const first = Math.max(this.#newest, Math.trunc(wall) * idsPerMs) + 1;
     this.#current().add(pieces, wall, first);
     this.#newest = first + pieces.length - 1;
+    for (const piece of sent) if ((piece.flags & pieceFlags.rolls) !== 0) this.#roll(piece);
     return pieces.length;
+  }
+
+  /** Drops the oldest output of a replica. Otherwise one that prints a lot would crowd out all other logs. */
+  #roll(newest: LogPiece): void {
+    const step = limits.logBytesMax / rollSteps;
+    const cut = Math.floor((newest.from + newest.bytes.length - limits.logBytesMax) / step) * step;
+    if (cut <= 0 || !this.#all.map((segment) => segment.dropBefore(newest, cut)).includes(true))
+      return;
+    for (const segment of this.#all) segment.markGap(newest, cut);
+    const empty = this.#all.slice(0, -1).filter((segment) => segment.isEmpty);
+    this.#all = this.#all.filter((segment) => !empty.includes(segment));
+    for (const segment of empty) segment.remove();
   }
 
   #current(): LogSegment {
@@ -131,6 +146,7 @@ export class LogSegments {
     let bytes = 0;
     // Consecutive pieces are usually in the same segment, so that one is tried first.
     let likely: LogSegment | undefined;
+    let gap: Pick<LogBytes, "isAfterGap"> = {};
     while (bytes < readBytesMax) {
       const found: { readonly segment: LogSegment; readonly piece: StoredPiece } | undefined = next(
         likely,
@@ -144,13 +160,14 @@ export class LogSegments {
       if (piece.start > to) {
         if (chunks.length > 0) break;
         offset = to = piece.start;
+        if ((piece.flags & pieceFlags.afterGap) !== 0) gap = { isAfterGap: true };
       }
       const chunk = piece.bytes.subarray(to - piece.start);
       chunks.push(chunk);
       to += chunk.length;
       bytes += chunk.length;
     }
-    if (chunks.length > 0) return { offset, bytes: concat(chunks), end };
+    if (chunks.length > 0) return { offset, bytes: concat(chunks), end, ...gap };
     return end === null ? null : { offset: from, bytes: new Uint8Array(0), end };
   }
 

@@ -2,20 +2,22 @@
 // exists only if the attempt printed something.
 //
 // - Writes are batched. Output that arrives during one write goes into the next.
-// - At the size limit, a final record states that the log was truncated.
+// - At the size limit, a final record states that the log was truncated. A rolling log drops its oldest
+//   output instead (log-parts.ts).
 // - Pending output is bounded. Above the limit (`behind`), the worker stops reading from slots.
 // - Only output that is on disk is passed on to be pushed to masters (docs/logs.md).
 // - A log has only complete records. A partial write is rolled back, and a line notes the missing output.
 
 import { statSync } from "node:fs";
-import { appendFile, mkdir, truncate } from "node:fs/promises";
+import { appendFile, mkdir, rm, truncate } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { jobIdPattern, type JobId, type TaskNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { recordBytesMax } from "../../protocol/log-push.ts";
+import { recordBytesMax, rollSteps } from "../../protocol/log-push.ts";
 import { encodeLogRecord, encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
+import { partsFolder } from "./log-parts.ts";
 
 const writesMax = 8;
 const pendingBytesMax = 8 * 1_024 * 1_024;
@@ -28,6 +30,8 @@ export interface AttemptAddress {
   readonly job: JobId;
   readonly task: TaskNumber;
   readonly attempt: number;
+  /** The log keeps only its newest output. */
+  readonly rolls?: true;
 }
 
 /** Receives output after it is written to disk. */
@@ -51,7 +55,10 @@ export interface AttemptLogsOptions {
 interface OpenLog {
   readonly address: AttemptAddress;
   readonly key: string;
+  /** The file, or the folder of a rolling log. */
   readonly file: string;
+  /** The positions at which the parts of a rolling log begin. */
+  readonly starts: number[];
   pending: Uint8Array[];
   writing: boolean;
   /** Position of the end of the file. */
@@ -102,9 +109,15 @@ export class AttemptLogs {
 
   /** Appends to an attempt's log and returns how many bytes were kept. */
   append(job: JobId, task: TaskNumber, attempt: number, record: LogRecord): number {
-    const open = this.#opened(job, task, attempt);
+    return this.appendTo({ job, task, attempt }, record);
+  }
+
+  /** Nothing may be appended to a rolling log after `ended`. */
+  appendTo(address: AttemptAddress, record: LogRecord): number {
+    const open = this.#opened(address);
     if (!open || open.cut) return 0;
-    const kept = record.bytes.subarray(0, Math.max(0, this.#bytesMax - open.bytes));
+    const room = address.rolls ? record.bytes.length : Math.max(0, this.#bytesMax - open.bytes);
+    const kept = record.bytes.subarray(0, room);
     open.bytes += kept.length;
     if (kept.length > 0) this.#mark(open);
     for (let from = 0; from < kept.length; from += recordBytesMax) {
@@ -136,6 +149,12 @@ export class AttemptLogs {
   /** Whether the log may still be written to. */
   isOpen(job: JobId, task: TaskNumber, attempt: number): boolean {
     return this.#open.has(keyOf(job, task, attempt));
+  }
+
+  /** The position up to which a rolling log is on disk, if it is still being written. */
+  rollingEnd(job: JobId, task: TaskNumber, attempt: number): number | undefined {
+    const open = this.#open.get(keyOf(job, task, attempt));
+    return open?.address.rolls && open.written;
   }
 
   /** Jobs whose logs are being written, with the names of those files. */
@@ -175,7 +194,8 @@ export class AttemptLogs {
     return new Promise((resolve) => this.#onIdle.push(resolve));
   }
 
-  #opened(job: JobId, task: TaskNumber, attempt: number): OpenLog | undefined {
+  #opened(address: AttemptAddress): OpenLog | undefined {
+    const { job, task, attempt } = address;
     const key = keyOf(job, task, attempt);
     const known = this.#open.get(key);
     if (known) return known;
@@ -185,9 +205,10 @@ export class AttemptLogs {
     const bytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
     const cut = bytes >= this.#bytesMax;
     const open: OpenLog = {
-      address: { job, task, attempt },
+      address,
       key,
-      file,
+      file: address.rolls ? partsFolder(file) : file,
+      starts: [0],
       pending: [],
       writing: false,
       written: bytes,
@@ -232,16 +253,17 @@ export class AttemptLogs {
     this.#writes++;
     try {
       // Truncate again, in case the rollback failed along with the write.
-      if (open.lost) await cutTo(open.file, open.written);
+      if (open.lost) await rollBack(open);
+      else if (open.address.rolls) await this.#roll(open, pending);
       const bytes = Buffer.concat(open.lost ? [lostNote(open.markedAt), ...pending] : pending);
-      await this.#append(open.file, bytes);
+      await this.#append(currentFile(open), bytes);
       this.#failed = false;
       open.lost = false;
       this.#sink?.written(open.address, open.written, bytes);
       open.written += bytes.length;
     } catch (error) {
       open.lost = true;
-      await cutTo(open.file, open.written).catch(() => {});
+      await rollBack(open).catch(() => {});
       this.#sayFailed(open, error);
     }
     this.#writes--;
@@ -253,6 +275,17 @@ export class AttemptLogs {
     if (!this.behind) for (const go of this.#onCaughtUp.splice(0)) go();
     if (this.#writes === 0 && this.#dirty.size === 0) {
       for (const go of this.#onIdle.splice(0)) go();
+    }
+  }
+
+  /** Begins a new part if the current one is full, and removes those that are no longer needed. */
+  async #roll({ file, starts, written, markedAt }: OpenLog, pending: Uint8Array[]): Promise<void> {
+    if (written - (starts.at(-1) ?? 0) < this.#bytesMax / rollSteps) return;
+    starts.push(written);
+    // A reader may begin here, and needs a time for the first lines.
+    pending.unshift(encodeLogTime(markedAt));
+    while (written - (starts[1] ?? written) >= this.#bytesMax) {
+      await rm(join(file, String(starts.shift())), { force: true });
     }
   }
 
@@ -296,10 +329,14 @@ function keyOf(job: JobId, task: TaskNumber, attempt: number): string {
   return `${job}/${task}.${attempt}`;
 }
 
+function currentFile({ address, file, starts }: OpenLog): string {
+  return address.rolls ? join(file, String(starts.at(-1))) : file;
+}
+
 /** Removes a partial record. Otherwise the next bytes would be read as its remainder. */
-async function cutTo(file: string, bytes: number): Promise<void> {
+async function rollBack(open: OpenLog): Promise<void> {
   try {
-    await truncate(file, bytes);
+    await truncate(currentFile(open), open.written - (open.starts.at(-1) ?? 0));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }

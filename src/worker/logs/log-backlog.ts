@@ -4,7 +4,7 @@
 //   Above `logShipAttemptsMax`, only job ids are kept and their folders are scanned later.
 // - Request bodies take one piece of each log in turn, so a noisy task cannot delay the others.
 
-import { open, readdir, stat } from "node:fs/promises";
+import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { limits } from "../../protocol/limits.ts";
@@ -21,6 +21,7 @@ import {
 } from "../../protocol/log-push.ts";
 import { logHeadBytes } from "../../protocol/log-record.ts";
 import type { AttemptAddress, LogSink } from "./attempt-logs.ts";
+import { partsFolder, partsSuffix, readParts, statLog } from "./log-parts.ts";
 
 interface Waiting {
   readonly address: AttemptAddress;
@@ -32,6 +33,8 @@ interface Waiting {
   /** All bytes from `from` to `size`, or undefined if they must be read from disk. */
   chunks: Uint8Array[] | undefined;
   ended: boolean;
+  /** A rolling log has dropped the output before `from`, and that was never pushed. */
+  isAfterGap?: boolean;
   readonly again: boolean;
   readonly since: number;
 }
@@ -52,7 +55,7 @@ export interface PushBody {
 }
 
 const scanFilesMax = 500;
-const filePattern = /^(\d{1,10})\.(\d{1,10})\.log$/;
+const filePattern = /^(\d{1,10})\.(\d{1,10})\.(?:log|parts)$/;
 
 export class LogBacklog implements LogSink {
   readonly #o: LogBacklogOptions;
@@ -152,7 +155,11 @@ export class LogBacklog implements LogSink {
     const ends = log.ended && (to >= log.size || length === 0);
     if (length === 0 && !ends) return undefined;
     const flags =
-      placeFlags(log.place) | (ends ? pieceFlags.ends : 0) | (log.again ? pieceFlags.again : 0);
+      placeFlags(log.place) |
+      (ends ? pieceFlags.ends : 0) |
+      (log.again ? pieceFlags.again : 0) |
+      (log.address.rolls ? pieceFlags.rolls : 0) |
+      (log.isAfterGap ? pieceFlags.afterGap : 0);
     const { address, from } = log;
     const piece = encodePiece(
       { ...address, flags, from, at, bytes: bytes.subarray(0, length) },
@@ -176,6 +183,7 @@ export class LogBacklog implements LogSink {
     const { job, task, attempt } = log.address;
     const file = join(this.#o.folder, job, `${task}.${attempt}.log`);
     try {
+      if (log.address.rolls) return await this.#readRolling(log, partsFolder(file), room);
       await using handle = await open(file, "r");
       const buffer = Buffer.alloc(Math.min(room, log.size - log.from));
       const { bytesRead } = await handle.read(buffer, 0, buffer.length, log.from);
@@ -184,6 +192,13 @@ export class LogBacklog implements LogSink {
       // Retention has removed the file, so nothing is left to push.
       return new Uint8Array(0);
     }
+  }
+
+  async #readRolling(log: Waiting, folder: string, room: number): Promise<Uint8Array> {
+    const { offset = log.from, bytes = new Uint8Array(0) } =
+      (await readParts(folder, log.from, room)) ?? {};
+    if (offset > log.from) Object.assign(log, { from: offset, place: logStart, isAfterGap: true });
+    return bytes.subarray(0, Math.max(0, log.size - offset));
   }
 
   #pushed(key: string, log: Waiting, to: number, place: LogPlace, ends: boolean): void {
@@ -201,6 +216,7 @@ export class LogBacklog implements LogSink {
     }
     log.from = to;
     log.place = place;
+    log.isAfterGap = false;
     this.#waiting.delete(key);
     if (ends) return this.#drop(log);
     // Move the log to the back of the queue.
@@ -256,8 +272,9 @@ export class LogBacklog implements LogSink {
   async #found(job: string, name: string, after: number): Promise<void> {
     const [, task, attempt] = filePattern.exec(name) ?? [];
     if (task === undefined || attempt === undefined) return;
-    const address = { job, task: Number(task), attempt: Number(attempt) };
-    const file = await stat(join(this.#o.folder, job, name)).catch(() => undefined);
+    const rolls = name.endsWith(partsSuffix) && ({ rolls: true } as const);
+    const address = { job, task: Number(task), attempt: Number(attempt), ...rolls };
+    const file = await statLog(join(this.#o.folder, job, name));
     if (!file || file.mtimeMs < after) return;
     // The attempt has printed more since. Scan again after that output is pushed.
     if (this.#waiting.has(keyOf(address))) return void this.#jobs.set(job, after);

@@ -4,6 +4,7 @@ import { open, type FileHandle } from "node:fs/promises";
 import type { JobId, TaskNumber } from "../../protocol/ids.ts";
 import { encodeLogRecord, LogRecordReader } from "../../protocol/log-record.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
+import { partsFolder, readParts } from "./log-parts.ts";
 
 const chunkBytes = 128 * 1_024;
 /** Followers also poll, because they are not notified when an attempt is returned unstarted. */
@@ -20,10 +21,13 @@ export interface LogQuery {
 }
 
 export interface LogFilePart {
+  /** Above the `next` of the part before, if a rolling log has dropped the output in between. */
   readonly offset: number;
   /** The position to resume from. */
   readonly next: number;
   readonly bytes: Uint8Array;
+  /** The bytes are whole records, and a reader must be able to resume after them. So they stay together. */
+  readonly isWhole?: true;
   /** The last part. */
   readonly end: boolean;
   /** Why there is no (more) log. */
@@ -51,11 +55,12 @@ class LogRead {
   readonly #query: LogQuery;
   readonly #onPart: (part: LogFilePart) => void | Promise<void>;
   readonly #options: LogReaderOptions;
-  readonly #records: LogRecordReader;
+  #records: LogRecordReader;
   /** The file has been read up to here and delivered up to `#told`. */
   #position: number;
   #told: number;
   #handle: FileHandle | undefined;
+  #rolls = false;
   #stopped = false;
   #wake: (() => void) | undefined;
   /** The log has changed since the last read. */
@@ -97,11 +102,14 @@ class LogRead {
   async #readAll(): Promise<void> {
     const { job, task, attempt, follow } = this.#query;
     const { logs, isHeld } = this.#options;
+    // A replica may never stop printing, so a reader that does not follow it stops at the present end.
+    const until = follow ? undefined : logs.rollingEnd(job, task, attempt);
     while (!this.#stopped) {
+      if (until !== undefined && this.#position >= until) return this.#finish(true);
       // Check before reading. If the attempt has ended by now, the read sees all its output.
       const live = isHeld(job, task, attempt) || logs.isOpen(job, task, attempt);
       this.#moved = false;
-      if (!follow && live) await logs.flushed();
+      if (!follow && live && until === undefined) await logs.flushed();
       const bytes = await this.#read();
       if (bytes.length > 0) {
         await this.#hand(bytes);
@@ -113,7 +121,7 @@ class LogRead {
   }
 
   #finish(live: boolean): void | Promise<void> {
-    if (this.#handle || live) return this.#tell([], undefined);
+    if (this.#handle || this.#rolls || live) return this.#tell([], undefined);
     return this.#tell(
       [],
       "no output is kept here: the attempt printed nothing, its log was removed " +
@@ -126,11 +134,22 @@ class LogRead {
     const file = this.#options.logs.file(job, task, attempt);
     if (file === undefined) return new Uint8Array(0);
     this.#handle ??= await openIfThere(file);
-    if (!this.#handle) return new Uint8Array(0);
+    if (!this.#handle) return this.#readRolling(partsFolder(file));
     const buffer = new Uint8Array(chunkBytes);
     const { bytesRead } = await this.#handle.read(buffer, 0, chunkBytes, this.#position);
     this.#position += bytesRead;
     return buffer.subarray(0, bytesRead);
+  }
+
+  async #readRolling(folder: string): Promise<Uint8Array> {
+    const found = await readParts(folder, this.#position, chunkBytes);
+    if (!found) return new Uint8Array(0);
+    const { offset, bytes } = found;
+    this.#rolls = true;
+    this.#told = offset;
+    this.#records = new LogRecordReader(offset);
+    this.#position = offset + bytes.length;
+    return bytes;
   }
 
   async #hand(bytes: Uint8Array): Promise<void> {
@@ -138,7 +157,8 @@ class LogRead {
     const offset = this.#told;
     if (stream === "both") {
       this.#told = this.#position;
-      await this.#onPart({ offset, next: this.#told, bytes, end: false });
+      const whole = this.#rolls && ({ isWhole: true } as const);
+      await this.#onPart({ offset, next: this.#told, bytes, end: false, ...whole });
       return;
     }
     const records = this.#records.push(bytes);

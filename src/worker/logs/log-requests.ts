@@ -70,11 +70,12 @@ export class LogRequests {
   #send(
     session: SessionNumber,
     request: number,
-    { offset, bytes, end, problem }: LogFilePart,
+    { offset, bytes, isWhole, end, problem }: LogFilePart,
   ): void {
     const chunks: LogChunk[] = [];
-    for (let from = 0; from === 0 || from < bytes.length; from += pieceBytesMax) {
-      const to = Math.min(bytes.length, from + pieceBytesMax);
+    const step = isWhole ? Math.max(1, bytes.length) : pieceBytesMax;
+    for (let from = 0; from === 0 || from < bytes.length; from += step) {
+      const to = Math.min(bytes.length, from + step);
       const last = to === bytes.length;
       chunks.push({
         kind: "logChunk",

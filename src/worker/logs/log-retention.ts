@@ -1,9 +1,10 @@
 // Removes logs older than a week, and the oldest logs while the total exceeds 1 GiB. It works per attempt,
 // not per job. Otherwise a job that runs for weeks would keep all its logs and crowd out the others.
 
-import { readdir, rm, rmdir, stat } from "node:fs/promises";
+import { readdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { JobId } from "../../protocol/ids.ts";
+import { statLog } from "./log-parts.ts";
 
 export interface WorkerLogRetention {
   readonly keepMs: number;
@@ -66,7 +67,7 @@ export async function removeOldLogs(options: RemoveOptions): Promise<JobId[]> {
     if (!isOld && bytes <= retention.keepBytes) break;
     // A log created after `spare` was computed is also still being written.
     if (writtenAt >= now || spare.get(job)?.has(name)) continue;
-    await rm(join(folder, job, name), { force: true });
+    await rm(join(folder, job, name), { force: true, recursive: true });
     bytes -= size;
     removed.add(job);
   }
@@ -79,7 +80,7 @@ async function logFiles(folder: string): Promise<LogFile[]> {
   const all: LogFile[] = [];
   for (const job of await namesIn(folder)) {
     for (const name of await namesIn(join(folder, job))) {
-      const found = await stat(join(folder, job, name)).catch(() => undefined);
+      const found = await statLog(join(folder, job, name));
       if (found) all.push({ job, name, bytes: found.blocks * 512, writtenAt: found.mtimeMs });
     }
   }

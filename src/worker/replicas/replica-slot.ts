@@ -261,7 +261,8 @@ export class ReplicaSlot implements Slot {
     const entry = this.#entry;
     if (!entry) return;
     const { task, attempt } = entry.given;
-    entry.logBytes += this.#support.logs.append(this.#job.id, task, attempt, { stream, bytes });
+    const address = { job: this.#job.id, task, attempt, rolls: true } as const;
+    entry.logBytes += this.#support.logs.appendTo(address, { stream, bytes });
   }
 
   // ── 3. stop ────────────────────────────────────────────────────────────────────────────

@@ -16,6 +16,7 @@ import {
   type Serves,
   type TaskError,
 } from "../../protocol/model.ts";
+import { partsFolder } from "../logs/log-parts.ts";
 import type { Serving, Slot } from "../slots/executor.ts";
 import { createExecutor, type ExecutorOptions } from "../slots/parent/process-executor.ts";
 import { taskPrelude, withoutHeads } from "../slots/slot-trial.fixture.ts";
@@ -121,7 +122,8 @@ export class ReplicaTrial {
   /** What the log holds so far. */
   get output(): string {
     try {
-      return withoutHeads(readFileSync(this.tasks.logs.file(this.job.id, 2, 1) ?? ""));
+      const folder = partsFolder(this.tasks.logs.file(this.job.id, 2, 1) ?? "");
+      return withoutHeads(readFileSync(join(folder, "0")));
     } catch {
       return ""; // Nothing has been printed.
     }

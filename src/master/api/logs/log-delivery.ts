@@ -7,6 +7,7 @@
 //   end holds the number of bytes printed, which reveals the loss.
 
 import type { SkeinError } from "../../../protocol/errors.ts";
+import { droppedWords } from "../../../protocol/log-push.ts";
 import { encodeLogMissing, LogRecordReader } from "../../../protocol/log-record.ts";
 import type { LogBytes } from "../../logs/log-calls.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
@@ -85,7 +86,7 @@ export class LogDelivery {
       return this.#endWords();
     }
     const { offset, end } = this.#first;
-    if (offset > from) return hole(from, offset);
+    if (offset > from) return hole(from, this.#first);
     return end === null ? this.#endWords() : undefined;
   }
 
@@ -152,7 +153,7 @@ export class LogDelivery {
       if (bytes.length === 0) return end !== null && end <= this.#position;
       if (offset > this.#position) {
         if (!this.#records.idle) return false;
-        await body.write(missing(offset, hole(this.#position, offset)));
+        await body.write(missing(offset, hole(this.#position, found)));
       }
       await body.write(bytes);
       this.#position = offset + bytes.length;
@@ -198,7 +199,8 @@ export class LogDelivery {
   }
 }
 
-function hole(from: number, to: number): string {
+function hole(from: number, { offset: to, isAfterGap }: LogBytes): string {
+  if (isAfterGap) return droppedWords;
   return `${to - from} bytes are missing here, from byte ${from}: no master that answers has them`;
 }
 

@@ -3,6 +3,8 @@
 
 import type { ServerResponse } from "node:http";
 import { limits } from "../../../protocol/limits.ts";
+import { droppedWords } from "../../../protocol/log-push.ts";
+import { encodeLogMissing } from "../../../protocol/log-record.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -85,6 +87,10 @@ export class WorkerLog {
   }
 
   #take(offset: number, bytes: Uint8Array): void {
+    // Only a replica's log skips positions, and its chunks are whole records.
+    if (offset > this.#next) {
+      this.#pieces.push(encodeLogMissing(offset, Buffer.from(`[skein] ${droppedWords}\n`)));
+    }
     this.#pieces.push(bytes);
     this.#bytes += bytes.length;
     this.#next = offset + bytes.length;
