@@ -291,3 +291,29 @@ test("the store answers from its thread, and refuses what is no body", async () 
   await expect(store.add(Buffer.from("nonsense"))).rejects.toMatchObject({ code: "invalid" });
   expect(store.waitingBytes).toBe(0);
 });
+
+describe("the log of a replica", () => {
+  const mib = 2 ** 20;
+  const bytes = Buffer.concat(Array.from({ length: 16 }, () => stdout(`${"x".repeat(65_530)}\n`)));
+
+  test("keeps its newest 64 MiB at any position, says so, and leaves other logs alone", () => {
+    segments.close();
+    segments = new LogSegments(dir, 48 * mib);
+    segments.add(piece(stdout("mine\n"), { task: 1 }), 1);
+    const first = 2 ** 40;
+    for (let i = 0; i < 160; i++) {
+      segments.add(piece(bytes, { from: first + i * mib, flags: pieceFlags.rolls }), 1);
+    }
+    expect(segments.bytes).toBeLessThan(90 * mib);
+    expect(read()).toMatchObject({ offset: first + 96 * mib, isAfterGap: true });
+    expect(read(0, 1)?.bytes).toHaveLength(10);
+    const texts = jobLines(segments, { ...everything, limit: 2 }).lines.map(({ text }) =>
+      text.slice(0, 34),
+    );
+    expect(texts).toEqual(["[skein] earlier output was dropped", "x".repeat(34)]);
+  });
+
+  test("is the only kind that may have such positions", () => {
+    expect(() => segments.add(piece(bytes, { from: 2 ** 40 }), 1)).toThrow("impossible position");
+  });
+});

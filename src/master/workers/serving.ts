@@ -20,6 +20,10 @@ const againMs = { first: 1_000, max: 60_000 };
 /** A worker measures each second, so an older figure is of a replica that has ended or is cut off. */
 const loadFreshMs = 5_000;
 
+type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe"> & {
+  readonly loop: Pick<SessionsPorts["loop"], "peek" | "request">;
+};
+
 type Way = Omit<ReplicaPlace, "local">;
 const noWay: Way = { via: "", pin: "" };
 
@@ -35,13 +39,13 @@ interface Said {
 }
 
 export class ServingReplicas {
-  readonly #ports: SessionsPorts;
+  readonly #ports: ServingPorts;
   readonly #isBound: (session: WorkerSession) => boolean;
   readonly #said = new WeakMap<WorkerSession, Said>();
   /** By `replicaKey`, the oldest figure first. */
   readonly #loads = new Map<string, ReplicaLoad & { worker: number; at: number }>();
 
-  constructor(ports: SessionsPorts, isBound: (session: WorkerSession) => boolean) {
+  constructor(ports: ServingPorts, isBound: (session: WorkerSession) => boolean) {
     this.#ports = ports;
     this.#isBound = isBound;
   }

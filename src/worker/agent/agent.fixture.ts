@@ -104,6 +104,13 @@ export class FakeSlot implements Slot {
     this.#handlers.onProgress(this.running.task, this.running.attempt, percent);
   }
 
+  /** Says that the replica of this slot is ready or sick, and what it uses. */
+  serves(state: "ready" | "sick", cpu?: number): void {
+    this.begin();
+    this.#handlers.onServing?.({ state, local: "127.0.0.1:20000", functions: [] });
+    if (cpu !== undefined) this.#handlers.onLoad?.(cpu);
+  }
+
   drop(count: number): void {
     this.#world.later(() => {
       if (!this.alive) return;
