@@ -6,6 +6,7 @@ import type { Service } from "../../../core/service.ts";
 import { jobOf, servesOf, targetOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
+import type { Serves } from "../../../protocol/model.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
 import { unseal } from "../../access/sealing.ts";
 import { look } from "../../loop/ask.ts";
@@ -55,10 +56,7 @@ export function lostSecrets(
   const { name, versions, removed } = service.record;
   const version = targetOf(service) ?? versions.at(-1);
   if (!version || removed) return undefined;
-  const lost = Object.entries(servesOf(jobOf(state, version)).env)
-    .filter(([variable, sealed]) => unseal(token, variable, sealed) === undefined)
-    .map(([variable]) => variable)
-    .sort();
+  const lost = unopenedIn(servesOf(jobOf(state, version)), token);
   if (lost.length === 0) return undefined;
   const flags = lost.map((variable) => ` --env ${variable}`).join("");
   return {
@@ -68,4 +66,18 @@ export function lostSecrets(
       command: `skein service set ${name}${flags}`,
     },
   };
+}
+
+/** The overview asks twice a second about every service. A version and a master's token never change. */
+const unopened = new WeakMap<Serves, readonly string[]>();
+
+function unopenedIn(serves: Serves, token: string): readonly string[] {
+  const names =
+    unopened.get(serves) ??
+    Object.entries(serves.env)
+      .filter(([name, sealed]) => unseal(token, name, sealed) === undefined)
+      .map(([name]) => name)
+      .sort();
+  unopened.set(serves, names);
+  return names;
 }
