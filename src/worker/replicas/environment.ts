@@ -38,5 +38,5 @@ export async function replicaEnvironment(
  */
 export function nodeEnvironment({ code, serves }: JobDescriptor): Labels {
   const all = code.kind === "function" ? Object.entries(serves?.env ?? {}) : [];
-  return Object.fromEntries(all.filter(([name]) => /^(?:NODE|UV)_/.test(name)));
+  return Object.fromEntries(all.filter(([name]) => /^(?:NODE_(?!ENV$)|UV_)/.test(name)));
 }

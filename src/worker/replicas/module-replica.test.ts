@@ -1,9 +1,10 @@
-import { existsSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { isReplicaAddress } from "../../protocol/services/replica-address.ts";
+import { isAlive } from "../slots/slot-trial.fixture.ts";
 import { ReplicaTrial } from "./replica-trial.fixture.ts";
 
 /** `/hold` waits until the process gets SIGUSR2, or its client leaves. */
@@ -148,6 +149,37 @@ describe("a module that exports fetch", () => {
   });
 });
 
+describe("the spare process", () => {
+  /** Ends the replica, and returns the pid of the spare once there is one. */
+  async function spareOf(trial: ReplicaTrial): Promise<number> {
+    trial.cancel();
+    await trial.ended();
+    const slots = join(trial.root, "w", "slots");
+    const names = () => readdirSync(slots).filter((name) => name.startsWith("0-"));
+    await trial.until(() => names().length > 0);
+    const record = readFileSync(join(slots, names()[0] ?? "", "group.json"), "utf8");
+    return (JSON.parse(record) as { group: number }).group;
+  }
+
+  it("runs the next module with its variables, is not used once dead, and ends with the worker", async () => {
+    await using trial = await ReplicaTrial.ready({
+      module: web,
+      serves: { env: { SECRET: "s3" } },
+    });
+    const spare = await spareOf(trial);
+    expect(trial.start().pid).toBe(spare);
+    await trial.until(() => trial.state === "ready");
+    expect((await trial.get("/env")).text).toContain("s3");
+    process.kill(await spareOf(trial), "SIGKILL");
+    await trial.until(() => readdirSync(join(trial.root, "w", "slots")).length === 0);
+    trial.start();
+    await trial.until(() => trial.state === "ready");
+    const last = await spareOf(trial);
+    await trial.executor.close();
+    expect(isAlive(last)).toBe(false);
+  });
+});
+
 describe("a module that exports tasks", () => {
   const module = `
     const stopped = (ctx) => new Promise((resolve) => { console.log("waits"); ctx.signal.onabort = () => resolve(console.log("aborted:", ctx.signal.reason.message)); });
@@ -237,6 +269,11 @@ describe("a module that exports neither", () => {
       "throws later",
       'setTimeout(() => { throw new Error("no URL") })',
       /uncaught exception: no URL$/,
+    ],
+    [
+      "prints a lot and exits",
+      'console.log("x".repeat(1e6) + "\\nno URL"); process.exit(1)',
+      /x\nno URL$/,
     ],
     ["exits", 'console.error("no URL"); process.exit(1)', /^no URL$/],
     [

@@ -1,5 +1,5 @@
-// Starts the slots of replicas, and owns what they share: ports, addresses and the measuring of their load.
-// All other jobs go to the executor of tasks.
+// Starts the slots of replicas, and owns what they share: ports, addresses, a spare process and the
+// measuring of their load. All other jobs go to the executor of tasks.
 
 import { join } from "node:path";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -10,6 +10,7 @@ import { ReplicaAddresses } from "./addresses.ts";
 import type { IssuePass } from "./environment.ts";
 import { ReplicaPorts } from "./ports.ts";
 import { ReplicaSlot, type ReplicaSupport } from "./replica-slot.ts";
+import { SpareProcess } from "./spare-process.ts";
 
 const measureMs = 1_000;
 const closeMs = 10_000;
@@ -33,7 +34,13 @@ export class ReplicaExecutor implements Executor {
     this.#o = options;
     const { support } = options.tasks;
     const ports = new ReplicaPorts(join(support.dataDir, "ports"), support.clock);
-    this.#support = { ...support, ports, addresses: this.addresses, issuePass: options.issuePass };
+    this.#support = {
+      ...support,
+      ports,
+      addresses: this.addresses,
+      spare: new SpareProcess(support),
+      issuePass: options.issuePass,
+    };
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
@@ -78,5 +85,6 @@ export class ReplicaExecutor implements Executor {
       });
     }
     this.#support.ports.close();
+    await this.#support.spare.close();
   }
 }

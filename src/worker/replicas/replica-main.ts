@@ -10,8 +10,21 @@ import { cookieName, markProcess } from "../slots/shared/process-tree.ts";
 import { ReplicaHost } from "./child/replica-host.ts";
 import type { ReplicaOrder } from "./shared/wire.ts";
 
-const host = new ReplicaHost((order) => void serve(order));
+const host = new ReplicaHost(
+  (order) => void serve(order),
+  () => void prepare(),
+);
 markProcess(process.env[cookieName] ?? "0");
+
+async function prepare(): Promise<void> {
+  host.startWatchdog(process.argv[2] ?? "");
+  await Promise.all([
+    import("./child/serve-module.ts"),
+    import("./child/fetch-handler.ts"),
+    import("./child/function-calls.ts"),
+    import("../slots/child/slot-files.ts"),
+  ]);
+}
 
 async function serve(order: ReplicaOrder): Promise<void> {
   const { code } = order;

@@ -5,9 +5,6 @@
 // - The first reason for an end stands. What a stopping program says afterwards is only in its log.
 // - A module can write to the pipe. Masters refuse a worker for an invalid message, so all is checked here.
 
-import { randomBytes } from "node:crypto";
-import { chmodSync, mkdirSync } from "node:fs";
-import { resolve } from "node:path";
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer } from "../../lib/clock.ts";
 import { namePattern } from "../../protocol/ids.ts";
@@ -15,8 +12,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, endReasons, type Serves, type TaskError } from "../../protocol/model.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
-import { isReplicaAddress, portAddress } from "../../protocol/services/replica-address.ts";
-import { replicaSocketName } from "../../protocol/services/replica-address.ts";
+import { portAddress } from "../../protocol/services/replica-address.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../slots/executor.ts";
 import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
@@ -24,10 +20,7 @@ import { FileAnswers } from "../slots/parent/file-answers.ts";
 import type { WatchedSlot } from "../slots/parent/memory-watch.ts";
 import { errorItem } from "../slots/parent/outcome-items.ts";
 import { memoryLimitMiB } from "../slots/parent/process-slot.ts";
-import { sandboxCommand } from "../slots/parent/sandbox.ts";
-import { type ChildExit, SlotChild } from "../slots/parent/slot-child.ts";
-import { makeSlotFolder, recordGroup } from "../slots/parent/slot-folder.ts";
-import { removeFiles, shortFolder } from "../slots/parent/slot-folder.ts";
+import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import { OutputTail } from "../slots/shared/command-output.ts";
 import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
@@ -38,11 +31,14 @@ import { type IssuePass, nodeEnvironment, replicaEnvironment } from "./environme
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
 import { cpuMsOf, portsOf } from "./processes.ts";
-import type { FromReplica, ToReplica } from "./shared/wire.ts";
+import { ReplicaProcess } from "./replica-process.ts";
+import type { FromReplica } from "./shared/wire.ts";
+import type { SpareProcess } from "./spare-process.ts";
 
 export interface ReplicaSupport extends SlotSupport {
   readonly ports: ReplicaPorts;
   readonly addresses: ReplicaAddresses;
+  readonly spare: SpareProcess;
   readonly issuePass: IssuePass;
 }
 
@@ -57,9 +53,8 @@ export class ReplicaSlot implements Slot {
   readonly #job: ReplicaJob;
   readonly #handlers: SlotHandlers;
   readonly #support: ReplicaSupport;
-  readonly #cookie = randomBytes(8).toString("hex");
-  readonly #folder: string;
-  readonly #child: SlotChild<FromReplica, ToReplica>;
+  readonly #process: ReplicaProcess;
+  readonly #child: ReplicaProcess["child"];
   readonly #files: FileAnswers;
   readonly #output = new OutputTail(outputBytes);
   readonly #memory: WatchedSlot | undefined;
@@ -81,16 +76,17 @@ export class ReplicaSlot implements Slot {
   // ── 1. start ───────────────────────────────────────────────────────────────────────────
 
   constructor(job: ReplicaJob, id: number, handlers: SlotHandlers, support: ReplicaSupport) {
-    const { dataDir, sandbox, pipes } = support;
-    const cookie = this.#cookie;
-    const folder = makeSlotFolder(dataDir, id, cookie);
-    chmodSync(folder, 0o700);
     this.id = id;
     this.#job = job;
     this.#handlers = handlers;
     this.#support = support;
-    this.#folder = folder;
-    this.#files = new FileAnswers(folder, support, {
+    const limitMiB = job.serves.limitsMemory ? memoryLimitMiB(job) : undefined;
+    this.#memory = limitMiB === undefined ? undefined : this.#memoryWatch(limitMiB);
+    const settings = { heapMiB: this.#heapMiB, env: nodeEnvironment(job) };
+    const spare = this.#isModule ? support.spare.take(settings) : undefined;
+    this.#process = spare ?? new ReplicaProcess(id, settings, support);
+    this.#child = this.#process.child;
+    this.#files = new FileAnswers(this.#process.folder, support, {
       send: (answer) => this.#child.send(answer),
       // Once the replica serves, a file that cannot be had fails only the call that wants it.
       abort: (_, { code, reason, hash }) => {
@@ -98,30 +94,13 @@ export class ReplicaSlot implements Slot {
       },
       onWaiting: () => {},
     });
-    const limitMiB = job.serves.limitsMemory ? memoryLimitMiB(job) : undefined;
-    this.#memory = limitMiB === undefined ? undefined : this.#memoryWatch(limitMiB);
-    this.#child = new SlotChild<FromReplica, ToReplica>(
-      {
-        main: new URL("./replica-main.ts", import.meta.url),
-        env: nodeEnvironment(job),
-        heapMiB: this.#heapMiB,
-        sandbox: sandbox && sandboxCommand(sandbox, dataDir, folder),
-        ...{ folder, cookie, pipes },
-      },
-      {
-        onMessages: (messages) => messages.forEach((message) => this.#onMessage(message)),
-        onRaw: (stream, bytes) => this.#print(stream, bytes),
-        onExit: (exit) => void this.#onExit(exit),
-      },
-    );
+    this.#process.handlers = {
+      onMessages: (messages) => messages.forEach((message) => this.#onMessage(message)),
+      onRaw: (stream, bytes) => this.#print(stream, bytes),
+      onExit: (exit) => void this.#onExit(exit),
+    };
     if (this.pid === undefined) return;
     if (this.#memory) support.memory.add(this.#memory);
-    try {
-      recordGroup(folder, this.pid, cookie);
-    } catch (error) {
-      // A slot that the next worker could not find must not run.
-      this.#stop(endReasons.crashed.code, `it could not be recorded: ${asError(error).message}`, 0);
-    }
     // The pipe keeps the order, so the port and the code are found while Node starts.
     queueMicrotask(() => handlers.onReady());
   }
@@ -154,22 +133,14 @@ export class ReplicaSlot implements Slot {
     const { ports, workerId: worker } = this.#support;
     const port = (this.#port = await ports.take());
     if (this.#isGone) return ports.release(port);
-    const code = await this.#support.codeOf(job, this.#folder);
+    const code = await this.#support.codeOf(job, this.#process.folder);
     const env = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
     if (this.#isGone || this.#end) return;
-    const socket = (this.#socket = this.#isModule ? this.#socketPath() : "");
+    const socket = (this.#socket = this.#isModule ? this.#process.makeSocketPath() : "");
     const { service, concurrency, timeoutMs } = job.serves;
     const who = { job: job.id, task, attempt, fence, labels: job.labels, worker };
     const serves = { service, concurrency, timeoutMs };
     this.#child.send({ kind: "serve", ...who, code, env, socket, serves });
-  }
-
-  #socketPath(): string {
-    const own = resolve(this.#folder, replicaSocketName);
-    if (isReplicaAddress(own)) return own;
-    // This fails if the folder exists, so no other user can have prepared it.
-    mkdirSync(shortFolder(this.#cookie), { mode: 0o700 });
-    return resolve(shortFolder(this.#cookie), replicaSocketName);
   }
 
   // ── 2. serve ───────────────────────────────────────────────────────────────────────────
@@ -331,7 +302,7 @@ export class ReplicaSlot implements Slot {
   // ── 4. clean up ────────────────────────────────────────────────────────────────────────
 
   async #onExit(exit: ChildExit): Promise<void> {
-    const { addresses, clock, log, logs, memory, ports } = this.#support;
+    const { addresses, clock, logs, memory, ports } = this.#support;
     this.#isGone = true;
     this.#killTimer?.();
     this.#watch?.stop();
@@ -341,11 +312,11 @@ export class ReplicaSlot implements Slot {
     ports.release(this.#port);
     const output = this.#output.toString();
     const { code, error } = this.#end ?? endOfExit(exit, output, this.#heapMiB);
-    await killStraysGently(this.#cookie);
+    await killStraysGently(this.#process.cookie);
     const entry = this.#entry;
     if (entry) {
       entry.done = true;
-      if (endReason(code).charged || code === endReasons.load.code) {
+      if (endReason(code).state === "failed") {
         this.#note(`this replica has ended: ${error.message}`);
       }
       logs.ended(this.#job.id, entry.given.task, entry.given.attempt);
@@ -353,9 +324,7 @@ export class ReplicaSlot implements Slot {
       this.#handlers.onOutcomes([errorItem(entry, code, withLastWords(error, output), micros)]);
     }
     this.#files.close();
-    await Promise.all(
-      [this.#folder, shortFolder(this.#cookie)].map((one) => removeFiles(one, log)),
-    );
+    await this.#process.removeFolders();
     this.#handlers.onExit(this.#end?.error.message ?? `its process ${exitText(exit)}`);
   }
 }

@@ -64,7 +64,7 @@ export class ReplicaTrial {
   readonly tasks;
   readonly executor: ReplicaExecutor;
   readonly job: JobDescriptor;
-  readonly slot: Slot;
+  slot: Slot;
   readonly states: Serving[] = [];
   readonly loads: number[] = [];
   end: (TaskError & { readonly reason: string }) | undefined;
@@ -87,6 +87,13 @@ export class ReplicaTrial {
     this.executor = new ReplicaExecutor({ tasks: this.tasks, issuePass: async () => ({}) });
     const code = argv && ({ kind: "command", argv, env: {}, stdin: "none" } as const);
     this.job = { ...replicaJob(1, serves), ...(code && { code }), ...job };
+    this.slot = this.start();
+  }
+
+  /** Starts the replica, or its successor. */
+  start(): Slot {
+    this.states.length = 0;
+    this.hasExited = false;
     this.slot = this.executor.start(this.job, 1, {
       onReady: () => this.slot.give([{ task: 2, attempt: 1, fence: 77, input: new Uint8Array() }]),
       onServing: (serving) => this.states.push(serving),
@@ -100,6 +107,7 @@ export class ReplicaTrial {
       onProgress: () => {},
       onExit: () => (this.hasExited = true),
     });
+    return this.slot;
   }
 
   static async ready(options: ReplicaOptions): Promise<ReplicaTrial> {

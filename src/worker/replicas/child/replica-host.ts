@@ -17,13 +17,15 @@ export class ReplicaHost {
   readonly #cells = new Int32Array(new SharedArrayBuffer(cellBytes));
   readonly #onSignal = () => this.send({ kind: "signalled" });
   #files: SlotFiles | undefined;
+  #hasWatchdog = false;
 
-  constructor(onOrder: (order: ReplicaOrder) => void) {
+  constructor(onOrder: (order: ReplicaOrder) => void, onPrepare: () => void) {
     const reader = new SlotFrameReader();
     this.#pipe.on("data", (chunk) => {
       // Only the worker writes to this end.
       for (const message of reader.push(chunk) as ToReplica[]) {
         if (message.kind === "serve") onOrder(message);
+        else if (message.kind === "prepare") onPrepare();
         else if (message.kind === "ping") this.send({ kind: "pong" });
         else if (message.kind === "stop") this.onStop();
         else this.#files?.answered(message);
@@ -38,7 +40,10 @@ export class ReplicaHost {
     if (this.#pipe.writable) this.#pipe.write(encodeSlotFrame([message]));
   }
 
+  /** Only the first call starts it. */
   startWatchdog(file: string): void {
+    if (this.#hasWatchdog) return;
+    this.#hasWatchdog = true;
     const thread = new Worker(file, {
       workerData: { shared: this.#cells.buffer, fd: 4 },
       execArgv: [],

@@ -6,6 +6,7 @@
 
 import { endReasons } from "../../../protocol/model.ts";
 import { loadModule, ModuleProblem, tasksAmong } from "../../slots/child/slot-module.ts";
+import { makeBlocking } from "../../slots/child/slot-print.ts";
 import { cookieName } from "../../slots/shared/process-tree.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
 import type { ReplicaOrder } from "../shared/wire.ts";
@@ -21,6 +22,8 @@ export async function serveModule(
   file: string,
 ): Promise<void> {
   Object.assign(process.env, order.env, { [cookieName]: process.env[cookieName] });
+  // Otherwise output would pile up in memory, and an exit would lose the last of it.
+  for (const stream of [process.stdout, process.stderr]) makeBlocking(stream);
   process.on("uncaughtException", (error, origin) => {
     const what =
       origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
@@ -31,7 +34,7 @@ export async function serveModule(
   try {
     const exported = await loadModule(file);
     const fetch = fetchOf(exported);
-    const tasks = tasksAmong(exported).filter((task) => task.run);
+    const tasks = tasksAmong(exported).filter((task) => task.run !== undefined);
     if (!fetch && tasks.length === 0) {
       host.onceIdle(() => host.fail(endReasons.exit, { message: idle }));
       return host.send({ kind: "running", onSocket: false, functions: [] });

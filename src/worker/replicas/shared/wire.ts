@@ -24,6 +24,8 @@ export interface ReplicaOrder {
 
 export type ToReplica =
   | ReplicaOrder
+  /** The slot is a spare. It loads all that a module may need. */
+  | { readonly kind: "prepare" }
   /** The replica finishes what runs, and exits. */
   | { readonly kind: "stop" }
   | { readonly kind: "ping" }

@@ -56,7 +56,11 @@ function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): 
     return true;
   };
   stream.write = write as typeof stream.write;
-  // Make direct writes to the descriptor block while the pipe is full. Node has no public API for this.
+  makeBlocking(stream);
+}
+
+/** Makes writes to the descriptor block while the pipe is full. Node has no public API for this. */
+export function makeBlocking(stream: NodeJS.WriteStream): void {
   const { _handle } = stream as { _handle?: { setBlocking?: (on: boolean) => void } };
   _handle?.setBlocking?.(true);
 }

@@ -98,6 +98,10 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     });
   }
 
+  get isAlive(): boolean {
+    return this.pid !== undefined && !this.#exit;
+  }
+
   /** Messages of one turn go in one frame. */
   send(message: To): void {
     if (this.#outgoing.push(message) > 1) return;
