@@ -191,7 +191,8 @@ export function endTask(
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
   if (end.state === taskState.succeeded) state.totals.succeeded++;
   else if (end.state === taskState.failed) state.totals.failed++;
-  else state.totals.cancelled++;
+  // The tasks of a version end only when it is dropped, and they were no work that anybody gave up.
+  else if (!job.spec.serves) state.totals.cancelled++;
   dropInput(state, job, task);
   state.touched.jobs.add(job.number);
 }

@@ -187,7 +187,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
   state.jobNumbers.set(job.id, job.number);
   state.nextJob = job.number + 1;
   state.bytes += bytesPerJob;
-  state.totals.submitted++;
+  if (!spec.serves) state.totals.submitted++;
   present(state.queues.get(spec.queue), `queue ${spec.queue}`).jobs++;
   if (spec.after.length > 0) followUpstream(state, job);
   if (spec.concurrency !== null) {

@@ -88,7 +88,8 @@ function countIn(workers: readonly Worker[], state: Worker["state"]): number {
 
 export function jobCounts(state: State): StatusView["jobs"] {
   const open = state.jobs.size - state.finished.size;
-  return { unfinished: open - openVersions(state), finished: state.totals.submitted - open };
+  const unfinished = open - openVersions(state);
+  return { unfinished, finished: state.totals.submitted - unfinished };
 }
 
 /** Counts the tasks of all jobs ever submitted: ended tasks from the totals, the rest from unfinished jobs. */

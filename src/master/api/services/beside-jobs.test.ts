@@ -165,3 +165,16 @@ test("the event stream names the services that have changed", async () => {
   stop.abort();
   await expect(stream).rejects.toThrow("abort");
 });
+
+test("a removed service leaves only its own sentences, and no cancelled work", async () => {
+  await using world = await scaledDown();
+  await world.call("DELETE", "/v1/services/web");
+  await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]));
+  await end(world, "stopping");
+  const timeline = async () => (await world.get("/v1/events")).text;
+  await expect.poll(timeline).toContain("Service web is gone");
+  expect(await timeline()).toContain("Service web deploys v1");
+  expect(await timeline()).not.toMatch(/:services|"job\./);
+  const { json } = await world.get("/v1/status");
+  expect(json).toMatchObject({ jobs: { unfinished: 0, finished: 0 }, tasks: { cancelled: 0 } });
+});

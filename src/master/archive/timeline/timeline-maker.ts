@@ -3,6 +3,7 @@
 
 import { eventKinds, isEventKind, type EventKind } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { servicesQueue } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import type {
   AddedBatch,
@@ -135,7 +136,8 @@ export class TimelineMaker {
       return;
     }
     const row = words();
-    if (!row) return;
+    // A service has sentences of its own, so its queue and the jobs of its versions need none.
+    if (!row || (row.queue === servicesQueue && kind !== "attempt.failed")) return;
     this.#push(row);
     window.rows++;
   }
