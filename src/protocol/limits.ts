@@ -389,4 +389,33 @@ export const limits = {
   // Services: scaling.
   /** A service whose range begins at 0 sleeps after this time without a call. */
   sleepAfterMs: 5 * 60_000,
+  /** The leader looks at the load of services, and `skein autoscale` speaks to it, this often. */
+  scalingLookMs: 1_000,
+  /** A service shrinks to its highest need of this time. Each shrink makes the time four times as long. */
+  scaleDownMs: 60_000,
+  scaleDownMaxMs: 10 * 60_000,
+  /** The pools that a leader knows, and the machines of one pool. */
+  poolsMax: 100,
+  poolMachinesMax: 1_000,
+  /** A pool gets enough machines to finish the waiting work within this time. */
+  poolHorizonMs: 60_000,
+  /** The assumed run time of a job's tasks until one has ended. */
+  poolRunUnknownMs: 10_000,
+  /** A pool grows when work has waited for `poolWaitMs`, and at most doubles in `poolGrowMs`. */
+  poolWaitMs: 5_000,
+  poolGrowMs: 30_000,
+  /** A pool loses one machine in `poolShrinkMs`, once it has had one too many for `poolIdleMs`. */
+  poolIdleMs: 5 * 60_000,
+  poolShrinkMs: 60_000,
+  /** A machine is removed if it has not joined in this time, or if its worker has been lost for this time. */
+  poolJoinMs: 10 * 60_000,
+  poolLostMs: 60_000,
+  /** Another command may serve a pool when the first has been silent for this long. */
+  poolLeaseMs: 15_000,
+  /** The run time of a script that adds or removes a machine, and how many run at once. */
+  poolScriptMs: 5 * 60_000,
+  poolScriptsMax: 8,
+  /** The first and the longest delay after a machine could not be added or removed. */
+  poolRetryMs: 10_000,
+  poolRetryMaxMs: 30 * 60_000,
 } as const;

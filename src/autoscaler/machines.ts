@@ -1,0 +1,118 @@
+// Decides how many machines a pool should have, and which one leaves. It has no clock and does no I/O. The leader
+// shows it the pool with each beat of `skein autoscale`, and keeper.ts turns the answer into scripts to run.
+//
+// The policy never asks for fewer machines than there are. A machine leaves only by a drain, which the journal
+// records. So a new leader, whose policy knows no past, cannot cause the removal of a busy machine.
+
+import type { MemberState } from "../protocol/services/pool-routes.ts";
+import { Peaks } from "./peaks.ts";
+import type { ScalingTimes } from "./times.ts";
+
+export interface Member {
+  readonly machine: number;
+  readonly state: MemberState;
+  /** The share of the machine that is in use, from 0 to 1. */
+  readonly load: number;
+  /** The policy has drained it, and so may take that back. */
+  readonly isLeaving: boolean;
+  /** It is not the pool's to drain. */
+  readonly isForeign: boolean;
+}
+
+/** Work in machines: a task that needs a quarter of a machine for half of the horizon counts as 1/8. */
+export interface Demand {
+  /** What runs in the pool, and what waits and would fit. */
+  readonly work: number;
+  /** The part of the waiting work for which no worker is going to have room. */
+  readonly blocked: number;
+  /** Something has run in the pool since the last look, however briefly. */
+  readonly isUsed: boolean;
+}
+
+export interface PoolFacts extends Demand {
+  readonly min: number;
+  readonly max: number;
+  readonly members: readonly Member[];
+  /** The machines that were asked for and have not joined. */
+  readonly coming: number;
+  /** Many workers are silent, so the leader itself may be cut off (L8). */
+  readonly isBraked: boolean;
+  /** Whether the replicas of this machine have room elsewhere. */
+  canLeave(machine: number): boolean;
+}
+
+export interface PoolDecision {
+  /** How many machines should be up or on their way. */
+  readonly wanted: number;
+  readonly drain?: number | undefined;
+  readonly undrain?: number | undefined;
+}
+
+export class MachinePolicy {
+  readonly #times: ScalingTimes;
+  readonly #peaks: Peaks;
+  /** The needs with their signs reversed, so that the peak is the lowest. */
+  readonly #lows: Peaks;
+  readonly #since: number;
+  #wanted = 0;
+  #grewAt = -Infinity;
+  #shrankAt = -Infinity;
+
+  constructor(now: number, times: ScalingTimes) {
+    this.#times = times;
+    this.#peaks = new Peaks(times.poolIdleMs);
+    this.#lows = new Peaks(times.poolWaitMs);
+    this.#since = now;
+  }
+
+  look(now: number, facts: PoolFacts): PoolDecision {
+    const { min, max, members, coming } = facts;
+    const { poolWaitMs, poolGrowMs } = this.#times;
+    const up = members.filter(({ state }) => state === "up");
+    const need = Math.min(Math.max(needOf(facts, up), min), max);
+    this.#peaks.add(now, facts.isBraked ? max : need);
+    this.#lows.add(now, -need);
+    const hasSeen = now - this.#since >= poolWaitMs;
+    const lasting = hasSeen ? -this.#lows.since(now - poolWaitMs) : min;
+    const have = Math.min(up.length + coming, max);
+    const leaving = members.find(({ isLeaving }) => isLeaving);
+    if (leaving && lasting > have) return { wanted: have, undrain: leaving.machine };
+    // A machine that has not been asked for yet is given up as soon as the need passes.
+    this.#wanted = Math.max(Math.min(this.#wanted, need), have, min);
+    if (lasting > this.#wanted && now - this.#grewAt >= poolGrowMs) {
+      this.#wanted = Math.min(lasting, Math.max(2 * this.#wanted, 1));
+      this.#grewAt = now;
+    }
+    return { wanted: this.#wanted, drain: this.#chooseToDrain(now, facts, up) };
+  }
+
+  #chooseToDrain(now: number, facts: PoolFacts, up: readonly Member[]): number | undefined {
+    const { poolIdleMs, poolShrinkMs } = this.#times;
+    if (facts.isBraked || now - this.#shrankAt < poolShrinkMs) return undefined;
+    const isOver = up.length > facts.max;
+    const hasSeen = now - this.#since >= poolIdleMs;
+    if (!isOver && !(hasSeen && this.#peaks.since(now - poolIdleMs) < up.length)) return undefined;
+    const own = up
+      .filter(({ isForeign }) => !isForeign)
+      .toSorted((a, b) => a.load - b.load || b.machine - a.machine);
+    const chosen =
+      own.find(({ machine }) => facts.canLeave(machine)) ?? (isOver ? own[0] : undefined);
+    if (chosen) this.#shrankAt = now;
+    return chosen?.machine;
+  }
+}
+
+/**
+ * Placement spreads tasks, so ten tasks can keep ten large machines busy. What is in use is therefore the sum of
+ * the loads, and not the number of machines that have any.
+ */
+function needOf({ work, blocked, isUsed }: Demand, up: readonly Member[]): number {
+  const inUse = up.reduce((sum, { load }) => sum + load, 0);
+  const forBlocked = blocked > 0 ? up.length + whole(blocked) : 0;
+  return Math.max(whole(work), whole(inUse), forBlocked, isUsed ? 1 : 0);
+}
+
+/** Rounds up, but six sixths are one machine. */
+function whole(machines: number): number {
+  return machines > 0 ? Math.max(1, Math.ceil(machines - 1e-6)) : 0;
+}

@@ -1,0 +1,131 @@
+// Decides how many replicas a service should have. It has no clock and does no I/O: the leader shows it the load
+// each second, and tests show it hours of load in a millisecond.
+//
+// Too few replicas make callers wait, and too many only cost room. So a service grows at once and shrinks late.
+// A new policy knows no past, so after a change of leader nothing shrinks until a whole wait has been seen.
+
+import { Peaks } from "./peaks.ts";
+import type { ScalingTimes } from "./times.ts";
+
+export interface ReplicaFacts {
+  readonly min: number;
+  readonly max: number;
+  readonly wanted: number;
+  readonly ready: number;
+  /** The calls that one replica has at a time, and the cores that it may use. */
+  readonly concurrency: number;
+  readonly coresEach: number;
+  /** The calls at replicas or in line, on average since the last look. */
+  readonly calls: number;
+  /** The cores that the ready replicas use together. */
+  readonly cores: number;
+  /** There has been a call or a WebSocket since the last look. */
+  readonly isUsed: boolean;
+  /** Some of the load may be unknown, so the numbers are a lower bound. */
+  readonly isPartial: boolean;
+}
+
+export interface Scaled {
+  readonly wanted: number;
+  /** It completes "… because". */
+  readonly why: string;
+}
+
+/** The share of a replica's calls or cores that the policy plans to use. */
+const targetShare = 0.7;
+const fullShare = 0.95;
+/**
+ * Calls pile up while replicas start, and a long line says little about the need. Without this bound, a model
+ * that loads for a minute would go to the end of its range with every rise.
+ */
+const perReadyMax = 4;
+/** A service shrinks only if it has more than 1.5 times its peak need, and then to 1.1 times that need. */
+const shrinkBelow = 1.5;
+const shrinkTo = 1.1;
+
+export class ReplicaPolicy {
+  readonly #times: ScalingTimes;
+  readonly #peaks: Peaks;
+  #lastNeed: number | undefined;
+  #usedAt: number;
+  /** The time of the last change, or of the last look that may have missed load. */
+  #calmSince: number;
+  #shrankAt = -Infinity;
+  #waitMs: number;
+
+  constructor(now: number, times: ScalingTimes) {
+    this.#times = times;
+    this.#peaks = new Peaks(Math.max(times.scaleDownMs, times.scaleDownMaxMs));
+    this.#usedAt = now;
+    this.#calmSince = now;
+    this.#waitMs = times.scaleDownMs;
+  }
+
+  /** Returns the new number of replicas, if it should change. */
+  look(now: number, facts: ReplicaFacts): Scaled | undefined {
+    const current = needOf(facts);
+    const need = (current + (this.#lastNeed ?? current)) / 2;
+    this.#lastNeed = current;
+    this.#peaks.add(now, need);
+    if (facts.isUsed || facts.isPartial) this.#usedAt = now;
+    if (facts.isPartial) this.#calmSince = now;
+    if (facts.wanted === 0) return facts.isUsed ? this.wake(now, facts) : undefined;
+    if (facts.min === 0 && now - this.#usedAt >= this.#times.sleepAfterMs) {
+      return { wanted: 0, why: "nobody has called it for a while" };
+    }
+    return this.#grow(now, facts, need) ?? this.#shrink(now, facts);
+  }
+
+  /** A call waits for the service. */
+  wake(now: number, { wanted, max }: Pick<ReplicaFacts, "wanted" | "max">): Scaled | undefined {
+    this.#usedAt = now;
+    if (wanted > 0 || max === 0) return undefined;
+    this.#calmSince = now;
+    return { wanted: 1, why: "it was called" };
+  }
+
+  #grow(now: number, facts: ReplicaFacts, need: number): Scaled | undefined {
+    const wanted = Math.min(
+      Math.ceil(need),
+      2 * facts.wanted,
+      perReadyMax * facts.ready,
+      facts.max,
+    );
+    if (wanted <= facts.wanted) return undefined;
+    this.#calmSince = now;
+    return { wanted, why: loadText(facts) };
+  }
+
+  /** Each shrink makes the next one wait longer, so a load that comes and goes soon keeps its replicas. */
+  #shrink(now: number, facts: ReplicaFacts): Scaled | undefined {
+    const { scaleDownMs, scaleDownMaxMs } = this.#times;
+    if (now - this.#shrankAt > 3 * scaleDownMaxMs) this.#waitMs = scaleDownMs;
+    if (now - this.#calmSince < this.#waitMs) return undefined;
+    const peak = this.#peaks.since(now - this.#waitMs);
+    const fitting = (factor: number) => Math.max(Math.ceil(peak * factor), facts.min, 1);
+    if (fitting(shrinkBelow) >= facts.wanted) return undefined;
+    this.#waitMs = Math.max(scaleDownMs, Math.min(4 * this.#waitMs, scaleDownMaxMs));
+    this.#shrankAt = now;
+    this.#calmSince = now;
+    return { wanted: fitting(shrinkTo), why: "its load has fallen" };
+  }
+}
+
+function needOf(facts: ReplicaFacts): number {
+  const { calls, concurrency, ready } = facts;
+  const busy = busyReplicas(facts);
+  // A full core cannot show how much more is asked of it. By its number alone, a service would grow too slowly.
+  const isSaturated = busy >= fullShare * ready && calls > ready;
+  return Math.max(Math.max(calls / concurrency, busy) / targetShare, isSaturated ? 2 * ready : 0);
+}
+
+/** What replicas compute without any call is not load: more of them would only compute more. */
+function busyReplicas({ cores, coresEach, isUsed }: ReplicaFacts): number {
+  return isUsed ? cores / coresEach : 0;
+}
+
+function loadText(facts: ReplicaFacts): string {
+  return busyReplicas(facts) > facts.calls / facts.concurrency
+    ? `its replicas use ${facts.cores.toFixed(1)} cores`
+    : `it has ${Number(facts.calls.toFixed(1))} calls at a time`;
+}

@@ -1,0 +1,88 @@
+// What `skein autoscale` says to the leader each second, and what it learns. Each beat is complete, so one that
+// is lost or repeated does no harm, and a new leader needs nothing from the old one.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { labels, name } from "../fields.ts";
+import { limits } from "../limits.ts";
+import type { Route } from "../route.ts";
+
+/** A machine's name becomes a host name in most clouds. */
+export const poolNamePattern = /^[A-Za-z0-9][\w.-]{0,47}$/;
+
+const count = z.int().min(0).max(limits.poolMachinesMax);
+/** Machine 3 of the pool gpu has the name gpu-3. */
+const machine = count.min(1);
+const some = <T extends z.ZodType>(item: T) =>
+  z.array(item).max(limits.poolMachinesMax).default([]);
+
+const poolBeatSchema = z
+  .strictObject({
+    /** Tells one run of the command from another, and `on` is its host. */
+    command: name,
+    on: name,
+    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
+    state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
+    min: count,
+    max: count,
+    /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
+    amounts: z
+      .record(name, z.int().min(0))
+      .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
+    labels: labels.default({}),
+    /** The machines whose `add` script runs, and those that have only to join. */
+    adding: some(machine),
+    asked: some(machine),
+    /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
+    removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
+    /** The last failure, until it is overcome. */
+    trouble: z
+      .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
+      .nullable()
+      .default(null),
+  })
+  .refine(({ min, max }) => min <= max, "min must not be above max");
+export type PoolBeat = z.output<typeof poolBeatSchema>;
+
+/** A `closed` worker is drained or cordoned. An `away` one may return, and an `ended` one is to be removed. */
+export const memberStates = ["up", "closed", "away", "ended"] as const;
+export type MemberState = (typeof memberStates)[number];
+
+const servingSchema = z.object({
+  kind: z.literal("serving"),
+  /** How long after sending this beat the command may run scripts. */
+  leaseMs: z.int(),
+  /** How many machines should be up or on their way. */
+  wanted: z.int(),
+  workers: z.array(z.object({ machine, incarnation: z.string(), state: z.enum(memberStates) })),
+  /** For a command that takes over: the machines that the one before it had asked for. */
+  asked: z.array(machine),
+  /** Sentences about machines that differ from what the command says. */
+  warnings: z.array(z.string()),
+});
+export type PoolOrders = z.infer<typeof servingSchema>;
+
+const poolAnswerSchema = z.discriminatedUnion("kind", [
+  servingSchema,
+  /** `on` is the host of the command that serves the pool, or null if a new leader does not know yet. */
+  z.object({ kind: z.literal("waiting"), on: z.string().nullable() }),
+]);
+export type PoolAnswer = z.infer<typeof poolAnswerSchema>;
+
+export const poolRoutes = {
+  poolBeat: {
+    method: "POST",
+    path: "/v1/pools/:pool",
+    may: may.operate,
+    summary: "Say which machines of a pool were asked for, and learn how many it should have",
+    params: z.object({
+      pool: z.string().regex(poolNamePattern, "letters, digits and _ . -, at most 48"),
+    }),
+    body: poolBeatSchema,
+    answer: poolAnswerSchema,
+  },
+} as const satisfies Record<string, Route>;
+
+export function machineName(pool: string, number: number): string {
+  return `${pool}-${number}`;
+}
