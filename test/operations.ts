@@ -37,6 +37,7 @@ export async function operationsByCall(): Promise<ReadonlyMap<string, RouteName 
 }
 
 const hash = "a".repeat(64);
+const poolBeat = { command: "c", on: "atlas", min: 0, max: 1, amounts: {} };
 const first = (stream: AsyncIterable<unknown>) => stream[Symbol.asyncIterator]().next();
 
 /** One call for each client method. A missing method is a compile error. */
@@ -79,6 +80,7 @@ function callsOf(
     cordonWorker: () => client.cordonWorker("w1"),
     forgetWorker: () => client.forgetWorker("w1"),
     drainWorker: () => client.drainWorker("w1"),
+    poolBeat: () => client.poolBeat("gpu", poolBeat),
     masters: () => client.masters(),
     stepDown: () => client.stepDown({}),
     loginCode: () => client.loginCode(),

@@ -56,6 +56,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/fleet/leave.ts")).defineLeave,
     },
     {
+      name: "autoscale",
+      summary: "add and remove machines as work comes and goes",
+      load: async () => (await import("./commands/fleet/autoscale.ts")).defineAutoscale,
+    },
+    {
       name: "token",
       summary: "create, list, end tokens",
       load: async () => (await import("./commands/fleet/token.ts")).defineToken,

@@ -33,6 +33,7 @@ import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
+import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
@@ -231,6 +232,8 @@ export interface Client
     body?: RouteBody<"drainWorker">,
     options?: CallOptions,
   ): Promise<WorkerView>;
+  /** What `skein autoscale` says each second. */
+  poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
   /** Lists the masters as the responding master sees them. The client also learns their addresses. */
   masters(options?: CallOptions): Promise<MastersView>;
   /** Makes the leader hand over to a standby. Pass the term, so that a retry does not hand over twice. */
@@ -374,6 +377,7 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
       ask("cancelTask", { params: { job, task }, json: body }, options),
     drainWorker: (worker, body = {}, options) =>
       ask("drainWorker", { params: { worker }, json: body }, options),
+    poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
     setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
   } satisfies Partial<Client>;
 }

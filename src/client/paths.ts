@@ -61,6 +61,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   workerAttempts: ["GET", "/v1/workers/:worker/attempts"],
   cordonWorker: ["POST", "/v1/workers/:worker/cordon"],
   forgetWorker: ["DELETE", "/v1/workers/:worker"],
+  poolBeat: ["POST", "/v1/pools/:pool"],
   drainWorker: ["POST", "/v1/workers/:worker/drain"],
   masters: ["GET", "/v1/masters"],
   stepDown: ["POST", "/v1/masters/step-down"],

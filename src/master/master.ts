@@ -3,6 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import type { ScalingTimes } from "../autoscaler/times.ts";
 import { featureLevels } from "../core/commands/feature-level.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -55,6 +56,7 @@ export interface MasterOptions extends ListenOptions {
   readonly join?: readonly string[] | undefined;
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
+  readonly scalingTimes?: ScalingTimes | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
   /** Aborts a start that is waiting for the journal's engine. */
@@ -271,6 +273,7 @@ async function createMaster(
     },
     log,
     lostAfterMs: options.lostAfterMs,
+    scalingTimes: options.scalingTimes,
     loadState() {
       const snapshot = (indexMax: number) => snapshots.load(indexMax);
       const { incarnation } = identity;

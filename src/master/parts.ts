@@ -27,6 +27,7 @@ import type { Peers } from "./peers/peers.ts";
 import type { PeerFiles } from "./recovery/peer-files.ts";
 import type { Relay } from "./relay/relay.ts";
 import type { MasterIdentity } from "./replica/replica.ts";
+import type { Pools } from "./scaling/pools.ts";
 import type { Services } from "./services/services.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "./workers/log-relay.ts";
@@ -94,6 +95,8 @@ export interface Master {
   // Services
   /** The table for gateways, and what they say about calls. Only a leader knows. */
   readonly services: Services;
+  /** The pools of machines whose commands a leader hears. */
+  readonly pools: Pools;
 
   // Readers
   readonly hub: Hub;

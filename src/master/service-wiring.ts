@@ -1,19 +1,25 @@
-// Connects the leader's handling of services to the journal and to the cluster's own token.
+// Connects the leader's handling of services to the journal, to the cluster's own token, and to scaling.
 
 import { createHmac } from "node:crypto";
+import { scalingTimes, type ScalingTimes } from "../autoscaler/times.ts";
 import { systemClock } from "../lib/clock.ts";
 import { makeGrant, workerKey } from "../payloads/transfer/grants.ts";
+import { limits } from "../protocol/limits.ts";
 import { headTerm } from "./loop/journal-ports.ts";
 import type { Master } from "./parts.ts";
+import { Pools } from "./scaling/pools.ts";
+import { ReplicaScaler } from "./scaling/replica-scaler.ts";
 import { Services } from "./services/services.ts";
 
-export function wireServices({
-  loop,
-  log,
-  token,
-  journal,
-}: Pick<Master, "loop" | "log" | "token" | "journal">): Services {
-  return new Services({
+interface ServiceWiring extends Pick<Master, "loop" | "log" | "token" | "journal"> {
+  readonly scalingTimes?: ScalingTimes | undefined;
+}
+
+export function wireServices(
+  { loop, log, token, journal, scalingTimes: times = scalingTimes() }: ServiceWiring,
+  parts: () => Master,
+): Pick<Master, "services" | "pools"> {
+  const services: Services = new Services({
     clock: systemClock,
     log,
     loop,
@@ -21,5 +27,17 @@ export function wireServices({
     key: createHmac("sha256", token).update("skein key for calls").digest("base64url"),
     grant: ({ id, incarnation }, to) =>
       makeGrant(workerKey(token, id, incarnation), { to, what: "calls" }),
+    onWaiting: (name) => scaler.wake(name),
   });
+  const scaler = new ReplicaScaler({
+    clock: systemClock,
+    loop,
+    times,
+    loadOf: (name) => services.loadOf(name),
+    coresOf: (job, task) => parts().sessions.coresOf(job, task),
+    hasSilentGateway: () => services.term?.hasSilentGateway ?? true,
+  });
+  services.watch(() => scaler.changed());
+  const isStopped = () => parts().usage().share >= limits.stopDispatchAt;
+  return { services, pools: new Pools({ loop, times, isStopped }) };
 }

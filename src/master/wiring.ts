@@ -1,5 +1,6 @@
 // Creates the parts of a master and connects them. Their ports look up the other parts only when called.
 
+import type { ScalingTimes } from "../autoscaler/times.ts";
 import type { State } from "../core/state.ts";
 import { asError } from "../lib/as-error.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -52,6 +53,7 @@ export interface WiringOptions extends Pick<
   readonly stores: Stores;
   readonly usage: Pick<UsageWatch, "usage" | "dispatchMax">;
   readonly lostAfterMs?: number | undefined;
+  readonly scalingTimes?: ScalingTimes | undefined;
   readonly loadState: () => Promise<LoadedState>;
   /** The addresses of other masters from outside the state: --join and the data directory. */
   readonly others: () => readonly string[];
@@ -94,7 +96,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     ...wirePayloads(options, { loop, peers, blobs, nearest }, others),
     sessions: wireSessions(options, { loop, logs, blobs }, parts),
     blobs,
-    services: wireServices({ loop, log, token, journal: stores.journal }),
+    ...wireServices({ ...options, loop, journal: stores.journal }, parts),
     absences: new Absences({
       clock: systemClock,
       loop,

@@ -10,6 +10,7 @@ import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage }
 import { limits } from "./limits.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
+import { poolRoutes } from "./services/pool-routes.ts";
 import { serviceRoutes } from "./services/service-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
 import {
@@ -452,6 +453,7 @@ export const routes = {
   },
   ...dataRoutes,
   ...serviceRoutes,
+  ...poolRoutes,
   ...pictureRoutes,
   ...tokenRoutes,
 } as const satisfies Record<string, Route>;

@@ -4,8 +4,8 @@ import type { Said } from "../faults/tools.ts";
 import type { Host } from "../tools/hosts.ts";
 
 /** Runs `skein up --listen`, and waits until the master serves. */
-export async function listenOn(host: Host, args: readonly string[] = []): Promise<Said> {
-  const up = host.start(["up", "--listen", ...args]);
+export async function listenOn(host: Host, args: readonly string[] = [], env = {}): Promise<Said> {
+  const up = host.start(["up", "--listen", ...args], env);
   await up.says(/master.* ready/);
   return up;
 }
@@ -19,8 +19,8 @@ export async function invite(host: Host, args: readonly string[] = []): Promise<
 }
 
 /** Runs `skein token create`, and returns the two variables that it prints. */
-export async function createToken(host: Host, name: string) {
-  const { stdout, stderr } = await host.skein(["token", "create", name]);
+export async function createToken(host: Host, name: string, args: readonly string[] = []) {
+  const { stdout, stderr } = await host.skein(["token", "create", name, ...args]);
   const [, url, token] = /SKEIN_URL=(\S+) SKEIN_TOKEN=(\S+)/.exec(stdout) ?? [];
   if (url === undefined || token === undefined) throw new Error(`no token:\n${stdout}\n${stderr}`);
   return { SKEIN_URL: url, SKEIN_TOKEN: token };

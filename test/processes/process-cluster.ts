@@ -39,6 +39,8 @@ export interface ProcessClusterOptions {
   readonly spawned?: (name: string, child: ChildProcess) => void;
   /** Gives each worker its own host name and data directory, so that blobs travel by HTTP, not by links. */
   readonly machines?: boolean;
+  /** Added to the arguments of every master. */
+  readonly masterArgs?: readonly string[];
   /** Added to the arguments of every worker. */
   readonly workerArgs?: readonly string[];
   /** The number of CPUs that each worker offers. The default is 1. */
@@ -111,9 +113,10 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   spawnMaster(master: MasterProcess, args: readonly string[]): ChildProcess {
-    const { journal, advertise, spawned } = this.#options;
+    const { journal, advertise, spawned, masterArgs = [] } = this.#options;
     const child = this.spawn([
       ...args,
+      ...masterArgs,
       ...(journal === undefined ? [] : ["--journal", journal]),
       ...(advertise ? ["--advertise", advertise(master)] : []),
     ]);

@@ -1,6 +1,7 @@
 // skein master: runs a master in this process. The subcommands are in masters.ts.
 
 import { Option, type Command } from "commander";
+import { scalingTimes } from "../../autoscaler/times.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
 import type { RunningMaster } from "../../master/master.ts";
@@ -177,6 +178,7 @@ function testSettings(env: Cli["io"]["env"]) {
   const number = (name: string) => (env[name] ? Number(env[name]) : undefined);
   const batches = number("SKEIN_SNAPSHOT_BATCHES");
   return {
+    scalingTimes: scalingTimes(env["SKEIN_SCALING_TIMES"]),
     lostAfterMs: number("SKEIN_LOST_AFTER_MS"),
     ...(batches === undefined ? {} : { snapshotEvery: { batches } }),
   };

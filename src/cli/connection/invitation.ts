@@ -1,6 +1,6 @@
 // Makes an invitation, and the line that a user pastes on another machine.
 
-import type { Client } from "../../client/index.ts";
+import type { CallOptions, Client } from "../../client/index.ts";
 import { hashOfSecret } from "../../lib/tls/certificate.ts";
 import { version } from "../../lib/version.ts";
 import type { TokenView, WhoamiView } from "../../protocol/access/token-views.ts";
@@ -18,20 +18,17 @@ export interface Invitation extends TokenView {
 }
 
 /** @throws SkeinError `conflict` if no master listens for other machines */
-export async function makeInvitation(client: Client, terms: Terms): Promise<Invitation> {
-  const cluster = await client.whoami();
-  const [url] = listeningUrls(cluster);
-  if (cluster.pin === null || url === undefined) {
-    throw new SkeinError(
-      "conflict",
-      "This cluster does not listen for other machines, so nobody can join it.",
-      {
-        hint: "Stop it, and start it again with `skein up --listen` or `skein master --listen`. Its jobs are kept.",
-      },
-    );
-  }
-  const token = newToken(cluster.pin);
-  const made = await client.makeToken({ ...terms, hash: hashOfToken(token), invitation: true });
+export async function makeInvitation(
+  client: Client,
+  terms: Terms,
+  options?: CallOptions,
+): Promise<Invitation> {
+  const { url, pin } = invitingAt(await client.whoami(options));
+  const token = newToken(pin);
+  const made = await client.makeToken(
+    { ...terms, hash: hashOfToken(token), invitation: true },
+    options,
+  );
   const address = shortAddress(url);
   return {
     ...made,
@@ -39,6 +36,19 @@ export async function makeInvitation(client: Client, terms: Terms): Promise<Invi
     token,
     line: `npx skein@${version} join ${shellWord(address)} ${token}`,
   };
+}
+
+/** Returns where an invitation leads. @throws SkeinError `conflict` if no master listens for other machines */
+export function invitingAt(cluster: WhoamiView): { readonly url: string; readonly pin: string } {
+  const [url] = listeningUrls(cluster);
+  if (cluster.pin !== null && url !== undefined) return { url, pin: cluster.pin };
+  throw new SkeinError(
+    "conflict",
+    "This cluster does not listen for other machines, so nobody can join it.",
+    {
+      hint: "Stop it, and start it again with `skein up --listen` or `skein master --listen`. Its jobs are kept.",
+    },
+  );
 }
 
 export function listeningUrls({ masters }: Pick<WhoamiView, "masters">): string[] {

@@ -149,7 +149,9 @@ export async function checkWorkerAddress({ advertise }: WorkerFlags): Promise<vo
   (await import("../../worker/options.ts")).checkAdvertise(advertise);
 }
 
-function amountsOf(options: WorkerFlags): Readonly<Record<string, number>> {
+export function amountsOf(
+  options: Pick<WorkerFlags, "cpus" | "memory" | "amount">,
+): Readonly<Record<string, number>> {
   const amounts: Record<string, number> = {};
   if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", options.cpus);
   if (options.memory !== undefined) {

@@ -185,6 +185,13 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   join: [line(joinFilm), line("join"), line("join 10.0.0.5 skn_7HqYcutShort")],
   leave: [line("leave", { after: joinFilm }), line("leave")],
+  autoscale: [
+    line("autoscale gpu --workers 5..2 --cpus 8 --add ./add.sh --remove ./remove.sh"),
+    line("autoscale gpu --workers 0..2 --add ./add.sh --remove ./remove.sh"),
+    line("autoscale gpu --workers 0..2 --cpus 8 --add ./add.sh --remove ./remove.sh", {
+      real: true,
+    }),
+  ],
   token: [line("token")],
   "token create": [
     line("token create ci"),

@@ -4,6 +4,7 @@
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
+import { handlePoolBeat } from "./cluster/pools.ts";
 import { handleProbe } from "./cluster/packet-probe.ts";
 import { handleStatus, handleVersion } from "./cluster/status.ts";
 import {
@@ -105,6 +106,7 @@ export function createHandlers(
     cordonWorker: handleCordonWorker,
     forgetWorker: handleForgetWorker,
     drainWorker: handleDrainWorker,
+    poolBeat: handlePoolBeat,
     masters: handleMasters,
     stepDown: handleStepDown,
     queues: handleQueues,

@@ -190,6 +190,11 @@ export class ServiceTerm {
     return !this.#gateways.live().some(({ beat }) => beat.state === "serving");
   }
 
+  /** Whether a gateway may have calls that its beats do not tell of. */
+  get hasSilentGateway(): boolean {
+    return this.#gateways.live().length < this.#gateways.known().length;
+  }
+
   get #ageMs(): number {
     return this.#ports.clock.now() - this.#began.at;
   }

@@ -26,6 +26,7 @@ export type GaugeSources = Pick<
   | "loop"
   | "payloads"
   | "peers"
+  | "pools"
   | "relay"
   | "services"
   | "startedWall"
@@ -40,6 +41,14 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const see = <T>(read: (state: State) => T) => loop.peek(read);
   addTasks(metrics, see, () => loop.time());
   addWorkers(metrics, see);
+  metrics.registry.gauge(
+    {
+      name: "skein_pool_workers",
+      help: "The machines of each pool of skein autoscale: coming, up, closed, away or ended. Only the leader has it.",
+      labels: ["pool", "state"],
+    },
+    () => see((state) => master.pools.counts(state)),
+  );
   addJournal(metrics, master, see);
   addMasters(metrics, master, see);
   addFiles(metrics, master);

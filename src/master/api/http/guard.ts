@@ -62,6 +62,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   cordonWorker: "cordon a worker",
   forgetWorker: "forget a worker",
   drainWorker: "drain a worker",
+  poolBeat: "scale a pool",
   stepDown: "make the leader step down",
   setQueue: "change a queue",
   setService: "deploy or change a service",

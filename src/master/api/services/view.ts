@@ -2,7 +2,8 @@
 
 import type { Service, Version } from "../../../core/service.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
-import { isHealthy, jobOf, replicasOf, servesOf, zoneOf } from "../../../core/services/replicas.ts";
+import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
+import { servesOf, zoneOf } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { commandLine } from "../../../protocol/command-line.ts";
@@ -12,7 +13,7 @@ import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/
 import type { ServiceVersionView, ServiceView } from "../../../protocol/services/service-views.ts";
 import type { Master } from "../../parts.ts";
 
-type Parts = Pick<Master, "services" | "sessions">;
+type Parts = Pick<Master, "services" | "sessions" | "pools">;
 
 export function serviceView({ services }: Parts, state: State, service: Service): ServiceView {
   const { name, by, current, next, replicas, routes, versions } = service.record;
@@ -51,12 +52,15 @@ export function serviceDetail(
 
 /** The core's explanation, with what only a master knows about workers. */
 export function explained(
-  { sessions }: Parts,
+  { sessions, pools }: Parts,
   state: State,
   service: Service,
   time: number,
 ): ServiceExplanation {
-  return explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
+  const said = explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
+  const waits = replicasOf(state, service).findLast(needsRoom);
+  const machines = waits ? pools.newsFor(state, waits.job).map(({ text }) => text) : [];
+  return { ...said, reasons: [...machines, ...said.reasons] };
 }
 
 function versionView(state: State, service: Service, version: Version): ServiceVersionView {

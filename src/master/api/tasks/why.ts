@@ -17,6 +17,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../archive/archive.ts";
 import { errorMessage, firstLine } from "../../archive/error-message.ts";
 import type { Master } from "../../parts.ts";
+import type { PoolNews } from "../../scaling/pool-words.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
@@ -60,10 +61,11 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
       const fetches = fetchReasons(master, { state, job: found, task });
-      const reasons = [...fetches, ...known.reasons];
-      const said = { ...known, reasons, verdict: fetches[0]?.text ?? known.verdict };
+      const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
+      const said = withPools(known, fetches, pools);
       const ahead = outlook(state, found, task, time);
-      const stuck = said.state === "ready" && isStuck(state, found, conditions.ailing(state));
+      const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
+      const stuck = waitsInVain && isStuck(state, found, conditions.ailing(state));
       return { id: found.id, running, tries: found.spec.retry.attempts, stuck, ...said, ...ahead };
     },
     ({ id }) => id,
@@ -78,6 +80,23 @@ async function explained(context: ApiContext, job: number, task: number): Promis
   const view = alive(master, live, task, { outcome: undefined, attempts: [] });
   const text = `Its earlier attempts cannot be read: ${record.message}.`;
   return { ...view, reasons: [...view.reasons, { rule: "archive", text, workers: [] }] };
+}
+
+/** The advice to start a worker gives way to what the pools do. */
+function withPools(
+  known: Explanation,
+  fetches: readonly Reason[],
+  pools: readonly PoolNews[],
+): Explanation {
+  const machines = pools.map(({ text }) => ({ rule: "machines", text, workers: [] }));
+  const [first] = machines;
+  if (!first) {
+    const verdict = fetches[0]?.text ?? known.verdict;
+    return { ...known, verdict, reasons: [...fetches, ...known.reasons] };
+  }
+  const others = known.reasons.filter(({ rule }) => rule !== "workers");
+  const verdict = `${others.length > 0 ? known.verdict : "No worker has joined."} ${first.text}`;
+  return { ...known, verdict, reasons: [...others, ...machines] };
 }
 
 function alive(master: Master, live: Live, task: number, record: TaskRecord): WhyView {

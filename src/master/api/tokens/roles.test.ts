@@ -79,6 +79,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/workers/:worker/cordon": "OAC",
   "POST /v1/workers/:worker/drain": "OACW",
   "DELETE /v1/workers/:worker": "OAC",
+  "POST /v1/pools/:pool": "OAC",
   "POST /v1/masters/step-down": "OAC",
   "GET /v1/peer/snapshot": "AC",
   "GET /v1/peer/archive": "AC",
@@ -214,6 +215,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "PATCH /v1/services/:service": json({ concurrency: 7 }),
     "POST /v1/gateways/:gateway": json(firstBeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
+    "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),
     "POST /v1/join": json({ hash: stranger().hash, on: "laptop" }),
   };
   return (await world.call(method, path, { ...who, ...bodies[route] })).status;

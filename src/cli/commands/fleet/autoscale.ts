@@ -1,0 +1,81 @@
+// skein autoscale POOL: adds and removes machines with two scripts, as the leader wants them.
+
+import { InvalidArgumentError, type Command } from "commander";
+import { scalingTimes } from "../../../autoscaler/times.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { poolNamePattern } from "../../../protocol/services/pool-routes.ts";
+import { PoolServer } from "../../autoscale/serve-pool.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import { invitingAt } from "../../connection/invitation.ts";
+import { listenForShutdown, logOptions, makeLog, type LogFlags } from "../../daemon/daemon.ts";
+import { amountsOf, type WorkerFlags } from "../../daemon/run-worker.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { clusterOptions, described, pairs } from "../../invocation/options.ts";
+
+interface AutoscaleOptions
+  extends ClusterOptions, LogFlags, Pick<WorkerFlags, "cpus" | "memory" | "amount" | "label"> {
+  readonly workers: { readonly min: number; readonly max: number };
+  readonly add: string;
+  readonly remove: string;
+}
+
+export function defineAutoscale(autoscale: Command, cli: Cli): void {
+  described(
+    autoscale,
+    "Add machines while work waits, and remove them when they are idle.\n" +
+      "Both scripts get SKEIN_WORKER (gpu-3) and SKEIN_POOL, and --add gets SKEIN_JOIN.\n" +
+      "The new machine runs `skein join --pool gpu` with SKEIN_JOIN set. Each script\n" +
+      "must be safe to repeat. The pool owns its names: at the start, --remove runs for\n" +
+      "every name up to the maximum that has no worker.",
+    [
+      "skein autoscale gpu --workers 0..20 --cpus 8 --amount gpu=1 \\\n    --add ./add.sh --remove ./remove.sh",
+    ],
+  )
+    .argument("<pool>", "the name of the pool; its machines are POOL-1, POOL-2 and so on", poolName)
+    .requiredOption("--workers <min..max>", "how many machines the pool may have", machineRange)
+    .requiredOption("--add <command>", "shell command that asks for a machine", script)
+    .requiredOption(
+      "--remove <command>",
+      "shell command that deletes a machine, if it exists",
+      script,
+    )
+    .requiredOption("--cpus <n>", "CPUs that one machine offers")
+    .option("--memory <size>", "memory that one machine offers, such as 8GiB")
+    .option("--amount <name=n...>", "its custom resources, such as gpu=1", pairs)
+    .option("--label <k=v...>", "its labels", pairs);
+  clusterOptions(logOptions(autoscale)).action(async (pool: string, options: AutoscaleOptions) => {
+    const { env } = cli.io;
+    const terms = { ...options.workers, amounts: amountsOf(options), labels: options.label ?? {} };
+    const client = await cli.client(options);
+    invitingAt(await client.whoami());
+    const stopping = new AbortController();
+    using shutdown = listenForShutdown(cli, false);
+    void shutdown.asked.then(() => stopping.abort());
+    const times = scalingTimes(env["SKEIN_SCALING_TIMES"]);
+    const log = makeLog(options, cli);
+    await new PoolServer({ pool, terms, scripts: options, client, env, times, log }).serve(
+      stopping.signal,
+    );
+    log.info(`The machines of pool ${pool} keep running. Nothing adds or removes them now.`);
+  });
+}
+
+function poolName(text: string): string {
+  if (poolNamePattern.test(text)) return text;
+  throw new InvalidArgumentError("Use at most 48 letters, digits, _, . and -.");
+}
+
+function machineRange(text: string): AutoscaleOptions["workers"] {
+  const [, from, to = from] = /^(\d+)(?:\.\.(\d+))?$/.exec(text) ?? [];
+  const [min, max] = [Number(from), Number(to)];
+  if (min <= max && max <= limits.poolMachinesMax) return { min, max };
+  throw new InvalidArgumentError(
+    `It must be a number, or a range such as 0..20, up to ${limits.poolMachinesMax}.`,
+  );
+}
+
+/** An empty script would succeed, and every machine would then count as removed. */
+function script(text: string): string {
+  if (text.trim() !== "") return text;
+  throw new InvalidArgumentError("It must be a command, such as ./add.sh.");
+}

@@ -1,0 +1,215 @@
+/** `skein autoscale` with the example's scripts, whose machines are processes. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { createClient, type Client } from "skein/client";
+import { describe, test } from "vitest";
+import { Said, skein } from "../faults/tools.ts";
+import { eventually } from "../fleet/fleet.ts";
+import { cli, isAlive, ProcessCluster, until } from "./process-cluster.ts";
+
+const example = fileURLToPath(new URL("../../examples/autoscale", import.meta.url));
+const quick =
+  "scalingLookMs=200,poolWaitMs=200,poolGrowMs=200,poolHorizonMs=1000,poolIdleMs=2000,poolShrinkMs=200," +
+  "poolRetryMs=100,poolRetryMaxMs=400,poolLostMs=500,poolLeaseMs=5000";
+
+/** A cluster without workers, and commands that serve its pool `gpu`. */
+class Cloud implements AsyncDisposable {
+  readonly cluster: ProcessCluster;
+  readonly client: Client;
+  readonly #commands: Said[] = [];
+
+  constructor(cluster: ProcessCluster) {
+    this.cluster = cluster;
+    this.client = createClient({ masters: cluster.urls, token: cluster.token, retryMs: 120_000 });
+    mkdirSync(this.path("machines"));
+  }
+
+  static async start(masters = 1): Promise<Cloud> {
+    const env = () => ({ SKEIN_SCALING_TIMES: quick });
+    const masterArgs = ["--listen", "127.0.0.1"];
+    return new Cloud(await ProcessCluster.start({ workers: 0, masters, masterArgs, env }));
+  }
+
+  path(name: string): string {
+    return join(this.cluster.dir, name);
+  }
+
+  get env() {
+    const { urls, token, dir } = this.cluster;
+    const program = { SKEIN: `${process.execPath} ${cli}`, MACHINES: this.path("machines") };
+    return { ...program, SKEIN_URL: urls.join(","), SKEIN_TOKEN: token, TEST_CLUSTER: dir };
+  }
+
+  /** The scripts note their calls. `before` and `after` run around the example's `add`. */
+  autoscale(workers: string, { before = "", after = "", times = "" } = {}): Said {
+    const note = (what: string) => `cd ${this.cluster.dir}; echo "${what} $SKEIN_WORKER" >>calls`;
+    const add = `${note("add")}\n${before}\n${example}/add.sh\n${after}`;
+    const scripts = ["--add", add, "--remove", `${note("remove")}; ${example}/remove.sh`];
+    const args = ["autoscale", "gpu", "--workers", workers, "--cpus", "1", "--log-format", "text"];
+    const said = new Said([...args, ...scripts], {
+      ...this.env,
+      SKEIN_SCALING_TIMES: `${quick},${times}`,
+    });
+    this.#commands.push(said);
+    return said;
+  }
+
+  machines(): string[] {
+    return readdirSync(this.path("machines")).toSorted();
+  }
+
+  read(name: string): string {
+    return existsSync(this.path(name)) ? readFileSync(this.path(name), "utf8").trim() : "";
+  }
+
+  /** Submits tasks that run until `release`. */
+  async hold(tasks: number): Promise<string> {
+    rmSync(this.path("released"), { force: true });
+    const argv = ["sh", "-c", `until [ -e ${this.path("released")} ]; do sleep 0.1; done`];
+    const inputs = Array.from({ length: tasks }, (_, i) => i);
+    return (
+      await this.client.submit({ spec: { task: "hold", code: { kind: "command", argv } }, inputs })
+    ).id;
+  }
+
+  async release(job: string): Promise<void> {
+    writeFileSync(this.path("released"), "");
+    await eventually(async () => (await this.client.job(job)).state === "succeeded");
+  }
+
+  async workers(): Promise<string[]> {
+    const { items } = await this.client.workers();
+    return items.map(({ id, state, running }) => `${id} ${state} ${running}`).toSorted();
+  }
+
+  async isEmpty(): Promise<void> {
+    await eventually(async () => this.machines().length + (await this.workers()).length === 0);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { child } of this.#commands) child.kill("SIGKILL");
+    await Promise.all(this.#commands.map((command) => command.ended()));
+    for (const name of this.machines()) {
+      const pid = Number(this.read(`machines/${name}/pid`));
+      if (pid > 0 && isAlive(pid)) process.kill(pid, "SIGKILL");
+    }
+    await this.cluster[Symbol.asyncDispose]();
+  }
+}
+
+describe
+  .skipIf(process.platform !== "linux")
+  .concurrent("a pool of processes (needs Linux)", () => {
+    test("grows to its maximum, gives its files away before it shrinks, and uses its names again", async ({
+      expect,
+    }) => {
+      await using cloud = await Cloud.start();
+      const { client, cluster } = cloud;
+      const command = cloud.autoscale("0..2", { before: 'echo "[$SKEIN_TOKEN]" >token-seen' });
+      const job = await cloud.hold(5);
+      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
+      await expect
+        .poll(async () => (await client.why(job, 4)).verdict)
+        .toMatch(/Pool gpu has its maximum of 2 machines\.$/);
+      const metrics = await fetch(`${cluster.url}/metrics`, {
+        headers: { authorization: `Bearer ${cluster.token}` },
+      });
+      expect(await metrics.text()).toContain('skein_pool_workers{pool="gpu",state="up"} 2');
+      expect(cloud.read("token-seen")).toBe("[]");
+
+      const text = "large enough to be a blob\n".repeat(20_000);
+      writeFileSync(cloud.path("in.txt"), text);
+      expect((await skein(cluster, "data", "put", cloud.path("in.txt"))).child.exitCode).toBe(0);
+      await cloud.release(job);
+      await cloud.isEmpty();
+      await skein(cluster, "data", "get", "in.txt", cloud.path("out.txt"));
+      expect(cloud.read("out.txt") === text.trim()).toBe(true);
+      expect((await client.tokens()).items).toEqual([]);
+
+      const second = await cloud.hold(1);
+      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1"]);
+      await cloud.release(second);
+      await cloud.isEmpty();
+      command.child.kill("SIGTERM");
+      expect(await command.ended()).toBe(0);
+    });
+
+    test("says why when add fails, hangs or makes a machine that never joins, and leaves nothing behind", async ({
+      expect,
+    }) => {
+      await using cloud = await Cloud.start();
+      const before = `set -x; case $(cat mode) in
+      fail) mkdir machines/$SKEIN_WORKER; echo "no quota for $SKEIN_JOIN"; exit 3;;
+      hang) sleep 1000 & echo $! >sleeper; wait;;
+      dud) mkdir machines/$SKEIN_WORKER; exit 0;;
+    esac`;
+      const fault = async (mode: string, times: string, said: RegExp, why: RegExp) => {
+        writeFileSync(cloud.path("mode"), mode);
+        const command = cloud.autoscale("0..2", { before, times });
+        await command.says(said);
+        await expect.poll(async () => (await cloud.client.why(job, 0)).verdict).toMatch(why);
+        command.child.kill("SIGTERM");
+        await command.ended();
+        expect(command.stderr).not.toMatch(/skn_\w/);
+      };
+      const job = await cloud.hold(1);
+      await fault(
+        "fail",
+        "",
+        /--add failed for gpu-1: exit code 3[^]*no quota/,
+        /could not add gpu-\d/,
+      );
+      await fault("hang", "poolScriptMs=2000", /ran for too long/, /could not add gpu-\d/);
+      await until(() => !isAlive(Number(cloud.read("sleeper"))));
+      await fault(
+        "dud",
+        "poolJoinMs=1000",
+        /gpu-1 did not join in time/,
+        /asked for gpu-\d, but it did not join/,
+      );
+      expect((await cloud.client.why(job, 0)).verdict).toMatch(/its `skein autoscale` has stopped/);
+      // The next command waits for a machine that the last one had asked for, so this one settles it first.
+      await fault("fail", "poolJoinMs=1000", /--add failed/, /could not add/);
+
+      writeFileSync(cloud.path("mode"), "good");
+      await cloud.autoscale("0..2", { before }).says(/is up/);
+      await cloud.release(job);
+      await cloud.isEmpty();
+    });
+
+    test("has one command at a time, and survives its death and a change of leader", async ({
+      expect,
+    }) => {
+      await using cloud = await Cloud.start(2);
+      const job = await cloud.hold(1);
+      // This command dies when its script has made a machine that will never join, and before it knows so.
+      const first = cloud.autoscale("0..3", {
+        before: "mkdir machines/$SKEIN_WORKER; echo $$ >script; sleep 1000",
+      });
+      await until(() => cloud.read("script") !== "");
+      const second = cloud.autoscale("0..3");
+      await second.says(/serves pool gpu\. This one waits/);
+      expect((await cloud.client.why(job, 0)).verdict).toMatch(
+        /Pool gpu has asked for 1 machine \(gpu-1\)/,
+      );
+      first.child.kill("SIGKILL");
+      await until(() => !isAlive(Number(cloud.read("script"))));
+      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1"]);
+      const callsOf = () =>
+        cloud
+          .read("calls")
+          .split("\n")
+          .filter((call) => call.endsWith("gpu-1"));
+      const calls = callsOf();
+      expect(calls.join()).toMatch(/^(remove gpu-1,)+add gpu-1,(remove gpu-1,)+add gpu-1/);
+
+      await (await cloud.cluster.leader()).kill();
+      const more = await cloud.hold(1);
+      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
+      expect(callsOf()).toEqual(calls);
+      await cloud.release(job);
+      await cloud.release(more);
+      await cloud.isEmpty();
+    });
+  });
