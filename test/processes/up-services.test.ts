@@ -2,7 +2,9 @@
 
 import { readFile } from "node:fs/promises";
 import { createServer, type AddressInfo } from "node:net";
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { connect } from "../../src/sdk/index.ts";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { describeProcess, processesIn, until } from "./tools.ts";
@@ -73,6 +75,26 @@ test("jobs go on while the gateway's port is taken, and the gateway starts when 
   other.close();
   await up.prints(/The gateway is running again/);
   await expect.poll(() => answerAt(`http://127.0.0.1:${port}/`)).toEqual(answer);
+});
+
+test("with --listen the gateway listens too, and a program goes on calling while the master is dead", async () => {
+  await using terminal = await Terminal.open();
+  await terminal.write("server.cjs", server);
+  const up = terminal.start("skein up --port 0 --listen 127.0.0.1 --no-restart --json");
+  const { url, token, pids } = JSON.parse((await up.prints(/^\{.*\n/))[0]);
+  await terminal.ok(serve);
+  await using skein = await connect({ url, token, dataDir: join(terminal.project, ".skein") });
+  const [gateway] = (await skein.client.gateways()).items;
+  expect(gateway).toMatchObject({ url: expect.stringMatching(/^https:/), pin: expect.any(String) });
+  const call = async () => (await skein.fetch("api")).json();
+  expect(await call()).toEqual(answer);
+
+  process.kill(pids.master, "SIGKILL");
+  await up.prints(/The master .* ended/);
+  for (let n = 0; n < 20; n++) expect(await call()).toEqual(answer);
+  up.child.kill("SIGINT");
+  expect((await up.ended).code).toBe(0);
+  await until(() => processesIn(terminal.home).length === 0);
 });
 
 test("the programs of docs/services.md compile, and run on the cluster that connect() starts", async () => {

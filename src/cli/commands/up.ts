@@ -333,14 +333,13 @@ class Up {
   }
 
   async #endGently(): Promise<void> {
-    const running = await this.#cluster.running();
+    const { tasks, calls } = await this.#cluster.running();
+    const running = [tasks > 0 ? plural(tasks, "task") : [], calls > 0 ? plural(calls, "call") : []]
+      .flat()
+      .join(" and ");
     const { symbols } = this.#cli.err;
     const wait = `waiting up to ${drainMs / 1_000} s, press Ctrl-C again to force`;
-    this.#note(
-      running > 0
-        ? `\n${plural(running, "task")} running: ${wait}`
-        : `\nStopping ${symbols.ellipsis}`,
-    );
+    this.#note(running !== "" ? `\n${running} running: ${wait}` : `\nStopping ${symbols.ellipsis}`);
     await this.#cluster.end();
   }
 

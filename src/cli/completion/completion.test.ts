@@ -78,6 +78,19 @@ describe("what is offered", () => {
     expect(valuesOf(await offered(fake, "run --queue ''"))).toEqual(["film"]);
   });
 
+  test("are services and their functions", async () => {
+    await using fake = await fakeCluster({
+      "GET /v1/jobs": () => page([fakeJob()]),
+      "GET /v1/services": () => ({
+        items: [{ name: "web", state: "ready", functions: ["resize"] }],
+      }),
+    });
+    expect(await offered(fake, "service rollback ''")).toEqual(["web\tservice, ready"]);
+    expect(valuesOf(await offered(fake, "logs ''"))).toEqual(["4f2a91c0", "web"]);
+    expect(valuesOf(await offered(fake, "call ''"))).toEqual(["web", "resize"]);
+    expect(await offered(fake, "serve ''")).toEqual([":files"]);
+  });
+
   test("are files where the command wants one", async () => {
     await using fake = await cluster();
     for (const words of ["map ''", "job report 4f2a ''", "run -- ''", "status --token-file ''"]) {

@@ -164,14 +164,25 @@ export class LaptopCluster {
     return (await makeInvitation(this.#clientOf(this.urls), { role: "worker" })).line;
   }
 
-  /** Returns the number of running tasks, or 0 if no master responds. */
-  async running(): Promise<number> {
+  /** Counts the tasks and the calls that a shutdown waits for. Both are 0 if no master responds. */
+  async running(): Promise<{ readonly tasks: number; readonly calls: number }> {
+    const none = { tasks: 0, calls: 0 };
+    const client = this.#client;
+    if (!client) return none;
+    const once = { retryMs: 0 };
     try {
-      const page = await this.#client?.workers({ limit: 1_000 }, { retryMs: 0 });
-      return (page?.items ?? []).reduce((sum, worker) => sum + worker.running, 0);
+      const [workers, status, services] = await Promise.all([
+        client.workers({ limit: 1_000 }, once),
+        client.status(once),
+        client.services(once),
+      ]);
+      const held = workers.items.reduce((sum, worker) => sum + worker.running, 0);
+      const calls = services.items.reduce((sum, one) => sum + (one.calls?.running ?? 0), 0);
+      // A worker counts its replicas too, and the status does not.
+      return { tasks: Math.min(held, status.tasks.assigned), calls };
     } catch {
       // The master is gone. The next one will learn from the workers what is running.
-      return 0;
+      return none;
     }
   }
 

@@ -81,7 +81,7 @@ export const web: ServiceDetailView = {
     replica(v3, 0),
   ],
   rollbackTo: 3,
-  verdict: "v5 is being deployed: 1 of 2 replicas is ready.",
+  verdict: "web v5 is being deployed: 1 of 2 replicas is ready.",
   series: [],
 };
 
@@ -98,7 +98,7 @@ const square: ServiceDetailView = {
   versions: [{ ...v5, number: 1, command: null, bundle: "9c".repeat(32), env: [] }],
   replicaList: [],
   rollbackTo: null,
-  verdict: "It sleeps until somebody calls it.",
+  verdict: "square v1 sleeps until somebody calls it.",
 };
 
 const webWhy: ServiceWhyView = {
@@ -141,7 +141,7 @@ export function serviceRoutes(url: () => string): FakeRoutes {
               "start_failed",
               "api v1 did not start: it ended 3 times, last with `Cannot find module`.",
             ),
-            hint: "Read its output with `skein logs api --version 1`.",
+            hint: "skein logs api --version 1",
           },
     "DELETE /v1/services/web": () => ({ name: "web", done: true }),
     "DELETE /v1/services/what": unknown("what"),
@@ -162,7 +162,7 @@ export function serviceRoutes(url: () => string): FakeRoutes {
         },
       ],
     }),
-    "POST /": ({ body }) => String(Number(body) ** 2),
+    "POST /": ({ body }) => (body === "null" ? unknown("web")() : String(Number(body) ** 2)),
     "GET /users": () => '[{"name":"Ana"}]',
     "GET /none": () => ({ code: "not_found" }),
   };

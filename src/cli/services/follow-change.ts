@@ -49,7 +49,11 @@ export async function followChange(
   cli.progress("");
   const urls = routeUrls(service.routes, gateways);
   if (options.json) cli.json({ ...service, urls });
-  else sayDone(service, urls, cli);
+  else {
+    sayDone(service, urls, cli);
+    const isNew = change.code !== undefined && service.changed && service.version === 1;
+    if (isNew) cli.say(cli.err.dim(`  It runs until you type: skein service remove ${name}`));
+  }
   if (gateways.length > 0) return;
   const warning = `${cli.err.symbols.warn} No gateway runs, so no call can reach ${name}.`;
   cli.sayNext(warning, ["start one", "skein gateway"]);
@@ -84,15 +88,15 @@ async function waitFor(
 function progressOf(cli: Cli): (service: ServiceChangedView) => void {
   const began = cli.io.now();
   let noted = { verdict: "", at: began };
-  return ({ name, verdict }) => {
+  return ({ verdict }) => {
     const now = cli.io.now();
     if (cli.canShowProgress) {
-      const spent = now - began < 1_000 ? "" : ` (${duration(now - began)})`;
-      return cli.progress(truncate(`${name}${spent}: ${verdict}`, cli.err.width - 1, cli.err));
+      const spent = now - began < 1_000 ? "" : `${duration(now - began)}: `;
+      return cli.progress(truncate(spent + verdict, cli.err.width - 1, cli.err));
     }
     if (verdict === noted.verdict || now - noted.at < noteMs) return;
     noted = { verdict, at: now };
-    cli.say(`${name}: ${verdict}`);
+    cli.say(verdict);
   };
 }
 
@@ -114,7 +118,7 @@ function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli:
 function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
   if (code?.kind !== "command" || code.files?.length) return error;
-  const hint = `${error.hint} The command ran in an empty folder. To send your files along, add \`--dir .\``;
+  const hint = `The command ran in an empty folder. To send your files along, add \`--dir .\`\n${error.hint}`;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }
 
@@ -138,6 +142,4 @@ function sayDone(service: ServiceChangedView, urls: readonly string[], cli: Cli)
     const short = `${replicas.ready} of ${plural(replicas.wanted, "replica")} found room.`;
     cli.sayNext(`${cli.err.symbols.warn} Only ${short}`, ["why", `skein why ${name}`]);
   }
-  if (changed && version === 1 && service.next === 1)
-    cli.say(cli.err.dim(`  It runs until you type: skein service remove ${name}`));
 }

@@ -5,6 +5,7 @@ import type { ServiceVersionView, ServiceView } from "../../protocol/services/se
 import type { Cli } from "../invocation/cli.ts";
 import { ago, amount, between, count, duration, labelText } from "../text/format.ts";
 import { fieldList, state, table } from "../text/render.ts";
+import { linesOf } from "../text/wrap.ts";
 
 export function serviceTable(services: readonly ServiceView[], cli: Cli): string {
   const right = { align: "right", spare: true } as const;
@@ -35,8 +36,7 @@ export function servicePage(service: ServiceDetailView, cli: Cli): string {
   ];
   const fields = fieldList(
     [
-      ["service", cli.out.bold(service.name)],
-      ["state", `${state(service.state, cli.out)}: ${service.verdict}`],
+      ["state", state(service.state, cli.out)],
       ["version", versionText(service, cli)],
       ["replicas", replicasText(service)],
       ["routes", service.routes.join("  ") || "none, so only programs of the cluster can call it"],
@@ -49,7 +49,12 @@ export function servicePage(service: ServiceDetailView, cli: Cli): string {
     ],
     cli.out,
   );
-  return [fields, versionTable(versions, cli), replicaTable(replicaList, cli)]
+  return [
+    linesOf(service.verdict, cli.out),
+    fields,
+    versionTable(versions, cli),
+    replicaTable(replicaList, cli),
+  ]
     .filter((part) => part !== "")
     .join("\n");
 }

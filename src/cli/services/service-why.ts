@@ -7,7 +7,6 @@ import type {
 } from "../../protocol/services/service-views.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { fromLeader } from "../invocation/from-leader.ts";
-import { state } from "../text/render.ts";
 import { adviceText, linesOf } from "../text/wrap.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
 import { replicaTable } from "./service-text.ts";
@@ -25,7 +24,6 @@ export async function showServiceWhy(
   ]);
   const version = name.version === undefined ? undefined : keptVersion(service, name.version);
   if (json) return cli.json({ ...why, ...(version && { version }) });
-  const head = `service ${style.bold(why.service)}, ${state(why.state, style)}: ${why.verdict}`;
   const replicas = service.replicaList.filter(
     (one) =>
       one.version === (name.version ?? one.version) && one.task === (name.replica ?? one.task),
@@ -35,7 +33,7 @@ export async function showServiceWhy(
   const telling = replicas.filter((one) => isAsked || one.state !== "ready" || one.ends > 0);
   const parts = [
     version ? linesOf(versionSentence(service, version), style) : "",
-    [head, ...why.reasons].map((text) => linesOf(text, style)).join(""),
+    [why.verdict, ...why.reasons].map((text) => linesOf(text, style)).join(""),
     replicaTable(telling, cli),
     why.change.map((one) => adviceText(one, style)).join(""),
   ];

@@ -2,8 +2,10 @@
 
 import { text as wholeText } from "node:stream/consumers";
 import type { Command } from "commander";
+import type { Client } from "../../../client/index.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { encodeValue } from "../../../protocol/data/encode.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
 import { fetchService } from "../../../sdk/services/fetch.ts";
 import type { GatewayCalls } from "../../../sdk/services/gateway-calls.ts";
@@ -51,10 +53,13 @@ export function defineCall(call: Command, cli: Cli): void {
         );
       }
       const { GatewayCalls } = await import("../../../sdk/services/gateway-calls.ts");
-      const gateways = new GatewayCalls(await cli.client(flags), false);
+      const client = await cli.client(flags);
+      const gateways = new GatewayCalls(client, false);
       try {
         if (path === undefined) await printResult(gateways, { name, input }, flags, cli);
         else await printResponse(gateways, { name, path, body }, flags, cli);
+      } catch (error) {
+        throw path === undefined ? await explained(error, name, client) : error;
       } finally {
         await gateways.close();
       }
@@ -79,6 +84,18 @@ async function printResult(
   const plain = result === "" ? "null" : toPlain(result);
   if (json) cli.json({ result: JSON.parse(plain) });
   else cli.print(`${plain}\n`);
+}
+
+/** People call a service without a path, or by its name instead of a function's. */
+async function explained(error: unknown, name: string, client: Client): Promise<unknown> {
+  if (!(error instanceof SkeinError) || error.code !== "unknown_service") return error;
+  // Without a master's answer, the gateway's error is good enough.
+  const service = await client.service(name, { retryMs: 0 }).catch(() => undefined);
+  if (!service) return error;
+  const has =
+    service.functions.length > 0 ? `Its functions are ${service.functions.join(", ")}. ` : "";
+  const hint = `${has}A request needs a path: \`skein call ${name} /\``;
+  return new SkeinError(error.code, `${name} is a service, and not a function.`, { hint });
 }
 
 function inputOf(text: string): string {

@@ -84,6 +84,12 @@ function servedOf(
     const hint = `A command comes after --: \`${asCommand(commandLine(words))}\``;
     throw usageError("A service has only one module.", hint);
   }
+  if (!/\.[cm]?[jt]sx?$/.test(file)) {
+    throw usageError(
+      `${file} is not a JavaScript or TypeScript module.`,
+      `Serve a folder or another language by its command: \`${asCommand("COMMAND")}\``,
+    );
+  }
   if (dir !== undefined || exclude !== undefined) {
     throw usageError(
       "--dir and --exclude are for commands. A module is bundled with its imports.",
