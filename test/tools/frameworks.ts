@@ -19,7 +19,7 @@ export function hasUvicorn(): boolean {
 }
 
 /** With CI=true it throws, so that skipped tests cannot look like a pass. */
-function unlessCi(problem: string): false {
+export function unlessCi(problem: string): false {
   if (process.env["CI"] === "true") throw new Error(problem);
   return false;
 }
