@@ -3,10 +3,12 @@
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
+ * `npm run bench -- calls …`: calls to services, beside nginx and during faults (calls/main.ts).
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
  */
+import { runCalls } from "./calls/main.ts";
 import { runCommands } from "./commands/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runData } from "./data/main.ts";
@@ -19,6 +21,7 @@ const suite = new Map([
   ["first-version", runFirstVersion],
   ["fleet", runFleet],
   ["data", runData],
+  ["calls", runCalls],
   ["failover", runFailover],
   ["dashboard", runDashboard],
   ["commands", runCommands],

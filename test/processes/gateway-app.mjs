@@ -20,8 +20,11 @@ const paths = {
   "/count": (_request, response) => response.end(String(count)),
   "/pid": (_request, response) => response.end(String(process.pid)),
   "/page": (_request, response) =>
-    response.writeHead(200, { "content-type": "text/html", "set-cookie": ["a=1", "b=2"] }).end(page),
-  "/hash": (request, response) => request.pipe(createHash("sha1").setEncoding("hex")).pipe(response),
+    response
+      .writeHead(200, { "content-type": "text/html", "set-cookie": ["a=1", "b=2"] })
+      .end(page),
+  "/hash": (request, response) =>
+    request.pipe(createHash("sha1").setEncoding("hex")).pipe(response),
   "/events": async (_request, response) => {
     response.writeHead(200, { "content-type": "text/event-stream" });
     for (const n of [1, 2, 3]) response.write(`data: ${await sleep(20, n)}\n\n`);

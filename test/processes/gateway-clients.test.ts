@@ -31,27 +31,33 @@ const { url } = gateway;
 const app = fileURLToPath(new URL("./gateway-app.mjs", import.meta.url));
 await skein.serve([process.execPath, app], { name: "web", routes: ["/"], replicas: 2 });
 
-withTool("command -v curl")("curl uploads after a 100, and asks for h2c in vain (needs curl)", async () => {
-  const [file, bytes] = [join(cluster.dir, "upload"), randomBytes(5_000_000)];
-  await writeFile(file, bytes);
-  const hash = createHash("sha1").update(bytes).digest("hex");
-  const upload = await run("curl", "-sSv", "-T", file, `${url}/hash`);
-  expect([upload.stdout, upload.stderr]).toEqual([hash, expect.stringContaining("100 Continue")]);
-  const h2c = await run("curl", "-sSi", "--http2", "--data-binary", `@${file}`, `${url}/hash`);
-  expect(h2c.stdout).toMatch(new RegExp(`HTTP/1.1 200.*${hash}$`, "s"));
-  expect((await run("curl", "-sS", "--http1.0", `${url}/events`)).stdout).toContain("data: 3");
-});
+withTool("command -v curl")(
+  "curl uploads after a 100, and asks for h2c in vain (needs curl)",
+  async () => {
+    const [file, bytes] = [join(cluster.dir, "upload"), randomBytes(5_000_000)];
+    await writeFile(file, bytes);
+    const hash = createHash("sha1").update(bytes).digest("hex");
+    const upload = await run("curl", "-sSv", "-T", file, `${url}/hash`);
+    expect([upload.stdout, upload.stderr]).toEqual([hash, expect.stringContaining("100 Continue")]);
+    const h2c = await run("curl", "-sSi", "--http2", "--data-binary", `@${file}`, `${url}/hash`);
+    expect(h2c.stdout).toMatch(new RegExp(`HTTP/1.1 200.*${hash}$`, "s"));
+    expect((await run("curl", "-sS", "--http1.0", `${url}/events`)).stdout).toContain("data: 3");
+  },
+);
 
-test.skipIf(!browserPath)("Chromium gets a page, events, a WebSocket and an error (needs Chromium)", async () => {
-  const args = ["--no-sandbox", "--disable-dev-shm-usage", "--no-proxy-server"];
-  await using browser = await chromium.launch({ executablePath: browserPath ?? "", args });
-  const page = await browser.newPage();
-  await page.goto(`${url}/page`);
-  await expect.poll(() => page.textContent("#events")).toBe("123");
-  await expect.poll(() => page.textContent("#socket")).toBe("a=1; b=2 said hello");
-  await page.goto(url.replace("127.0.0.1", "other.localhost"));
-  expect(await page.textContent("body")).toContain("No route has the host other.localhost.");
-});
+test.skipIf(!browserPath)(
+  "Chromium gets a page, events, a WebSocket and an error (needs Chromium)",
+  async () => {
+    const args = ["--no-sandbox", "--disable-dev-shm-usage", "--no-proxy-server"];
+    await using browser = await chromium.launch({ executablePath: browserPath ?? "", args });
+    const page = await browser.newPage();
+    await page.goto(`${url}/page`);
+    await expect.poll(() => page.textContent("#events")).toBe("123");
+    await expect.poll(() => page.textContent("#socket")).toBe("a=1; b=2 said hello");
+    await page.goto(url.replace("127.0.0.1", "other.localhost"));
+    expect(await page.textContent("body")).toContain("No route has the host other.localhost.");
+  },
+);
 
 test("undici sends requests ahead on one connection, and gets each its own response", async () => {
   const client = new Client(url, { pipelining: 20 });
@@ -63,8 +69,10 @@ test("undici sends requests ahead on one connection, and gets each its own respo
   await client.close();
 });
 
-withTool("/usr/bin/python3 -c 'import websockets'")("Python sends chunks and uses a WebSocket (needs python3-websockets)", async () => {
-  const script = `
+withTool("/usr/bin/python3 -c 'import websockets'")(
+  "Python sends chunks and uses a WebSocket (needs python3-websockets)",
+  async () => {
+    const script = `
 import asyncio, hashlib, http.client, sys, websockets
 connection = http.client.HTTPConnection(sys.argv[1])
 for _ in range(3):
@@ -75,9 +83,10 @@ async def chat():
         await socket.send("hello")
         print(await socket.recv())
 asyncio.run(chat())`;
-  const { stdout } = await run("/usr/bin/python3", "-c", script, new URL(url).host);
-  expect(stdout).toBe("nobody said hello\n");
-});
+    const { stdout } = await run("/usr/bin/python3", "-c", script, new URL(url).host);
+    expect(stdout).toBe("nobody said hello\n");
+  },
+);
 
 withTool("command -v wrk")("wrk loses no GET while a replica is killed (needs wrk)", async () => {
   const ask = async (path: string) => Number(await (await request(url + path)).body.text());
