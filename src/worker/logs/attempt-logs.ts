@@ -64,6 +64,8 @@ interface OpenLog {
   /** Position of the end of the file. */
   written: number;
   markedAt: number;
+  /** The time mark that is in force where `pending` begins. */
+  pendingAt: number;
   bytes: number;
   cut: boolean;
   /** The last write failed: its output is lost, and the log does not say so yet. */
@@ -213,6 +215,7 @@ export class AttemptLogs {
       writing: false,
       written: bytes,
       markedAt: 0,
+      pendingAt: 0,
       bytes,
       cut,
       lost: false,
@@ -246,15 +249,19 @@ export class AttemptLogs {
 
   /** Never rejects: a log that cannot be written must not fail the work. */
   async #writeOne(open: OpenLog): Promise<void> {
-    const { pending } = open;
+    const { pending, pendingAt } = open;
     const waited = pending.reduce((sum, { length }) => sum + length, 0);
     open.pending = [];
+    open.pendingAt = open.markedAt;
     open.writing = true;
     this.#writes++;
     try {
       // Truncate again, in case the rollback failed along with the write.
       if (open.lost) await rollBack(open);
-      else if (open.address.rolls) await this.#roll(open, pending);
+      else if (open.address.rolls && (await this.#roll(open))) {
+        // A reader may begin here, and needs a time for the first lines.
+        pending.unshift(encodeLogTime(pendingAt));
+      }
       const bytes = Buffer.concat(open.lost ? [lostNote(open.markedAt), ...pending] : pending);
       await this.#append(currentFile(open), bytes);
       this.#failed = false;
@@ -278,15 +285,14 @@ export class AttemptLogs {
     }
   }
 
-  /** Begins a new part if the current one is full, and removes those that are no longer needed. */
-  async #roll({ file, starts, written, markedAt }: OpenLog, pending: Uint8Array[]): Promise<void> {
-    if (written - (starts.at(-1) ?? 0) < this.#bytesMax / rollSteps) return;
+  /** Begins a new part if the current one is full, and removes the oldest. Returns whether it did. */
+  async #roll({ file, starts, written }: OpenLog): Promise<boolean> {
+    if (written - (starts.at(-1) ?? 0) < this.#bytesMax / rollSteps) return false;
     starts.push(written);
-    // A reader may begin here, and needs a time for the first lines.
-    pending.unshift(encodeLogTime(markedAt));
     while (written - (starts[1] ?? written) >= this.#bytesMax) {
       await rm(join(file, String(starts.shift())), { force: true });
     }
+    return true;
   }
 
   async #append(file: string, bytes: Uint8Array): Promise<void> {

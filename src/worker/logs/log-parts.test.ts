@@ -4,7 +4,13 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
-import { decodePieces, type LogPiece, pieceFlags } from "../../protocol/log-push.ts";
+import {
+  cutRecords,
+  decodePieces,
+  type LogPiece,
+  logStart,
+  pieceFlags,
+} from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { LogBacklog } from "./log-backlog.ts";
@@ -104,6 +110,28 @@ test("what was dropped before its push is skipped, and the masters are told", as
   expect(having(pieceFlags.rolls)).toEqual(pieces);
   expect(having(pieceFlags.afterGap)).toEqual(pieces.slice(0, 1));
   expect(having(pieceFlags.ends)).toEqual(pieces.slice(-1));
+});
+
+test("the times in a rolling log never go back, because masters sort its lines by them", async () => {
+  let wall = 1_000;
+  logs = new AttemptLogs({
+    dataDir,
+    log: silentLog,
+    bytesMax,
+    clock: { wall: () => (wall += 100) },
+  });
+  for (let burst = 0; burst < 3; burst++) {
+    // The first record is written at once, and the others wait for it.
+    for (let i = 0; i < 4; i++)
+      logs.appendTo(address, { stream: "stdout", bytes: Buffer.alloc(10_000) });
+    await logs.flushed();
+  }
+  await print(1);
+  const parts = await read(false);
+  const pieceTimes = parts.map(({ bytes }) => cutRecords(bytes, bytes.length, logStart).at);
+  const firstLines = parts.map(({ bytes }) => new LogRecordReader().push(bytes)[0]?.at ?? 0);
+  expect(parts.length).toBeGreaterThan(2);
+  expect(pieceTimes.filter((at, i) => at === 0 || at > (firstLines[i] ?? 0))).toEqual([]);
 });
 
 test("an old rolling log is removed as a whole, but not while it is written", async () => {
