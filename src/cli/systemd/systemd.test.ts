@@ -40,6 +40,18 @@ test("a unit runs as its author, lets the worker drain, and restarts it", async 
   expect(stderr).toContain("has not joined in /srv/skein");
 });
 
+test("a gateway's unit has its cluster, no limits for tasks, and the right to a low port", async () => {
+  const env = { SKEIN_URL: "10.0.0.5" };
+  const { stdout, stderr, lines } = await systemd("gateway --listen --port 443", env);
+  expect(stdout).toContain(" gateway --listen --port 443\n");
+  expect(lines).toContain("Environment=SKEIN_URL=10.0.0.5");
+  expect(lines).toContain("AmbientCapabilities=CAP_NET_BIND_SERVICE");
+  expect(stdout).not.toContain("MemoryMax");
+  expect(stderr).toContain("--role gateway");
+  expect((await systemd("gateway --token-file t")).stdout).not.toContain("Ambient");
+  expect((await systemd("gateway --advertise edge")).code).toBe(2);
+});
+
 test("paths become absolute, and the limits can be set", async () => {
   const { stdout } = await systemd("--memory-max 2GiB --tasks-max 99 up --data=d --no-restart");
   expect(stdout).toContain(` up --data ${resolve("d")} --no-restart\n`);
@@ -55,7 +67,7 @@ test("secrets in the environment stay out of the unit, and the user is told", as
 });
 
 test.each([
-  ["status", "one of join, master, worker, up"],
+  ["status", "one of join, master, worker, gateway, up"],
   ["master --lisen", "Did you mean --listen?"],
   ["master --port 70000", "from 0 to 65535"],
   ["master --cert a.pem", "--key"],

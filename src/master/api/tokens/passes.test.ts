@@ -1,4 +1,4 @@
-// The pass of a replica, at a leader and at a standby. roles.test.ts tries it on every route.
+// The pass of a replica, at a leader and at a standby.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
@@ -7,7 +7,7 @@ import { makePass } from "../../../payloads/transfer/passes.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { bearing, endName, holder, invitation, passOf, replicaOf } from "./holders.fixture.ts";
-import { said, skipAhead, stall, submitAs, type Holder } from "./holders.fixture.ts";
+import { said, skipAhead, stall, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
 let leader: ApiWorld;
 let standby: ApiWorld;
@@ -45,6 +45,30 @@ test("the pass of a service that the cluster's own token deployed is still only 
   expect(await statusOf(pass)).toBe(200);
   expect((await leader.get("/v1/tokens", pass)).status).toBe(403);
   expect((await leader.post("/v1/login-codes", {}, pass)).status).toBe(403);
+});
+
+test("a pass may do what a submitter may, except change services and touch tokens", async () => {
+  const ana = await holder(leader, "submitter", "ana");
+  const { pass } = await replicaOf(leader, "ana");
+  const isForbidden = async (route: string, who: Holder) => {
+    const [method = "", path = ""] = route.split(" ");
+    return (await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who)).status === 403;
+  };
+  const beyond = [
+    "PATCH /v1/services/:service",
+    "DELETE /v1/services/:service",
+    "POST /v1/login-codes",
+    "POST /v1/leave",
+    "DELETE /v1/tokens/:name",
+  ];
+  expect(leader.api.routes).toEqual(expect.arrayContaining(beyond));
+  for (const route of leader.api.routes) {
+    const expected = beyond.includes(route) || (await isForbidden(route, ana));
+    expect([route, await isForbidden(route, pass)]).toEqual([route, expected]);
+  }
+  for (const path of ["/v1/session", "/v1/peer"]) {
+    expect((await upgrade(leader, path, pass)).status).toBe(403);
+  }
 });
 
 test("a standby that lags reads the journal before it judges a pass", async () => {
