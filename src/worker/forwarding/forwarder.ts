@@ -1,6 +1,6 @@
 // Passes the connections of gateways on to this worker's replicas. It runs in the thread that has the port.
 //
-// - A caller names a replica, never an address. Only what the main thread has listed can be reached.
+// - A caller names a replica, never an address. Only what the main thread has listed can be reached (D13).
 // - The 101 follows the connection to the replica. After any other answer, no byte has reached a replica, so the
 //   gateway may send its call elsewhere (G5).
 // - Nothing here asks a master or looks at a clock, so calls go on while all masters are dead (P10).
