@@ -17,6 +17,7 @@ import { createToken, eventually, invite, joinAsWorker } from "./fleet.ts";
 
 const file = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const cli = file("../../dist/cli/main.js");
+const callerCount = 60;
 
 let network: Network;
 let atlas: Host, borealis: Host, cirrus: Host, edge: Host, desk: Host;
@@ -73,15 +74,15 @@ function curl(from: Host, words: string): string {
   return from.sh(`curl -sS --max-time 55 ${words}`);
 }
 
-/** Waits for further answers of both kinds, expects that no call has ever failed, and returns who gave them. */
+/** Waits until every caller has further answers, so none hangs. No call must ever have failed. Returns who answered. */
 async function callsGoOn(): Promise<string[]> {
   const from = callers.stdout.length;
-  const answers = (kind: string) => callers.stdout.slice(from).split(`\n${kind} `).length;
+  const answers = () => [...callers.stdout.slice(from).matchAll(/\n(\w+) (\w+)(?=\n)/g)];
   const failures = () => callers.stdout.match(/^failed.*/gm) ?? [];
-  const isEnough = () => answers("get") > 100 && answers("call") > 20;
+  const isEnough = () => new Set(answers().map(([, caller]) => caller)).size === callerCount;
   await expect.poll(() => isEnough() || failures().length > 0).toBe(true);
   expect(failures()).toEqual([]);
-  return [...new Set(callers.stdout.slice(from).match(/(?<=^get )\w+(?=\n)/gm))].sort();
+  return [...new Set(answers().map(([, , host = ""]) => host))].sort();
 }
 
 describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespaces)", () => {
@@ -94,7 +95,11 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     const inside = ["--name", "inside", "--route", "/inside", "--require", "zone=b"];
     await asAna("serve", ...inside, "--", ...server);
     expect(await readyZones()).toBe("abc");
-    callers = desk.startProgram(file("services/callers.ts"), [`${edge.address}:7480`], ana);
+    callers = desk.startProgram(
+      file("services/callers.ts"),
+      [`${edge.address}:7480`, `${callerCount}`],
+      ana,
+    );
     socket = desk.startProgram(file("services/socket.ts"), [`${edge.address}:7480`]);
     await Promise.all([callers.says(/^call /m), socket.says(/open/)]);
     expect(await callsGoOn()).toEqual(["atlas", "borealis", "cirrus"]);
@@ -115,6 +120,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     ]);
     expect([jobs.child.exitCode, gateway.child.exitCode]).toEqual([4, 4]);
     expect(gateway.stderr).toContain("--role gateway");
+    expect((await edge.skein(["doctor"], gatewayToken)).stdout).toMatch(/^ok .*large packets/m);
   });
 
   test("a gateway of another user reaches the modules of its own host through the worker's port", async () => {
@@ -129,7 +135,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     gateway.stdin?.end();
   });
 
-  test("a replica's pass serves curl, skein and connect(), also after the leader has changed", async () => {
+  test("a replica's pass serves curl, fetch, skein and connect(), also after the leader has changed", async () => {
     const usePass = () => JSON.parse(curl(desk, `http://${edge.address}:7480/inside`)) as object;
     const used = {
       curl: { name: "ana", role: "submitter", pass: { task: 0, attempt: 1 } },
@@ -137,6 +143,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
       call: expect.stringMatching(/^(atlas|borealis|cirrus)$/) as string,
     };
     expect(usePass()).toMatchObject(used);
+    expect(JSON.parse(curl(desk, `http://${edge.address}:7480/whoami`))).toMatchObject(used.curl);
     expect((await atlas.skein(["master", "step-down"])).child.exitCode).toBe(0);
     expect(usePass()).toMatchObject(used);
     await callsGoOn();
@@ -158,7 +165,6 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
   });
 
   test("calls go on while the masters are cut off from all workers, and after they have died", async () => {
-    await eventually(async () => (await client.service("where")).replicaList.length === 3);
     for (const { address } of [borealis, cirrus]) {
       network.drop(`ip saddr ${address} ip daddr ${atlas.address}`);
       network.drop(`ip saddr ${atlas.address} ip daddr ${address}`);

@@ -195,7 +195,8 @@ async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
   const carried = await Promise.all(answering(reached).map((one) => carry(one, found, io)));
   const packets = network.checkPackets(carried.filter((one) => one !== undefined));
   yield packets;
-  if (who.invitation || packets.level === "bad") yield cluster.checkOwnClock(reached);
+  const readsNothing = who.invitation || who.role === "gateway";
+  if (readsNothing || packets.level === "bad") yield cluster.checkOwnClock(reached);
   else if (who.role === "worker") {
     yield cluster.checkOwnClock(reached);
     yield network.checkOwnWorker(who.name, await ownWorker(who.name, visit));

@@ -8,7 +8,7 @@ import { may } from "./may.ts";
 export const probeRoute = {
   method: "POST",
   path: "/v1/probe",
-  may: [...may.view, "worker"],
+  may: [...may.view, "worker", "gateway"],
   summary: "Send and receive padding to test the network; it changes nothing",
   body: z.strictObject({
     padding: z.string().max(limits.probeBytesMax).default(""),

@@ -1,11 +1,11 @@
 /**
- * Keeps calling a gateway, by plain GETs and by `skein.call`. It prints "get HOST" or "call HOST" for each answer,
+ * Keeps calling a gateway, by plain GETs and by `skein.call`. It prints "CALLER HOST" for each answer,
  * and "failed …" for anything else.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "skein";
 
-const [gateway = ""] = process.argv.slice(2);
+const [gateway = "", count] = process.argv.slice(2);
 const skein = await connect();
 
 async function keep(name: string, call: () => Promise<unknown>): Promise<never> {
@@ -23,5 +23,5 @@ async function get(): Promise<string> {
   return text;
 }
 
-const gets = Array.from({ length: 4 }, () => keep("get", get));
+const gets = Array.from({ length: Number(count) - 1 }, (_, n) => keep(`get${n}`, get));
 await Promise.all([...gets, keep("call", () => skein.call("where", null))]);

@@ -1,5 +1,6 @@
-/** A service that says on which host it runs, by HTTP and as a function. */
+/** A service that says on which host it runs, by HTTP and as a function. At /whoami it uses its pass. */
 import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 
 export const where = defineTask({
@@ -8,6 +9,12 @@ export const where = defineTask({
   run: (_: null) => hostname(),
 });
 
-export function fetch(): Response {
+export async function fetch(request: Request): Promise<Response> {
+  if (request.url.endsWith("/whoami")) {
+    const headers = { authorization: `Bearer ${process.env["SKEIN_TOKEN"]}` };
+    return globalThis.fetch(`${process.env["SKEIN_URL"]}/v1/whoami`, { headers });
+  }
+  // So every replica has many calls at any moment.
+  await sleep(300);
   return new Response(hostname());
 }

@@ -56,7 +56,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/data/:name": "VSsOACWw",
   "GET /v1/data/:name/info": people,
   "DELETE /v1/data/:name": "SOAC",
-  "POST /v1/probe": "VSsOACWw",
+  "POST /v1/probe": "VSsOACWwG",
   "POST /v1/worker-logs": "CWw",
   "POST /v1/jobs": "SsOAC",
   "POST /v1/jobs:submit": "SsOAC",
