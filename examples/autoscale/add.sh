@@ -4,10 +4,11 @@ set -eu
 folder="${MACHINES:-$PWD/machines}/$SKEIN_WORKER"
 mkdir -p "$folder"
 
-# The worker holds the lock for as long as it lives, so adding a name twice starts one worker.
-# It reads its invitation from SKEIN_JOIN.
-export SKEIN_DATA="$folder/data" SKEIN_HOSTNAME="$SKEIN_WORKER"
-setsid -f flock -n -F "$folder/lock" sh -c '
-  echo $$ >"$1/pid"
-  exec ${SKEIN:-skein} join --pool "$SKEIN_POOL" --cpus 1
-' sh "$folder" </dev/null >>"$folder/log" 2>&1
+# The worker inherits this lock, so adding a name twice starts one worker.
+exec 9>"$folder/lock"
+flock -n 9 || exit 0
+
+# The worker reads its invitation from SKEIN_JOIN. With setsid it outlives this script.
+SKEIN_HOSTNAME="$SKEIN_WORKER" setsid ${SKEIN:-skein} join \
+  --pool "$SKEIN_POOL" --cpus 1 --data "$folder/data" </dev/null >>"$folder/log" 2>&1 &
+echo $! >"$folder/pid"

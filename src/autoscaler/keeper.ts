@@ -50,13 +50,11 @@ export class Keeper {
   #trouble: PoolBeat["trouble"] = null;
   #listed = new Map<number, PoolOrders["workers"][number]>();
 
-  /** `asked` are the machines that the command before this one had asked for. */
-  constructor(now: number, max: number, asked: readonly number[], times: ScalingTimes) {
+  constructor(max: number, times: ScalingTimes) {
     this.#max = max;
     this.#times = times;
     for (let machine = 1; machine <= max; machine++)
       this.#names.set(machine, unwanted("check", true));
-    for (const machine of asked) this.#names.set(machine, this.#asked(now));
   }
 
   /** What the next beat says. */
@@ -93,7 +91,8 @@ export class Keeper {
   ended(now: number, { machine }: Script, succeeded: boolean): void {
     const name = this.#names.get(machine);
     if (name?.kind === "adding") {
-      this.#names.set(machine, succeeded ? this.#asked(now) : unwanted("check", true));
+      const asked = { kind: "asked", until: now + this.#times.poolJoinMs } as const;
+      this.#names.set(machine, succeeded ? asked : unwanted("check", true));
       if (!succeeded) this.#failed(now, "add", machine);
     } else if (name?.kind === "removing" && succeeded) {
       const checkAt = name.isDoubtful ? now + this.#times.poolJoinMs : Infinity;
@@ -172,10 +171,6 @@ export class Keeper {
   #isRemoved({ machine, incarnation, state }: PoolOrders["workers"][number]): boolean {
     const name = this.#names.get(machine);
     return name?.kind === "free" && name.removed === incarnation && state === "ended";
-  }
-
-  #asked(now: number): Name {
-    return { kind: "asked", until: now + this.#times.poolJoinMs };
   }
 
   #all(kind: Name["kind"]): number[] {

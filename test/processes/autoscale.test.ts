@@ -169,8 +169,6 @@ describe
         /asked for gpu-\d, but it did not join/,
       );
       expect((await cloud.client.why(job, 0)).verdict).toMatch(/its `skein autoscale` has stopped/);
-      // The next command waits for a machine that the last one had asked for, so this one settles it first.
-      await fault("fail", "poolJoinMs=1000", /--add failed/, /could not add/);
 
       writeFileSync(cloud.path("mode"), "good");
       await cloud.autoscale("0..2", { before }).says(/is up/);

@@ -173,7 +173,7 @@ export class CloudModel {
     if (this.#happens("a lost answer", 0.05)) return;
     if (answer.kind === "waiting") return this.#endLease(command);
     command.until = this.#now + answer.leaseMs;
-    command.keeper ??= new Keeper(this.#now, this.max, answer.asked, times);
+    command.keeper ??= new Keeper(this.max, times);
     for (const script of command.keeper.follow(this.#now, answer))
       command.running.push(this.#start(script));
   }

@@ -114,7 +114,7 @@ export class PoolServer {
     if (!this.#tenure)
       log.info(`This command serves pool ${pool}, with ${terms.min} to ${terms.max} machines.`);
     const tenure = (this.#tenure ??= {
-      keeper: new Keeper(now, terms.max, orders.asked, times),
+      keeper: new Keeper(terms.max, times),
       ending: new AbortController(),
       running: new Set(),
       until: 0,

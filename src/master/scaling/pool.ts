@@ -29,18 +29,10 @@ export class Pool {
   readonly #times: ScalingTimes;
   readonly #policy: MachinePolicy;
   readonly #since: number;
-  /** What the command before this one had asked for, until this one has heard it. */
-  #inherited: readonly number[];
   #newest: { readonly time: number; readonly warning: string[] } | undefined;
   #reports = 0;
 
-  constructor(
-    name: string,
-    beat: PoolBeat,
-    before: Pool | undefined,
-    time: number,
-    times: ScalingTimes,
-  ) {
+  constructor(name: string, beat: PoolBeat, time: number, times: ScalingTimes) {
     this.name = name;
     this.beat = beat;
     const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
@@ -48,7 +40,6 @@ export class Pool {
     this.#times = times;
     this.#policy = new MachinePolicy(time, times);
     this.#since = time;
-    this.#inherited = before?.beat.asked ?? [];
   }
 
   members(state: State, time: number): PoolMember[] {
@@ -65,8 +56,7 @@ export class Pool {
 
   hear(beat: PoolBeat, look: Look): { orders: PoolOrders; requests: Request[] } {
     const { state, time, asker } = look;
-    if (beat.state !== "waiting") this.#inherited = [];
-    this.beat = beat.state === "waiting" ? { ...beat, asked: [...this.#inherited] } : beat;
+    this.beat = beat;
     const members = this.members(state, time);
     for (const member of members) this.#learn(member);
     const numbered = (machine: number | undefined) =>
@@ -98,7 +88,7 @@ export class Pool {
     const workers = members.map(({ machine, state: word, worker: { info } }) => {
       return { machine, state: word, incarnation: info.incarnation };
     });
-    const told = { workers, asked: [...this.#inherited], warnings: this.warnings(members) };
+    const told = { workers, warnings: this.warnings(members) };
     return {
       orders: { kind: "serving", leaseMs: this.#times.poolLeaseMs, wanted, ...told },
       requests,

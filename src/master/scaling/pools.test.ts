@@ -216,14 +216,12 @@ describe("a pool shrinks", () => {
 describe("one command serves a pool", () => {
   const second = { command: "c2", on: "borealis", state: "waiting" } as const;
 
-  test("until it has been silent for the lease, and the next learns what it had asked for", () => {
+  test("until it has been silent for the lease", () => {
     const { cluster, pools, orders } = pool();
-    orders({ asked: [4], adding: [5] });
     cluster.wait(limits.poolLeaseMs - 1);
     expect(beatOf(pools, second)).toEqual({ kind: "waiting", on: "atlas" });
     cluster.wait(1);
-    // The first answer may be lost.
-    expect([orders(second).asked, orders(second).asked]).toEqual([[4], [4]]);
+    expect(orders(second).kind).toBe("serving");
     expect(beatOf(pools)).toEqual({ kind: "waiting", on: "borealis" });
   });
 

@@ -93,7 +93,7 @@ export class Pools {
       return { answer: { ok: true, answer: { kind: "waiting", on: before?.beat.on ?? null } } };
     }
     const isSame = before?.beat.command === beat.command;
-    known.pool = isSame ? before : new Pool(name, beat, before, time, this.#ports.times);
+    known.pool = isSame ? before : new Pool(name, beat, time, this.#ports.times);
     const { orders, requests } = known.pool.hear(beat, look);
     return { answer: { ok: true, answer: orders }, requests };
   }

@@ -55,8 +55,6 @@ const servingSchema = z.object({
   /** How many machines should be up or on their way. */
   wanted: z.int(),
   workers: z.array(z.object({ machine, incarnation: z.string(), state: z.enum(memberStates) })),
-  /** For a command that takes over: the machines that the one before it had asked for. */
-  asked: z.array(machine),
   /** Sentences about machines that differ from what the command says. */
   warnings: z.array(z.string()),
 });
