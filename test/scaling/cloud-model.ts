@@ -97,9 +97,11 @@ export class CloudModel {
   #make(number: number, isLate: boolean): void {
     if (this.machines.has(number)) return;
     const bootMs = this.#random.pick([5_000, 60_000, 200_000]);
-    const joinAt = this.#happens("a machine that never joins", 0.15)
-      ? Infinity
-      : this.#now + bootMs;
+    // A late machine that never joins is the hardest to find, so half of the late ones are such.
+    const isDud = isLate
+      ? this.#random.chance(0.5)
+      : this.#happens("a machine that never joins", 0.15);
+    const joinAt = isDud ? Infinity : this.#now + bootMs;
     this.machines.set(number, { incarnation: this.#random.hex(8), isLate, joinAt });
   }
 
@@ -240,7 +242,7 @@ export class CloudModel {
     if (script.kind !== "add" || actAt === Infinity || !this.#happens("a late add", 0.7)) return;
     this.#lateAdds.push({
       machine: script.machine,
-      at: this.#now + this.#random.between(0, 120_000),
+      at: this.#now + this.#random.between(0, 300_000),
     });
   }
 }

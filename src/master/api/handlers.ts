@@ -106,7 +106,6 @@ export function createHandlers(
     cordonWorker: handleCordonWorker,
     forgetWorker: handleForgetWorker,
     drainWorker: handleDrainWorker,
-    poolBeat: handlePoolBeat,
     masters: handleMasters,
     stepDown: handleStepDown,
     queues: handleQueues,
@@ -153,4 +152,5 @@ const serviceHandlers = {
   removeService: handleRemoveService,
   gateways: handleGateways,
   gatewayBeat: handleGatewayBeat,
+  poolBeat: handlePoolBeat,
 };
