@@ -115,6 +115,14 @@ test("a replica without room is the problem of its service, and not a stuck task
   });
 });
 
+test("why counts the failures of a replica without a limit, since it always starts again", async () => {
+  await using world = await scaledDown();
+  await end(world, "ready", endReasons.exit.code);
+  const why = async () => (await world.get(`/v1/jobs/${world.job}/tasks/${world.task}/why`)).text;
+  await expect.poll(why).toContain("Failure 1");
+  expect(await why()).toContain("Failure 1; it was tried again");
+});
+
 test("a service that has failed needs attention", async () => {
   await using world = await ApiWorld.open();
   await addWorker(world);

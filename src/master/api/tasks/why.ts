@@ -32,7 +32,8 @@ interface Live extends Explanation, Outlook {
   readonly id: string;
   readonly running: boolean;
   /** The job's `retry.attempts`. Only the task's own failures count against it. */
-  readonly tries: number;
+  /** Undefined for a replica, which starts again however often it fails. */
+  readonly tries: number | undefined;
 }
 
 export async function handleWhy(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
@@ -66,7 +67,8 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const ahead = outlook(state, found, task, time);
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = waitsInVain && isStuck(state, found, conditions.ailing(state));
-      return { id: found.id, running, tries: found.spec.retry.attempts, stuck, ...said, ...ahead };
+      const tries = found.spec.serves ? undefined : found.spec.retry.attempts;
+      return { id: found.id, running, tries, stuck, ...said, ...ahead };
     },
     ({ id }) => id,
   );
