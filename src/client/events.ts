@@ -15,6 +15,7 @@ export interface ClusterEventData {
   workers: ChangedView;
   queues: ChangedView;
   masters: ChangedView;
+  services: ChangedView;
   /** Sent every second. */
   tick: TickView;
   /** The missed events cannot be replayed, so reload your lists. */
@@ -31,7 +32,7 @@ export type ClusterEvent = {
 }[keyof ClusterEventData];
 
 export interface EventsOptions extends ResumeOptions {
-  /** timeline (the default), overview, jobs, job:ID, workers, queues, masters. */
+  /** timeline (the default), overview, jobs, job:ID, workers, queues, masters, services. */
   readonly topics?: readonly string[] | undefined;
   /** Resume after the event with this `id`. By default, the stream starts now. */
   readonly after?: string | undefined;

@@ -59,6 +59,12 @@ export type {
   StreamView,
 } from "../protocol/picture-views.ts";
 export type {
+  ReplicaView,
+  ServiceDetailView,
+  ServiceVersionView,
+  ServiceView,
+} from "../protocol/services/service-views.ts";
+export type {
   ChangedView,
   EventView,
   BulkView,

@@ -21,6 +21,8 @@ export const overviewSchema = z.object({
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
   tasks: z.object({ waiting: z.int(), assigned: z.int() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
+  /** The number of services. Absent without any. */
+  services: z.int().optional(),
   cpu: z.object({ used: z.number(), total: z.number() }),
   /** The wait of the task that has been ready longest, or 0 if none is ready. */
   oldestWaitMs: z.number(),

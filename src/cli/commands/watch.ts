@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { createClient, SkeinError, type Client, type JobView } from "../../client/index.ts";
+import type { ServiceView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
@@ -155,13 +156,22 @@ function ofCluster(client: Client, cli: Cli): Source {
         const limit = sizeOf(cli.io.stdout).rows;
         waiting = (await client.jobs({ filter: "state:waiting", limit }, { signal })).items;
       }
+      const services = view.services ? await servicesOf(client, signal) : undefined;
       return {
-        line: clusterLine(view),
-        document: { overview: view },
-        frame: (size) => clusterFrame(view, { series, waiting }, size, cli.out),
+        line: clusterLine(view, services),
+        document: { overview: view, ...(services && { services }) },
+        frame: (size) => clusterFrame(view, { series, waiting, services }, size, cli.out),
       };
     },
   };
+}
+
+/** Only the leader counts calls. If it cannot be reached, the list of a standby will do. */
+async function servicesOf(client: Client, signal: AbortSignal): Promise<readonly ServiceView[]> {
+  const page = await client.services({ signal });
+  if (page.items.every(({ calls }) => calls !== null)) return page.items;
+  const fromLeader = client.services({ signal, strong: true, retryMs: everyMs });
+  return (await fromLeader.catch(() => page)).items;
 }
 
 function ofJob(client: Client, id: string, cli: Cli): Source {

@@ -7,10 +7,10 @@ import type {
   ServiceDetailView,
   ServiceVersionView,
 } from "../../protocol/services/service-views.ts";
+import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { JobLines, type JobLinesOptions } from "../task-output/job-lines.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
-import { newestVersion, replicaLabel } from "./service-text.ts";
 
 const lookMs = 500;
 

@@ -2,18 +2,21 @@
 
 import type { ReplicaView, ServiceDetailView } from "../../protocol/services/service-views.ts";
 import type { ServiceVersionView, ServiceView } from "../../protocol/services/service-views.ts";
+import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
+import { replicasText } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { ago, amount, between, count, duration, labelText } from "../text/format.ts";
 import { fieldList, state, table } from "../text/render.ts";
+import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";
 
-export function serviceTable(services: readonly ServiceView[], cli: Cli): string {
+export function serviceTable(services: readonly ServiceView[], style: Style): string {
   const right = { align: "right", spare: true } as const;
   return table<ServiceView>(
     [
       { title: "SERVICE", cell: ({ name }) => name, shrinks: true },
-      { title: "STATE", cell: (one) => state(one.state, cli.out) },
-      { title: "VERSION", cell: (one) => versionText(one, cli) },
+      { title: "STATE", cell: (one) => state(one.state, style) },
+      { title: "VERSION", cell: (one) => versionText(one, style) },
       { title: "REPLICAS", cell: replicasText },
       { title: "CALLS/S", cell: ({ calls }) => rate(calls?.perSecond), align: "right" },
       { title: "P50", cell: ({ calls }) => latency(calls?.p50Ms), ...right },
@@ -21,7 +24,7 @@ export function serviceTable(services: readonly ServiceView[], cli: Cli): string
       { title: "FAILED/S", cell: ({ calls }) => rate(calls?.failedPerSecond), ...right },
     ],
     services,
-    cli.out,
+    style,
   );
 }
 
@@ -37,7 +40,7 @@ export function servicePage(service: ServiceDetailView, cli: Cli): string {
   const fields = fieldList(
     [
       ["state", state(service.state, cli.out)],
-      ["version", versionText(service, cli)],
+      ["version", versionText(service, cli.out)],
       ["replicas", replicasText(service)],
       ["routes", service.routes.join("  ") || "none, so only programs of the cluster can call it"],
       ["functions", service.functions.join(", ")],
@@ -57,12 +60,6 @@ export function servicePage(service: ServiceDetailView, cli: Cli): string {
   ]
     .filter((part) => part !== "")
     .join("\n");
-}
-
-/** The version that is being deployed, or else the current one, or else the last that was tried. */
-export function newestVersion(service: ServiceDetailView): ServiceVersionView | undefined {
-  const { next, current, versions } = service;
-  return versions.find(({ number }) => number === (next ?? current)) ?? versions[0];
 }
 
 function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string {
@@ -108,17 +105,9 @@ export function replicaTable(replicas: readonly ReplicaView[], cli: Cli): string
   );
 }
 
-export function replicaLabel(version: number, task: number): string {
-  return `v${version}/${task}`;
-}
-
-function versionText({ current, next }: ServiceView, cli: Cli): string {
+function versionText({ current, next }: ServiceView, style: Style): string {
   const running = [current, next].filter((number) => number !== null);
-  return running.map((number) => `v${number}`).join(` ${cli.out.symbols.arrow} `) || "-";
-}
-
-function replicasText({ replicas: { min, max, wanted, ready } }: ServiceView): string {
-  return `${ready}/${wanted}${min === max ? "" : ` (${min}..${max})`}`;
+  return running.map((number) => `v${number}`).join(` ${style.symbols.arrow} `) || "-";
 }
 
 function needsText({ needs: { amounts, required, preferred } }: ServiceVersionView): string {

@@ -6,8 +6,12 @@ import type {
   JobView,
   OverviewView,
   SeriesView,
+  ServiceView,
 } from "../../client/index.ts";
 import { jobTitle } from "../../protocol/command-line.ts";
+import { servicesQueue } from "../../protocol/model.ts";
+import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
+import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
@@ -19,6 +23,8 @@ const labelColumns = 9;
 const sparkMax = 60;
 const attentionMax = 4;
 const jobsMax = 8;
+/** The fewest lines of the jobs and the workers: each has a gap, a title and one row. */
+const belowServices = 6;
 
 /** Draws values as blocks, newest on the right. A column that covers several values shows the largest. */
 export function sparkline(values: readonly number[], width: number, style: Style): string {
@@ -50,16 +56,17 @@ function verdictLine(level: OverviewView["level"], verdict: string, style: Style
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
-/** Data that is polled less often than the overview. */
+/** Data that is polled beside the overview. */
 export interface ClusterMore {
   readonly series?: SeriesView | undefined;
   /** The newest waiting jobs, shown if the screen has room. */
   readonly waiting?: readonly JobView[] | undefined;
+  readonly services?: readonly ServiceView[] | undefined;
 }
 
 export function clusterFrame(
   view: OverviewView,
-  { series, waiting = [] }: ClusterMore,
+  { series, waiting = [], services = [] }: ClusterMore,
   { columns, rows }: ScreenSize,
   style: Style,
 ): string[] {
@@ -71,7 +78,10 @@ export function clusterFrame(
     ...sparks(view, series, sparkRoom, style),
     ...attentionLines(view, style),
   ];
-  const room = Math.max(jobsMax, Math.floor((rows - lines.length) / 2));
+  const left = rows - 1 - lines.length - belowServices;
+  lines.push(...serviceLines(services, { columns, room: Math.floor((left * 2) / 3) }, style));
+  const half = Math.floor((rows - lines.length) / 2);
+  const room = services.length === 0 ? Math.max(jobsMax, half) : Math.max(1, half - 4);
   lines.push(...jobsLines(view, waiting, { columns, room }, style));
   return [...lines, ...workerLines(view, rows - 1 - lines.length, columns, style)];
 }
@@ -111,6 +121,23 @@ function attentionLines({ attention }: OverviewView, style: Style): string[] {
   return ["", ...shown, ...(more > 0 ? [style.dim(`  and ${more} more: skein status`)] : [])];
 }
 
+function serviceLines(
+  services: readonly ServiceView[],
+  { columns, room }: { readonly columns: number; readonly room: number },
+  style: Style,
+): string[] {
+  if (services.length === 0) return [];
+  // The gap and the table's header take two lines. A last line counts what does not fit.
+  const fits = services.length <= room - 2 ? services.length : Math.max(1, room - 3);
+  const table = serviceTable(worstFirst(services).slice(0, fits), { ...style, width: columns });
+  const more = services.length - fits;
+  return [
+    "",
+    ...table.trimEnd().split("\n"),
+    ...(more > 0 ? [style.dim(`  and ${count(more)} more: skein service list`)] : []),
+  ];
+}
+
 function jobsLines(
   { running, jobs }: OverviewView,
   waiting: readonly JobView[],
@@ -134,8 +161,10 @@ function jobsLines(
     return parts.filter((part) => part !== "").join("  ");
   });
   const seen = new Set(running.map(({ id }) => id));
-  // A job may have started since the list was fetched.
-  const still = waiting.filter((job) => job.state === "waiting" && !seen.has(job.id));
+  // A job may have started since the list was fetched. A version without replicas waits for nothing.
+  const still = waiting.filter(
+    (job) => job.state === "waiting" && !seen.has(job.id) && job.queue !== servicesQueue,
+  );
   const others = still.slice(0, room - rows.length);
   for (const { id, task, state: word } of others) {
     const name = truncate(visible(task), 16, style).padEnd(16);
@@ -183,15 +212,12 @@ function rank(word: string): number {
   return ["lost", "suspect", "draining", "drained", "cordoned", "active"].indexOf(word);
 }
 
-/** Summarizes the cluster in one line, for a pipe. */
-export function clusterLine({
-  verdict,
-  level,
-  workers,
-  cpu,
-  tasks,
-  running,
-}: OverviewView): string {
+/** Summarizes the cluster in one line, for a pipe. Rates are left out, because they change every second. */
+export function clusterLine(
+  { verdict, level, workers, cpu, tasks, running }: OverviewView,
+  services: readonly ServiceView[] = [],
+): string {
+  const served = services.map((one) => `${one.name} ${one.state} ${replicasText(one)}`);
   const jobs = running.map((job) => `${shortId(job.id)} ${doneTasks(job)}/${job.tasks}`);
   const parts = [
     level,
@@ -201,6 +227,7 @@ export function clusterLine({
     `waiting ${tasks.waiting}`,
     `assigned ${tasks.assigned}`,
     jobs.length === 0 ? "" : `jobs ${jobs.join(" ")}`,
+    served.length === 0 ? "" : `services ${served.join(", ")}`,
   ];
   return parts.filter((part) => part !== "").join("  ");
 }

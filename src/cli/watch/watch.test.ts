@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test } from "vitest";
+import type { ServiceView } from "../../client/index.ts";
 import { fakeOverview } from "../doctor/cluster.fixture.ts";
 import { counts, fakeCluster, fakeIo, fakeJob, noon, problem } from "../fakes.fixture.ts";
 import type { FakeCluster, FakeIo, FakeOptions, FakeRoutes } from "../fakes.fixture.ts";
@@ -79,6 +80,26 @@ const errors = {
   looked: 3,
   partial: null,
 };
+const service = (name: string, more: Partial<ServiceView> = {}): ServiceView => ({
+  name,
+  state: "ready",
+  by: "ana",
+  current: 3,
+  next: null,
+  replicas: { min: 1, max: 10, wanted: 3, ready: 3 },
+  routes: [],
+  functions: [],
+  calls: {
+    perSecond: 120,
+    failedPerSecond: 0,
+    p50Ms: 2.5,
+    p99Ms: 40,
+    running: 4,
+    waiting: 0,
+    sockets: 0,
+  },
+  ...more,
+});
 const text = (lines: readonly string[], size: typeof small) =>
   fitted(lines, size, plain)
     .map((line) => `${line}\n`)
@@ -131,6 +152,22 @@ describe("the picture of a cluster", () => {
     );
     const full = text(clusterFrame(busy, { series, waiting: waits }, small, plain), small);
     expect(full).toContain("WORKERS");
+  });
+
+  test("shows services in trouble first, and leaves room for jobs and workers", () => {
+    const fine = Array.from({ length: 30 }, (_, n) => service(`web-${n}`));
+    const services = [...fine, service("zoo", { state: "short" })];
+    const shown = text(clusterFrame(busy, { series, services }, small, plain), small);
+    expect(shown).toMatch(
+      /\nSERVICE .*\nzoo +short +v3 +3\/3 \(1\.\.10\) +120 +2\.5 ms +40 ms +0\n/,
+    );
+    expect(shown).toMatch(/more: skein service list\n\nJOBS .*\n4f2a91c0[^]*\nw31 +suspect/);
+  });
+
+  test("does not list a version without replicas as a job that waits", () => {
+    const waiting = [fakeJob({ state: "waiting", task: "web@2", queue: ":services", ended: null })];
+    const view = fakeOverview({ jobs: { unfinished: 1, finished: 0 } });
+    expect(text(clusterFrame(view, { waiting }, small, plain), small)).not.toContain("web@2");
   });
 
   test("has a form of plain characters", () => {
@@ -251,6 +288,19 @@ describe("skein watch", () => {
     expect(io.text.stdout).toContain("\u001b[?25h\u001b[?1049l");
     expect(io.text.stderr).toBe("");
     expect(io.text.stdout).not.toBe(plainText(io.text.stdout));
+  });
+
+  test("asks the leader for the calls of services when a standby has answered", async () => {
+    let asked = 0;
+    await using fake = await cluster({
+      "GET /v1/overview": () => fakeOverview({ services: 1 }),
+      "GET /v1/services": () => ({ items: [service("web", ++asked % 2 ? { calls: null } : {})] }),
+    });
+    const { io } = start(fake, "watch", { columns: 80 });
+    await expect.poll(() => plainText(io.text.stdout)).toContain("SERVICE");
+    expect(plainText(io.text.stdout).split("WORKERS")[0]).toMatch(/web +ready .* 120 /);
+    const piped = start(fake, "watch");
+    await expect.poll(() => piped.io.text.stdout).toContain("services web ready 3/3 (1..10)");
   });
 
   test("ends with the key q, as other programs of its kind", async () => {

@@ -42,7 +42,7 @@ function defineList(list: Command, cli: Cli): void {
     const client = await cli.client(options);
     const page = await fromLeader(cli, (call) => client.services(call));
     if (options.json) return cli.json(page);
-    if (page.items.length > 0) return void cli.print(serviceTable(page.items, cli));
+    if (page.items.length > 0) return void cli.print(serviceTable(page.items, cli.out));
     cli.sayNext("No services yet.", ["start one", "skein serve FILE"]);
   });
 }

@@ -89,6 +89,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
     rates: master.series.rates(),
     tasks: inQueues(state),
     jobs: jobCounts(state),
+    ...(state.services.size > 0 && { services: state.services.size }),
     cpu: { used: cpus(state, "used"), total: cpus(state, "total") },
     oldestWaitMs: oldestWait(state, time),
     workers: workersOf(state),

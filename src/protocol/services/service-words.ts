@@ -1,0 +1,25 @@
+// What the command line and the dashboard say alike about a service.
+
+import type { ServiceDetailView, ServiceVersionView, ServiceView } from "./service-views.ts";
+
+/** The version that is being deployed, or else the current one, or else the last that was tried. */
+export function newestVersion(service: ServiceDetailView): ServiceVersionView | undefined {
+  const { next, current, versions } = service;
+  return versions.find(({ number }) => number === (next ?? current)) ?? versions[0];
+}
+
+export function replicaLabel(version: number, task: number): string {
+  return `v${version}/${task}`;
+}
+
+/** Ready and wanted replicas, and the range if there is one: "3/3 (1..10)". */
+export function replicasText({ replicas: { min, max, wanted, ready } }: ServiceView): string {
+  return `${ready}/${wanted}${min === max ? "" : ` (${min}..${max})`}`;
+}
+
+const urgency = ["failed", "short", "deploying", "starting", "removing", "ready", "asleep"];
+
+/** For lists that may be cut short. Services of one state keep their order. */
+export function worstFirst(services: readonly ServiceView[]): ServiceView[] {
+  return services.toSorted((a, b) => urgency.indexOf(a.state) - urgency.indexOf(b.state));
+}
