@@ -13,6 +13,7 @@ import "./style/base.css";
 import "./style/shell.css";
 import "./style/parts.css";
 import "./style/screens.css";
+import "./style/services.css";
 
 applyTheme(currentTheme());
 // The new session may be another person's, with another role.

@@ -9,6 +9,8 @@ import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Queues } from "./screens/queues.tsx";
+import { Service } from "./screens/services/service.tsx";
+import { Services } from "./screens/services/services.tsx";
 import { Task } from "./screens/task/task.tsx";
 import { Worker } from "./screens/workers/worker.tsx";
 import { Workers } from "./screens/workers/workers.tsx";
@@ -63,6 +65,8 @@ export const router = createRouter({
     jobs,
     job,
     at("/jobs/$job/$task", Task),
+    at("/services", Services),
+    at("/services/$service", Service),
     at("/workers", Workers),
     at("/workers/$worker", Worker),
     at("/queues", Queues),

@@ -93,6 +93,15 @@ export class Dashboard implements AsyncDisposable {
     return page;
   }
 
+  /** A page that is logged in with a named token. */
+  async pageOf(token: string, look?: Look): Promise<Page> {
+    const page = await this.stranger(look);
+    await page.goto(`${this.cluster.url}/login`);
+    await paste(page, token);
+    await page.getByTitle("Logged in as").waitFor();
+    return page;
+  }
+
   /** Open pages keep polling, which slows down other tests. */
   async closePages(): Promise<void> {
     const contexts = this.#contexts;
@@ -127,6 +136,11 @@ export class Dashboard implements AsyncDisposable {
   }
 }
 
+export async function paste(page: Page, text: string): Promise<void> {
+  await page.getByLabel("Or paste a token").fill(text);
+  await page.getByRole("button", { name: "Log in" }).click();
+}
+
 export function launchBrowser(): Promise<Browser> {
   return chromium.launch({
     ...(chromiumFound === undefined ? {} : { executablePath: chromiumFound }),
@@ -156,6 +170,15 @@ export async function violations(page: Page): Promise<string[]> {
     );
   });
 }
+
+export const scrollsSideways = (page: Page): Promise<boolean> =>
+  page.evaluate(() => {
+    const main = document.querySelector("main");
+    return (
+      document.documentElement.scrollWidth > innerWidth ||
+      (main !== null && main.scrollWidth > main.clientWidth)
+    );
+  });
 
 interface Axe {
   run(

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeLogMissing, encodeLogRecord } from "../../src/protocol/log-record.ts";
-import { chromiumFound, Dashboard, violations } from "./dashboard.fixture.ts";
+import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
 
 const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
 
@@ -96,6 +96,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["tasks", `/jobs/${failed}?tab=tasks`, "Attempt"],
     ["logs", `/jobs/${failed}?tab=logs`, "<b>bold</b> red"],
     ["task", `/jobs/${failed}/0`, "Input and result"],
+    ["services", "/services", "no service yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
     ["queues", "/queues", "weight"],
@@ -138,6 +139,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const heading = (name: string | RegExp) =>
       page.getByRole("main").getByRole("heading", { level: 1, name }).waitFor();
     for (const [key, name] of [
+      ["s", "Services"],
       ["w", "Workers"],
       ["q", "Queues"],
       ["d", "Data"],
@@ -175,7 +177,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const page = await dashboard.page();
     await page.evaluate(() => localStorage.setItem("skein-keys", "off"));
     await page.reload();
-    for (const name of ["Jobs", "Workers", "Queues", "Data", "Masters", "Events"]) {
+    for (const name of ["Jobs", "Services", "Workers", "Queues", "Data", "Masters", "Events"]) {
       await tabTo(page, page.getByRole("navigation").getByRole("link", { name, exact: true }));
       await page.keyboard.press("Enter");
       await page.getByRole("heading", { level: 1, name }).waitFor();
@@ -480,15 +482,6 @@ async function tabTo(page: Page, wanted: Locator): Promise<void> {
   }
   throw new Error(`the TAB key does not lead to ${String(wanted)}`);
 }
-
-const scrollsSideways = (page: Page): Promise<boolean> =>
-  page.evaluate(() => {
-    const main = document.querySelector("main");
-    return (
-      document.documentElement.scrollWidth > innerWidth ||
-      (main !== null && main.scrollWidth > main.clientWidth)
-    );
-  });
 
 /** Returns the text and position of the row in the middle of a list. */
 function middleRow(table: Element): string {

@@ -1,10 +1,9 @@
 // What the dashboard offers to each role, and the login with a pasted token (D10).
 
-import type { Page } from "playwright-core";
 import { createClient } from "skein/client";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { newToken } from "../../src/protocol/access/token.ts";
-import { chromiumFound, Dashboard, violations, type Look } from "./dashboard.fixture.ts";
+import { chromiumFound, Dashboard, paste, violations } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
 /** No worker has a GPU, so these jobs wait. */
@@ -66,7 +65,7 @@ describe.skipIf(chromiumFound === undefined)(
           (await dashboard.client.masters({ strong: true })).items.map(({ state }) => state);
         await expect.poll(states).toContain("standing by");
         const worker = (await dashboard.client.workers()).items[0]?.id;
-        const page = await pageOf(await dashboard.token(`a-${role}`, role));
+        const page = await dashboard.pageOf(await dashboard.token(`a-${role}`, role));
         const screens = {
           Cancel: `jobs/${id}`,
           Pause: "queues",
@@ -92,7 +91,7 @@ describe.skipIf(chromiumFound === undefined)(
       const spec = { task: "hers", code: { kind: "command" as const, argv: ["true"] }, needs };
       const ana = createClient({ masters: dashboard.cluster.urls, token });
       const { id } = await ana.submit({ spec, inputs: [0] });
-      const page = await pageOf(token, { width: 1_280 });
+      const page = await dashboard.pageOf(token, { width: 1_280 });
       await page.getByRole("link", { name: "Jobs", exact: true }).click();
       await page.getByRole("cell", { name: "ana", exact: true }).waitFor();
       expect(await page.getByRole("checkbox", { disabled: false }).count()).toBe(1);
@@ -113,7 +112,7 @@ describe.skipIf(chromiumFound === undefined)(
     });
 
     test("a page says who ended its token, also after a reload, and takes another", async () => {
-      const page = await pageOf(await dashboard.token("leaver", "operator"));
+      const page = await dashboard.pageOf(await dashboard.token("leaver", "operator"));
       const token = await dashboard.token("boss", "admin");
       await createClient({ masters: dashboard.cluster.urls, token }).endTokens("leaver");
       await page.getByText("boss ended this token").waitFor();
@@ -125,16 +124,3 @@ describe.skipIf(chromiumFound === undefined)(
     });
   },
 );
-
-async function paste(page: Page, text: string): Promise<void> {
-  await page.getByLabel("Or paste a token").fill(text);
-  await page.getByRole("button", { name: "Log in" }).click();
-}
-
-async function pageOf(token: string, look?: Look): Promise<Page> {
-  const page = await dashboard.stranger(look);
-  await page.goto(`${dashboard.cluster.url}/login`);
-  await paste(page, token);
-  await page.getByTitle("Logged in as").waitFor();
-  return page;
-}

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
+import { openServices } from "./studio-services.ts";
 import { openStudio, type Studio } from "./studio.ts";
 
 const folder = fileURLToPath(new URL("../../docs/screens/", import.meta.url));
@@ -42,6 +43,11 @@ const screensOf = ({ rendered, failed, running, waiting, dead }: Studio): readon
   ["events", "/events", "render-frame"],
 ];
 
+const ofServices: readonly Screen[] = [
+  ["services", "/services", "gallery"],
+  ["service", "/services/gallery", "is being deployed"],
+];
+
 async function main(wanted: readonly string[]): Promise<void> {
   await mkdir(folder, { recursive: true });
   await using dashboard = await Dashboard.open({ masters: 3, workers: 0, cpus: 3 });
@@ -61,6 +67,10 @@ async function main(wanted: readonly string[]): Promise<void> {
   await take([firstSteps]);
   await using skein = await dashboard.cluster.connect();
   await take(screensOf(await openStudio(dashboard.cluster, skein)));
+  if (wanted.length === 0 || ofServices.some(([name]) => wanted.includes(name))) {
+    await using _calls = await openServices(dashboard.cluster, skein);
+    await take(ofServices);
+  }
   for (const complaint of await dashboard.complained()) console.error(complaint);
 }
 

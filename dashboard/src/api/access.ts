@@ -12,8 +12,8 @@ export interface Access {
   readonly listens: boolean;
   readonly maySubmit: boolean;
   readonly mayOperate: boolean;
-  /** Whether the role may cancel and retry this job. */
-  readonly mayChange: (job: Pick<JobView, "by">) => boolean;
+  /** Whether the role may change this job or service. */
+  readonly mayChange: (owned: Pick<JobView, "by">) => boolean;
 }
 
 /** A master of version 0.1.0 lacks the route. It knows only the cluster's own token. */

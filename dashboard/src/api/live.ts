@@ -12,6 +12,8 @@ import { isRefused, refetchMsOfPages } from "./lists.ts";
 import { noteLoggedOut } from "./logged-out.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
+export const serviceQueries = ["services", "service", "service why"] as const;
+
 /** The queries that each event makes stale, by the first element of their keys. */
 const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly string[]>>> = {
   overview: ["overview", "status", "series"],
@@ -20,6 +22,7 @@ const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly str
   workers: ["workers", "worker", "worker attempts"],
   queues: ["queues"],
   masters: ["masters"],
+  services: serviceQueries,
   timeline: ["events"],
 };
 /** Longer minimum refetch intervals for responses that are large or change slowly. */

@@ -12,6 +12,7 @@ import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime, shortId } from "../ui/format.ts";
 import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
 import { Table, type Column } from "../ui/table.tsx";
+import { ServiceLink } from "./services/services.tsx";
 
 const kindsOf = (...prefixes: string[]) =>
   eventKinds.filter((kind) => prefixes.some((prefix) => kind.startsWith(prefix)));
@@ -20,6 +21,7 @@ const kindsOf = (...prefixes: string[]) =>
 const kinds = {
   Jobs: kindsOf("job."),
   Failures: kindsOf("attempt."),
+  Services: kindsOf("service."),
   Workers: kindsOf("worker."),
   Queues: kindsOf("queue."),
   Masters: kindsOf("master.", "cluster.", "snapshot.", "journal."),
@@ -110,7 +112,14 @@ function Chips({ filter, isTeam }: { readonly filter: string; readonly isTeam: b
 
 const idOf = ({ id }: EventView): string => id;
 
-function linkOf({ job, worker }: EventView): string | undefined {
+/** An event has no field for its service, but each of these sentences begins with the name. */
+const serviceOf = ({ kind, text }: EventView): string | undefined =>
+  kind === "service.changed" ? /^Service ([a-z0-9-]+)/.exec(text)?.[1] : undefined;
+
+function linkOf(event: EventView): string | undefined {
+  const { job, worker } = event;
+  const service = serviceOf(event);
+  if (service !== undefined) return `/services/${service}`;
   if (job !== undefined) return `/jobs/${job}`;
   return worker === undefined ? undefined : `/workers/${encodeURIComponent(worker)}`;
 }
@@ -156,8 +165,11 @@ const columns: readonly Column<EventView>[] = [
     from: 560,
     head: "Subject",
     width: "140px",
-    cell: ({ job, worker, queue, master }) =>
-      job !== undefined ? (
+    cell: (event) => {
+      const { job, worker, queue, master } = event;
+      const service = serviceOf(event);
+      if (service !== undefined) return <ServiceLink name={service} />;
+      return job !== undefined ? (
         <Link to="/jobs/$job" params={{ job }}>
           <code>{shortId(job)}</code>
         </Link>
@@ -167,7 +179,8 @@ const columns: readonly Column<EventView>[] = [
         </Link>
       ) : (
         <Name text={queue ?? master ?? ""} />
-      ),
+      );
+    },
   },
 ];
 

@@ -1,4 +1,4 @@
-// The Overview screen: the health verdict, rates, running jobs, problems and workers.
+// The Overview screen: the health verdict, rates, running jobs, problems, services and workers.
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
@@ -11,6 +11,7 @@ import { count, duration, percent, rate, shortId } from "../ui/format.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { StateBar } from "../ui/states.tsx";
+import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
 
 export function Overview() {
@@ -29,7 +30,7 @@ export function Overview() {
   const { data } = overview;
   const jobs = status.data?.jobs;
   const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data)}</h1>;
-  if (jobs !== undefined && jobs.unfinished + jobs.finished === 0) {
+  if (jobs !== undefined && jobs.unfinished + jobs.finished === 0 && !data.services) {
     return (
       <div className="page">
         {headline}
@@ -62,6 +63,7 @@ export function Overview() {
           <AttentionList items={data.attention} />
         </Card>
       </div>
+      {data.services ? <ServicesCard /> : null}
       <Workers view={data} />
       {data.failing.length > 0 ? (
         <Card title="Jobs with failures" wide>
@@ -179,7 +181,7 @@ const nothing: SeriesView = {
 function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
   if (jobs.length === 0) {
     return (
-      <Empty why="Nothing is running.">
+      <Empty why="No job is running.">
         <Command text="skein run -- echo hi" />
       </Empty>
     );

@@ -5,6 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { QueueView } from "../../../src/client/index.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
+import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
 import { useQueues } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
@@ -23,7 +24,8 @@ export function Queues() {
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
-  const { items } = queues.data;
+  // Replicas go before all queues. Theirs has no share, and nobody can pause it.
+  const items = queues.data.items.filter(({ name }) => name !== servicesQueue);
   // Only queues with work get a share.
   const fair = wholePercents(items.map((queue) => (isBusy(queue) ? queue.weight : 0)));
   const now = wholePercents(items.map(({ assigned }) => assigned));

@@ -1,12 +1,14 @@
-// The search dialog. An id jumps to its job or task, and a word finds screens, jobs, workers and queues.
+// The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
 
 import { useRouter } from "@tanstack/react-router";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
+import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
+import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { shortId } from "../ui/format.ts";
 
@@ -19,7 +21,7 @@ interface Hit {
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
-  ...["Jobs", "Workers", "Queues", "Data", "Masters", "Events"].map((text) => ({
+  ...["Jobs", "Services", "Workers", "Queues", "Data", "Masters", "Events"].map((text) => ({
     to: `/${text.toLowerCase()}`,
     kind: "screen",
     text,
@@ -62,7 +64,7 @@ function Search({ onClose }: { readonly onClose: () => void }) {
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
-        placeholder="4f2a91c0, 4f2a91c0/17, a task, a worker …"
+        placeholder="4f2a91c0, 4f2a91c0/17, a service, a worker …"
         value={text}
         onChange={(event) => {
           setText(event.target.value);
@@ -91,7 +93,8 @@ function Search({ onClose }: { readonly onClose: () => void }) {
 
 function useHits(text: string): Hit[] {
   const workers = useWorkers().data?.items ?? [];
-  const queues = useQueues().data?.items ?? [];
+  const queues = useQueues().data?.items.filter(({ name }) => name !== servicesQueue) ?? [];
+  const services = useServices().data?.items ?? [];
   const jobs = useQuery({
     queryKey: ["jobs to search"],
     queryFn: ({ signal }) => client.jobs({ limit: 200 }, { signal }),
@@ -108,9 +111,14 @@ function useHits(text: string): Hit[] {
     : [];
   const all: Hit[] = [
     ...screens,
+    ...services.map(({ name, state, routes, functions }) => ({
+      to: `/services/${name}`,
+      kind: `service, ${state}`,
+      text: [name, ...routes, ...functions.filter((one) => one !== name)].join(" "),
+    })),
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
-      kind: `job, ${job.state}`,
+      kind: job.queue === servicesQueue ? "version of a service" : `job, ${job.state}`,
       text: `${jobTitle(job)} ${shortId(job.id)}`,
     })),
     ...workers.map((one) => ({

@@ -26,6 +26,9 @@ export function duration(ms: number): string {
   return two(Math.floor(h / 24), "d", Math.floor(h % 24), "h");
 }
 
+/** Calls are often faster than the millisecond to which `duration` rounds. */
+export const latency = (ms: number): string => (ms < 9.95 ? `${ms.toFixed(1)} ms` : duration(ms));
+
 /** Formats an age in a single unit. */
 export function roughly(ms: number): string {
   const s = Math.floor(ms / 1_000);

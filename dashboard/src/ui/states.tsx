@@ -33,6 +33,22 @@ const looks: Readonly<Record<string, Look>> = {
   away: { tone: "bad", sign: "⚠" },
   unknown: { tone: "off", sign: "?" },
   paused: { tone: "warn", sign: "‖" },
+  version: { tone: "off", sign: "⇄" },
+};
+/** For services, versions and replicas. A task that is `ready` still waits, whereas a ready replica works. */
+const serviceLooks: Readonly<Record<string, Look>> = {
+  ready: { tone: "ok", sign: "●" },
+  starting: { tone: "run", sign: "▷" },
+  deploying: { tone: "run", sign: "↑" },
+  short: { tone: "warn", sign: "⚠" },
+  asleep: { tone: "idle", sign: "○" },
+  removing: { tone: "off", sign: "↓" },
+  current: { tone: "ok", sign: "●" },
+  next: { tone: "run", sign: "↑" },
+  sick: { tone: "bad", sign: "⚠" },
+  replacing: { tone: "retry", sign: "↻" },
+  leaving: { tone: "off", sign: "↓" },
+  stopping: { tone: "off", sign: "▫" },
 };
 const other: Look = { tone: "off", sign: "·" };
 
@@ -41,8 +57,17 @@ export const lookOf = (state: string): Look => looks[state] ?? other;
 const words: Readonly<Record<string, string>> = { backoff: "retrying", given_back: "given back" };
 export const wordOf = (state: string): string => words[state] ?? state;
 
-export function State({ state }: { readonly state: string }) {
-  const { tone, sign } = lookOf(state);
+export function ServiceState({ state }: { readonly state: string }) {
+  return <State state={state} look={serviceLooks[state]} />;
+}
+
+/** A task of a service's version waits for nothing: no replica has its number now. */
+export function TaskState(props: { readonly state: string; readonly isReplica: boolean }) {
+  return <State state={props.isReplica && props.state === "waiting" ? "unused" : props.state} />;
+}
+
+export function State(props: { readonly state: string; readonly look?: Look | undefined }) {
+  const { state, look: { tone, sign } = lookOf(state) } = props;
   return (
     <span className={`state tone-${tone}`}>
       <span className="sign" aria-hidden="true">

@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
+import { versionOfJob } from "../../api/services.ts";
 import { count, percent, plural } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
@@ -11,6 +12,13 @@ import { Stream } from "./job-stream.tsx";
 export function Summary({ job }: { readonly job: JobView }) {
   const { failed, succeeded } = job.counts;
   const errors = useErrors(job.id, failed);
+  const stream = (
+    <Card title="When each attempt ran" wide>
+      <Stream job={job} compact />
+    </Card>
+  );
+  // The tasks of a version neither wait for their turn nor fail. Its service says why a replica is missing.
+  if (versionOfJob(job)) return stream;
   return (
     <div className="stack">
       <JobWhy job={job} />
@@ -28,9 +36,7 @@ export function Summary({ job }: { readonly job: JobView }) {
         {failed > 0 && errors.isPending ? <Loading what="errors" /> : null}
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
       </Card>
-      <Card title="When each attempt ran" wide>
-        <Stream job={job} compact />
-      </Card>
+      {stream}
     </div>
   );
 }

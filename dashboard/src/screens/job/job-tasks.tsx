@@ -7,9 +7,10 @@ import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
 import { useTasks } from "../../api/queries.ts";
+import { versionOfJob } from "../../api/services.ts";
 import { count, duration, percent } from "../../ui/format.ts";
 import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
-import { State } from "../../ui/states.tsx";
+import { TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 
 export function Tasks({ job }: { readonly job: JobView }) {
@@ -18,6 +19,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
   const tasks = useTasks(job.id, filter);
   const { rows, total, more } = usePages(tasks, keyOf);
   const chosen = valuesOf(filter, "state");
+  const isReplica = versionOfJob(job) !== undefined;
   const set = (next: string) =>
     void navigate({
       to: "/jobs/$job",
@@ -36,7 +38,8 @@ export function Tasks({ job }: { readonly job: JobView }) {
             aria-pressed={chosen.includes(state)}
             onClick={() => set(withValues(filter, "state", chosen.includes(state) ? [] : [state]))}
           >
-            <State state={state} /> <span className="num dim">{count(job.counts[state])}</span>
+            <TaskState state={state} isReplica={isReplica} />{" "}
+            <span className="num dim">{count(job.counts[state])}</span>
           </button>
         ))}
       </div>
@@ -50,7 +53,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
         <Table
           key={filter}
           label="Tasks"
-          columns={columns}
+          columns={columnsOf(isReplica)}
           rows={rows}
           keyOf={keyOf}
           onOpen={({ task }) =>
@@ -66,7 +69,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
 
 const keyOf = ({ task }: TaskView): string => String(task);
 
-const columns: readonly Column<TaskView>[] = [
+const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
   {
     id: "task",
     head: "Task",
@@ -78,7 +81,12 @@ const columns: readonly Column<TaskView>[] = [
       </Link>
     ),
   },
-  { id: "state", head: "State", width: "120px", cell: ({ state }) => <State state={state} /> },
+  {
+    id: "state",
+    head: "State",
+    width: "120px",
+    cell: ({ state }) => <TaskState state={state} isReplica={isReplica} />,
+  },
   { id: "attempt", head: "Attempt", width: "72px", end: true, cell: ({ attempt }) => attempt },
   {
     id: "worker",

@@ -10,6 +10,7 @@ import { client, untilDone } from "../../api/client.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob } from "../../api/queries.ts";
+import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
@@ -26,6 +27,7 @@ import {
   Trouble,
 } from "../../ui/parts.tsx";
 import { State, StateBar, StateLegend } from "../../ui/states.tsx";
+import { VersionHead } from "../services/version-head.tsx";
 import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
@@ -36,6 +38,9 @@ import { Tasks } from "./job-tasks.tsx";
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "logs"] as const;
 export type JobTab = (typeof jobTabs)[number];
+
+/** The other tabs show progress, and the job of a service's version makes none. */
+const versionTabs: readonly JobTab[] = ["summary", "tasks", "logs"];
 
 const tabNames: Readonly<Record<JobTab, string>> = {
   summary: "Summary",
@@ -48,25 +53,32 @@ const tabNames: Readonly<Record<JobTab, string>> = {
 
 export function Job() {
   const { job: asked } = useParams({ from: "/jobs/$job" });
-  const { tab = "summary" } = useSearch({ from: "/jobs/$job" });
+  const { tab: wanted = "summary" } = useSearch({ from: "/jobs/$job" });
   const job = useJob(asked);
   // The URL may hold only a prefix of the id.
   const id = job.data?.id ?? asked;
   useLiveJob(job.data?.id);
-  useCli([
-    { does: "This job", command: `skein job get ${id}` },
-    { does: "Its tasks", command: `skein task list ${id}` },
+  const version = job.data && versionOfJob(job.data);
+  const tabs = version ? versionTabs : jobTabs;
+  const tab = tabs.includes(wanted) ? wanted : "summary";
+  const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
+  const ofJob = [
     { does: "Its results", command: `skein results ${id}` },
     { does: "Retry the tasks that did not succeed", command: `skein job retry ${id}` },
     { does: "Cancel it", command: `skein job cancel ${id}` },
+  ];
+  useCli([
+    { does: "This job", command: `skein job get ${id}` },
+    { does: "Its tasks", command: `skein task list ${id}` },
+    ...(version ? ofVersion : ofJob),
   ]);
   if (job.error && !job.data) return <Trouble error={job.error} what={`Job ${id}`} />;
   if (!job.data) return <Loading what={`job ${id}`} />;
   const { data } = job;
   return (
     <div className={tab === "tasks" || tab === "logs" ? "page full" : "page"}>
-      <JobHead job={data} />
-      <Tabs job={data} tab={tab} />
+      {version ? <VersionHead job={data} {...version} /> : <JobHead job={data} />}
+      <Tabs job={data} tabs={tabs} tab={tab} />
       <div className="tab-panel" role="tabpanel" aria-label={tabNames[tab]}>
         <Panel job={data} tab={tab} />
       </div>
@@ -91,7 +103,12 @@ function Panel({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
   }
 }
 
-function Tabs({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
+function Tabs(props: {
+  readonly job: JobView;
+  readonly tabs: readonly JobTab[];
+  readonly tab: JobTab;
+}) {
+  const { job, tabs, tab } = props;
   const navigate = useNavigate();
   const go = (next: JobTab | undefined) => {
     if (next === undefined) return;
@@ -110,11 +127,10 @@ function Tabs({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
       aria-label="Views of this job"
       onKeyDown={(event) => {
         const by = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
-        if (by !== undefined)
-          go(jobTabs[(jobTabs.indexOf(tab) + by + jobTabs.length) % jobTabs.length]);
+        if (by !== undefined) go(tabs[(tabs.indexOf(tab) + by + tabs.length) % tabs.length]);
       }}
     >
-      {jobTabs.map((one) => (
+      {tabs.map((one) => (
         <button
           key={one}
           id={`tab-${one}`}

@@ -20,7 +20,7 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
   return (
     <section className="log" aria-label="Output of all tasks">
       <header>
-        <Find onFind={setGrep} />
+        <Find of="all tasks" onFind={setGrep} />
         <span className="dim num">
           {plural(lines.length, "line")}
           {hasNextPage ? ", and perhaps more" : ""}
@@ -45,7 +45,13 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
   );
 }
 
-function Find({ onFind }: { readonly onFind: (text: string) => void }) {
+export function Find({
+  of,
+  onFind,
+}: {
+  readonly of: string;
+  readonly onFind: (text: string) => void;
+}) {
   const [draft, setDraft] = useState("");
   return (
     <form
@@ -56,7 +62,7 @@ function Find({ onFind }: { readonly onFind: (text: string) => void }) {
     >
       <input
         type="search"
-        aria-label="Find in the output of all tasks"
+        aria-label={`Find in the output of ${of}`}
         placeholder="Find (press Enter)"
         maxLength={1_000}
         value={draft}
@@ -70,7 +76,7 @@ function Find({ onFind }: { readonly onFind: (text: string) => void }) {
 }
 
 /** Carries ANSI colors over to the next line of the same attempt and stream. */
-function linesOf(items: readonly LogLineView[]): Line[] {
+export function linesOf(items: readonly LogLineView[]): Line[] {
   const styles = new Map<string, string>();
   // Masters may have split a log differently, so a line can appear on two pages.
   const once = new Map(items.map((item) => [item.id, item]));

@@ -11,8 +11,9 @@ import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
+import { versionOfJob } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { count, duration, exactTime, shortId } from "../../ui/format.ts";
+import { count, duration, exactTime, plural, shortId } from "../../ui/format.ts";
 import {
   Ago,
   Command,
@@ -76,6 +77,7 @@ function JobRows(props: {
     const now = new Map(rows.map((job) => [job.id, job]));
     return [...chosen.values()].map((job) => now.get(job.id) ?? job);
   }, [rows, chosen]);
+  const mayChoose = (job: JobView) => mayChange(job) && !versionOfJob(job);
   const flip = (job: JobView) => {
     const next = new Map(chosen);
     if (!next.delete(job.id)) next.set(job.id, job);
@@ -93,7 +95,7 @@ function JobRows(props: {
           onOpen={(job) => void navigate({ to: "/jobs/$job", params: { job: job.id } })}
           more={more}
           total={total}
-          {...(maySubmit && { chosen, onChoose: flip, mayChoose: mayChange })}
+          {...(maySubmit && { chosen, onChoose: flip, mayChoose })}
         />
       ) : null}
       <BulkBar chosen={jobs} filter={filter} total={total} onClear={() => setChosen(new Map())} />
@@ -119,6 +121,20 @@ function cliOf(filter: string) {
 
 const doneOf = ({ counts }: JobView): number => counts.succeeded + counts.failed + counts.cancelled;
 
+/** The job of a service's version has no end, and most of its tasks may be unused. */
+function Progress({ job }: { readonly job: JobView }) {
+  const version = versionOfJob(job);
+  if (!version) return <StateBar counts={job.counts} />;
+  if (job.ended !== null) return <span className="dim">no longer kept</span>;
+  return (
+    <span className="dim version-of">
+      <Link to="/services/$service" params={{ service: version.service }}>
+        {plural(job.counts.assigned, "replica")}
+      </Link>
+    </span>
+  );
+}
+
 function Left({ job }: { readonly job: JobView }) {
   if (job.ended !== null) {
     const took = tookMs(job);
@@ -129,7 +145,12 @@ function Left({ job }: { readonly job: JobView }) {
 }
 
 const columns: readonly Column<JobView>[] = [
-  { id: "state", head: "State", width: "104px", cell: (job) => <State state={job.state} /> },
+  {
+    id: "state",
+    head: "State",
+    width: "104px",
+    cell: (job) => <State state={versionOfJob(job) ? "version" : job.state} />,
+  },
   {
     id: "task",
     head: "Task",
@@ -151,7 +172,7 @@ const columns: readonly Column<JobView>[] = [
     id: "bar",
     head: "Progress",
     width: "minmax(90px, 1.2fr)",
-    cell: (job) => <StateBar counts={job.counts} />,
+    cell: (job) => <Progress job={job} />,
   },
   {
     id: "done",
@@ -159,7 +180,12 @@ const columns: readonly Column<JobView>[] = [
     head: "Done",
     width: "104px",
     end: true,
-    cell: (job) => `${count(doneOf(job))}/${count(job.tasks)}`,
+    cell: (job) =>
+      versionOfJob(job) ? (
+        <span className="dim">–</span>
+      ) : (
+        `${count(doneOf(job))}/${count(job.tasks)}`
+      ),
   },
   {
     id: "failed",

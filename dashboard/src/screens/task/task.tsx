@@ -7,11 +7,13 @@ import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
+import { versionOfJob } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, count, duration, exactTime, shortId } from "../../ui/format.ts";
 import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Loading, Name, Trouble } from "../../ui/parts.tsx";
-import { lookOf, State } from "../../ui/states.tsx";
+import { lookOf, State, TaskState } from "../../ui/states.tsx";
+import { ServiceLink } from "../services/services.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
@@ -29,11 +31,13 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   useLiveJob(task.data?.job);
   const [chosen, setChosen] = useState<number>();
   const id = `${job}/${text}`;
+  const view = useJob(job).data;
+  const isReplica = view !== undefined && versionOfJob(view) !== undefined;
   useCli([
     { does: "This task", command: `skein task get ${id}` },
     { does: "Why it is where it is", command: `skein why ${id}` },
     { does: "What it printed", command: `skein logs ${id}` },
-    { does: "Cancel it alone", command: `skein task cancel ${id}` },
+    ...(isReplica ? [] : [{ does: "Cancel it alone", command: `skein task cancel ${id}` }]),
   ]);
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
@@ -59,9 +63,11 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
             <Why why={why.data} />
           </Card>
         ) : null}
-        <Card title="Input and result">
-          <Values task={data} />
-        </Card>
+        {isReplica ? null : (
+          <Card title="Input and result">
+            <Values task={data} />
+          </Card>
+        )}
       </div>
       {attempt ? (
         <Card title="Output" wide>
@@ -73,10 +79,12 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
           />
         </Card>
       ) : null}
-      <Card title="Reproduce it locally" wide>
-        <p className="dim">This command prints the task’s exact input and all its details:</p>
-        <Command text={`skein task get ${id} --json`} />
-      </Card>
+      {isReplica ? null : (
+        <Card title="Reproduce it locally" wide>
+          <p className="dim">This command prints the task’s exact input and all its details:</p>
+          <Command text={`skein task get ${id} --json`} />
+        </Card>
+      )}
     </div>
   );
 }
@@ -88,6 +96,7 @@ function Head(props: {
 }) {
   const { job, task, why } = props;
   const view = useJob(job).data;
+  const version = view && versionOfJob(view);
   const { progress } = task;
   return (
     <header className="job-head">
@@ -114,7 +123,12 @@ function Head(props: {
       </p>
       <div className="head-line">
         <h1>Task {count(task.task)}</h1>
-        <State state={task.state} />
+        <TaskState state={task.state} isReplica={version !== undefined} />
+        {version ? (
+          <span className="dim version-of">
+            a replica of <ServiceLink name={version.service} />
+          </span>
+        ) : null}
         {task.worker === null ? null : (
           <span className="dim">
             on{" "}

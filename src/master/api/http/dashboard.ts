@@ -22,7 +22,17 @@ const types: Readonly<Record<string, string>> = {
   ".svg": "image/svg+xml",
 };
 /** The first path segment of each screen's URL. */
-const screens = new Set(["", "login", "jobs", "workers", "queues", "data", "masters", "events"]);
+const screens = new Set([
+  "",
+  "login",
+  "jobs",
+  "services",
+  "workers",
+  "queues",
+  "data",
+  "masters",
+  "events",
+]);
 
 /** The first path segments that belong to the API, the probes and the assets. */
 const notScreens = new Set(["v1", "metrics", "livez", "readyz", "leaderz", "assets"]);

@@ -1,0 +1,237 @@
+// What the owner of a service and operators can do to it. Each action asks first, and says what will happen.
+
+import { useQueryClient } from "@tanstack/react-query";
+import { useNavigate } from "@tanstack/react-router";
+import { useState, type ReactNode } from "react";
+import { SkeinError, type ServiceDetailView } from "../../../../src/client/index.ts";
+import type { ServiceVersionView } from "../../../../src/client/index.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
+import { useAccess } from "../../api/access.ts";
+import { client, untilDone } from "../../api/client.ts";
+import { serviceQueries } from "../../api/live.ts";
+import { Dialog } from "../../ui/dialog.tsx";
+import { plural } from "../../ui/format.ts";
+import { messageOf } from "../../ui/parts.tsx";
+
+interface Of {
+  readonly service: ServiceDetailView;
+}
+
+/** A rollback holds its version from the click on, so a colleague's deploy cannot change what is confirmed. */
+type Asked =
+  | { readonly kind: "scale" | "restart" | "remove" }
+  | { readonly kind: "rollback"; readonly version: ServiceVersionView };
+
+function useMayChange(service: ServiceDetailView): boolean {
+  return useAccess().mayChange(service) && service.state !== "removing";
+}
+
+export function Actions({ service }: Of) {
+  const [asked, setAsked] = useState<Asked>();
+  if (!useMayChange(service)) return null;
+  const { versions, rollbackTo, next } = service;
+  // While a rollback is under way, its goal is already the next version.
+  const back = versions.find(({ number }) => number === rollbackTo && number !== next);
+  const close = () => setAsked(undefined);
+  const button = (name: string, ask: Asked) => (
+    <button type="button" onClick={() => setAsked(ask)}>
+      {name}
+    </button>
+  );
+  return (
+    <div className="actions">
+      {back ? button("Roll back", { kind: "rollback", version: back }) : null}
+      {button("Scale", { kind: "scale" })}
+      {button("Restart", { kind: "restart" })}
+      {button("Remove", { kind: "remove" })}
+      <Dialog title={titleOf(service, asked)} open={asked !== undefined} onClose={close}>
+        {asked?.kind === "rollback" ? (
+          <Rollback service={service} version={asked.version} onClose={close} />
+        ) : null}
+        {asked?.kind === "scale" ? <Scale service={service} onClose={close} /> : null}
+        {asked?.kind === "restart" ? <Restart service={service} onClose={close} /> : null}
+        {asked?.kind === "remove" ? <Remove service={service} onClose={close} /> : null}
+      </Dialog>
+    </div>
+  );
+}
+
+const verbs = { rollback: "Roll back", scale: "Scale", restart: "Restart", remove: "Remove" };
+
+const titleOf = ({ name }: ServiceDetailView, asked: Asked | undefined): string =>
+  asked ? `${verbs[asked.kind]} ${name}` : name;
+
+/** The button of one kept version. The version that the service runs, or is going to, has none. */
+export function ReturnTo({ service, version }: Of & { readonly version: ServiceVersionView }) {
+  const [asks, setAsks] = useState(false);
+  if (!useMayChange(service)) return null;
+  const verb = returnVerb(service, version);
+  const close = () => setAsks(false);
+  return (
+    <div className="return">
+      {version.number === (service.next ?? service.current) ? null : (
+        <button type="button" onClick={() => setAsks(true)}>
+          {verb}
+        </button>
+      )}
+      <Dialog title={`${service.name}: ${verb}`} open={asks} onClose={close}>
+        <Rollback service={service} version={version} onClose={close} />
+      </Dialog>
+    </div>
+  );
+}
+
+const returnVerb = ({ current }: ServiceDetailView, { number }: ServiceVersionView): string =>
+  number <= (current ?? 0) ? `Roll back to v${number}` : `Deploy v${number} again`;
+
+interface FormProps extends Of {
+  readonly onClose: () => void;
+}
+
+function Rollback(props: FormProps & { readonly version: ServiceVersionView }) {
+  const { service, version, onClose } = props;
+  const { name, current, next } = service;
+  const { number } = version;
+  return (
+    <Confirm
+      verb={returnVerb(service, version)}
+      send={() => client.setService(name, { version: number }, untilDone)}
+      onClose={onClose}
+    >
+      {number === current && next !== null ? (
+        <p>
+          The deploy of v{next} is taken back. Its replicas leave, and v{number} gets all of its own
+          again.
+        </p>
+      ) : (
+        <p>
+          v{number} comes back with its files, settings and variables. {howItStarts(version)}
+        </p>
+      )}
+      {version.state === "failed" ? <p className="tone-bad">v{number} has failed before.</p> : null}
+    </Confirm>
+  );
+}
+
+const howItStarts = (version: ServiceVersionView | undefined): string =>
+  version?.stopFirst
+    ? "The old replicas stop before the new ones start, so calls wait meanwhile."
+    : "An old replica leaves when a new one is ready.";
+
+function Restart({ service, onClose }: FormProps) {
+  const version = newestVersion(service);
+  return (
+    <Confirm
+      verb="Restart"
+      send={() => client.setService(service.name, { restart: true }, untilDone)}
+      onClose={onClose}
+    >
+      <p>
+        The code and settings of v{version?.number} are deployed as a new version.{" "}
+        {howItStarts(version)}
+      </p>
+    </Confirm>
+  );
+}
+
+function Scale({ service, onClose }: FormProps) {
+  const [min, setMin] = useState(String(service.replicas.min));
+  const [max, setMax] = useState(String(service.replicas.max));
+  const replicas = { min: Number(min), max: Number(max) };
+  const field = (name: string, value: string, set: (text: string) => void, least: number) => (
+    <label className="field">
+      {name}
+      <input
+        type="number"
+        required
+        min={least}
+        max={limits.replicasMax}
+        value={value}
+        onChange={(event) => set(event.target.value)}
+      />
+    </label>
+  );
+  return (
+    <Confirm
+      verb="Scale"
+      send={() => client.setService(service.name, { replicas }, untilDone)}
+      onClose={onClose}
+    >
+      <div className="row">
+        {field("At least", min, setMin, 0)}
+        {field("At most", max, setMax, replicas.min)}
+      </div>
+      <p role="status">{min === "" || max === "" ? "Give both numbers." : rangeText(replicas)}</p>
+    </Confirm>
+  );
+}
+
+function rangeText({ min, max }: { readonly min: number; readonly max: number }): string {
+  if (min > max) return "The first number must not be above the second.";
+  if (max === 0) return "All replicas stop, and the service takes no calls.";
+  if (min === max) return `The service always has ${plural(min, "replica")}.`;
+  const sleeps = min === 0 ? " Without calls, the service sleeps." : "";
+  return `The number of replicas follows the load.${sleeps}`;
+}
+
+function Remove({ service, onClose }: FormProps) {
+  const navigate = useNavigate();
+  const { name, versions } = service;
+  const remove = async () => {
+    await client.removeService(name, untilDone);
+    // The user may have gone elsewhere while the request was retried.
+    if (location.pathname === `/services/${name}`) await navigate({ to: "/services" });
+  };
+  return (
+    <Confirm verb={`Remove ${name}`} isFinal send={remove} onClose={onClose}>
+      <p>
+        {name} takes no more calls, and its replicas stop. The cluster forgets its{" "}
+        {plural(versions.length, "version")} with all settings and secrets. This cannot be undone.
+      </p>
+    </Confirm>
+  );
+}
+
+function Confirm(props: {
+  readonly verb: string;
+  readonly isFinal?: boolean;
+  readonly send: () => Promise<unknown>;
+  readonly onClose: () => void;
+  readonly children: ReactNode;
+}) {
+  const { verb, isFinal, send, onClose, children } = props;
+  const [isBusy, setBusy] = useState(false);
+  const [trouble, setTrouble] = useState<unknown>();
+  const queries = useQueryClient();
+  const submit = async () => {
+    setBusy(true);
+    setTrouble(undefined);
+    await send().then(onClose, setTrouble);
+    setBusy(false);
+    for (const key of serviceQueries) void queries.invalidateQueries({ queryKey: [key] });
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (!isBusy) void submit();
+      }}
+    >
+      {children}
+      {trouble === undefined ? null : (
+        <p className="trouble" role="alert">
+          {messageOf(trouble)} {trouble instanceof SkeinError ? trouble.hint : null}
+        </p>
+      )}
+      <footer>
+        <button type="button" onClick={onClose}>
+          Go back
+        </button>
+        <button type="submit" className={isFinal ? "danger" : "primary"} disabled={isBusy}>
+          {isBusy ? "Working …" : verb}
+        </button>
+      </footer>
+    </form>
+  );
+}

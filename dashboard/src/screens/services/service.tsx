@@ -1,0 +1,119 @@
+// The screen of one service: what it is doing and why, its calls, replicas, versions and output.
+
+import { Link, useParams } from "@tanstack/react-router";
+import { SkeinError, type ServiceDetailView } from "../../../../src/client/index.ts";
+import { shellWord } from "../../../../src/protocol/command-line.ts";
+import { replicasText } from "../../../../src/protocol/services/service-words.ts";
+import { useService, useServiceWhy } from "../../api/services.ts";
+import { useCli } from "../../ui/cli.tsx";
+import { Command, Empty, Fact, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { ServiceState } from "../../ui/states.tsx";
+import { Actions } from "./service-actions.tsx";
+import { Calls } from "./service-calls.tsx";
+import { Output } from "./service-output.tsx";
+import { Replicas } from "./service-replicas.tsx";
+import { Versions } from "./service-versions.tsx";
+import { versionText, Words } from "./services.tsx";
+
+export function Service() {
+  const { service: name } = useParams({ from: "/services/$service" });
+  const { data, error } = useService(name);
+  useCli(cliOf(shellWord(name), data));
+  if (error instanceof SkeinError && error.code === "unknown_service") {
+    return (
+      <div className="page">
+        <h1>There is no such service</h1>
+        <Empty why={`No service is named ${name}. It may have been removed.`}>
+          <Link to="/services">All services</Link>
+        </Empty>
+      </div>
+    );
+  }
+  if (error && !data) return <Trouble error={error} what={`Service ${name}`} />;
+  if (!data) return <Loading what={`service ${name}`} />;
+  // The key closes a dialog that was opened for another service.
+  return (
+    <div className="page service" key={name}>
+      <Head service={data} />
+      <Calls service={data} />
+      <Replicas service={data} />
+      <Versions service={data} />
+      <Output service={data} />
+    </div>
+  );
+}
+
+function cliOf(name: string, service: ServiceDetailView | undefined) {
+  const { min = 1, max = 1 } = service?.replicas ?? {};
+  const range = min === max ? min : `${min}..${max}`;
+  const to = service?.rollbackTo ? ` --to ${service.rollbackTo}` : "";
+  return [
+    { does: "This service", command: `skein service get ${name}` },
+    { does: "What it is doing or waiting for", command: `skein why ${name}` },
+    { does: "Follow its output", command: `skein logs ${name} -f` },
+    { does: "Scale it", command: `skein service set ${name} --replicas ${range}` },
+    { does: "Roll it back", command: `skein service rollback ${name}${to}` },
+    { does: "Replace all its replicas", command: `skein service restart ${name}` },
+    { does: "Remove it", command: `skein service remove ${name}` },
+  ];
+}
+
+function Head({ service }: { readonly service: ServiceDetailView }) {
+  const { name, state, routes, functions } = service;
+  return (
+    <header className="job-head">
+      <p className="crumbs">
+        <Link to="/services">Services</Link>
+      </p>
+      <div className="head-line">
+        <h1>
+          <Name text={name} />
+        </h1>
+        <ServiceState state={state} />
+        <span className="grow" />
+        <Actions service={service} />
+      </div>
+      <Why service={service} />
+      <dl className="facts">
+        <Fact name="Version">{versionText(service)}</Fact>
+        <Fact name="Replicas">{replicasText(service)}</Fact>
+        <Fact name="Routes">
+          {routes.length === 0 ? (
+            "None: only programs of the cluster can call it"
+          ) : (
+            <Words words={routes} />
+          )}
+        </Fact>
+        {functions.length === 0 ? null : (
+          <Fact name="Functions">
+            <Words words={functions} />
+          </Fact>
+        )}
+        <Fact name="Owner">
+          <Name text={service.by} />
+        </Fact>
+      </dl>
+    </header>
+  );
+}
+
+const levels: Readonly<Record<string, string>> = { failed: "level-bad", short: "level-warn" };
+
+/** The reasons leave out what their own verdict says, so the two are taken from one response. */
+function Why({ service }: { readonly service: ServiceDetailView }) {
+  const why = useServiceWhy(service.name).data;
+  const { verdict, state } = why ?? service;
+  return (
+    <section className="service-why" aria-label="Why">
+      <p className={`sentence small ${levels[state] ?? ""}`}>{verdict}</p>
+      {why?.reasons.map((text, at) => (
+        <p key={at}>{text}</p>
+      ))}
+      {why?.change.map(({ text, command }) => (
+        <p key={command} className="row">
+          <span className="dim">{text}</span> <Command text={command} />
+        </p>
+      ))}
+    </section>
+  );
+}
