@@ -27,6 +27,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   queue: "`skein queue list` tells the same in a line",
   payloadCopies: "`skein data list NAME` shows the copies of a name's files",
   blobs: "`skein status` says which blobs lack a copy",
+  gatewayBeat: "gateways alone send it",
   probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
 
@@ -43,6 +44,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeName: "deleted data does not come back, so it is deleted in a terminal",
   freeResults: "the same",
   pushLogs: "workers alone send it",
+  gatewayBeat: "gateways alone send it",
   loginCode: "it opens the page",
   probe: "it changes nothing, and measures the path from the machine that sends it",
   join: "the machine that joins sends it",
@@ -55,8 +57,10 @@ const withoutPage: Readonly<Record<string, string>> = {
 /** No worker has a GPU, so a task that needs one waits. */
 const gpu = { amounts: { gpu: 1_000 } };
 
-/** Commands that run until stopped. They are only parsed. */
-const goesOn = /^skein (worker|master|watch)( -|$)| -f/;
+/** Commands that run until stopped, or that need a file of the user's. They are only parsed. */
+const goesOn = /^skein (worker|master|watch)( -|$)| -f|^skein serve /;
+/** These would wait for a replica, and the service of this test has no worker that fits it. */
+const waitsForReplica = /^skein service (set|restart|rollback) /;
 
 describe.skipIf(chromiumFound === undefined)(
   "every action of the dashboard has its equal in CLI and API (skipped without Chromium)",
@@ -120,6 +124,8 @@ describe.skipIf(chromiumFound === undefined)(
       const { id: job } = await dashboard.job("exit 1", { tasks: 2 });
       await dashboard.ended(job);
       const { id: waits } = await dashboard.job("true", { needs: gpu });
+      const code = { kind: "command" as const, argv: ["true"] };
+      const { versions } = await dashboard.client.setService("shop", { code, needs: gpu });
       const page = await dashboard.page();
       const screens = ["/", `/jobs/${job}`, `/jobs/${waits}`, `/jobs/${job}/0`, "/jobs"];
       const shown = new Set<string>();
@@ -130,6 +136,9 @@ describe.skipIf(chromiumFound === undefined)(
         "/queues",
         "/masters",
         "/events",
+        "/services",
+        `/jobs/${versions[0]?.job}`,
+        "/services/shop",
       ]) {
         const lines = await commandsOn(page, dashboard.cluster.url + path);
         for (const line of lines) shown.add(line.replace("NAME", "default").replace(" ID", " w2"));
@@ -137,7 +146,10 @@ describe.skipIf(chromiumFound === undefined)(
       const byShown = new Set<string>();
       for (const line of shown) {
         if (goesOn.test(line)) expect([line, await isUnderstood(line)]).toEqual([line, true]);
-        else for (const operation of await operationsOf(line)) byShown.add(operation);
+        else {
+          const ends = waitsForReplica.test(line) ? `${line} --detach` : line;
+          for (const operation of await operationsOf(ends)) byShown.add(operation);
+        }
       }
       const byCall = await operationsByCall();
       const changing = new Set(
@@ -179,6 +191,12 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein data get square.ts -",
   "skein data rm square.ts",
   `skein data rm ${job}`,
+  "skein serve --name web --needs gpu=1 --detach -- true",
+  "skein service list",
+  "skein service get web",
+  "skein why web",
+  "skein service remove web",
+  "skein call web / --timeout 1s",
   "skein queue list",
   "skein queue set default --weight 2",
   "skein worker list",
