@@ -28,6 +28,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   payloadCopies: "`skein data list NAME` shows the copies of a name's files",
   blobs: "`skein status` says which blobs lack a copy",
   gatewayBeat: "gateways alone send it",
+  poolBeat: "`skein autoscale` sends it, and runs until it is stopped",
   probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
 
@@ -45,6 +46,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   freeResults: "the same",
   pushLogs: "workers alone send it",
   gatewayBeat: "gateways alone send it",
+  poolBeat: "the command that adds and removes machines sends it",
   loginCode: "it opens the page",
   probe: "it changes nothing, and measures the path from the machine that sends it",
   join: "the machine that joins sends it",
