@@ -35,15 +35,26 @@ export class SimApi {
     onAnswer: (answer: AnswerOf<R>) => void,
     done: (answer: AnswerOf<R> | null) => void,
   ): void {
+    const handle = (taker: Taker, reply: (answer: AnswerOf<R>) => void) =>
+      taker.loop.request(make(taker), 256, (given) => {
+        onAnswer(given);
+        reply(given);
+      });
+    this.ask(handle, done);
+  }
+
+  /** The same for any route. `handle` runs in the master. */
+  ask<A extends { readonly ok: true } | Refusal>(
+    handle: (taker: Taker, reply: (answer: A) => void) => void,
+    done: (answer: A | null) => void,
+  ): void {
     const master = this.#next();
     this.reach(master, (taker, answer, dead) => {
       if (taker === null) {
         this.#learn(master, null);
         return done(null);
       }
-      const request = make(taker);
-      taker.loop.request(request, 256, (given) => {
-        onAnswer(given);
+      handle(taker, (given) => {
         answer(() => {
           if (dead()) return;
           this.#learn(master, given);

@@ -118,6 +118,7 @@ export class Checker {
       if (shadow.index !== batch.index) openBatch(shadow, batch);
       this.#before(entry);
       this.#world.tokens.before(entry);
+      this.#world.services?.checker.before(entry, entries);
       apply(shadow, entry, effects);
       this.#after(entry, batch);
       this.#world.data?.checker.applied(entry);
@@ -125,6 +126,7 @@ export class Checker {
     }
     if (entries.some(({ kind }) => kind !== "renewed")) this.newsIndex = batch.index;
     this.#world.replicas.committed(shadow, batch);
+    this.#world.services?.checker.committed();
     this.#world.traceBatch(batch.index, entries);
     if (this.#world.replicas.isWorthCounting(batch.index)) {
       this.sound(shadow, `the state at ${batch.index}`);
@@ -206,7 +208,8 @@ export class Checker {
   }
 
   #beforeFailed(entry: AttemptFailed): void {
-    if (!entry.charged) return;
+    // A replica starts again without a limit.
+    if (!entry.charged || this.shadow.jobs.get(entry.job)?.spec.serves) return;
     const key = `${entry.job}/${entry.task}`;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
@@ -245,6 +248,7 @@ export class Checker {
   }
 
   #effect(effect: Effect): void {
+    this.#world.services?.checker.effect(effect);
     if (effect.kind === "jobEnded") {
       const job = this.shadow.jobs.get(effect.job);
       const memory = this.jobs.get(effect.job);
@@ -381,7 +385,8 @@ export class Checker {
 
   // ── workers ────────────────────────────────────────────────────────────────────────────
 
-  began(worker: string, job: JobDescriptor, given: SlotAttempt, input: SimInput): void {
+  /** A replica has no input. */
+  began(worker: string, job: JobDescriptor, given: SlotAttempt, input?: SimInput): void {
     if (this.#isRewound) return;
     const key = `${job.number}/${given.task}#${given.attempt}`;
     const before = this.#begun.get(key);
@@ -396,7 +401,7 @@ export class Checker {
       `assignment: ${key} starts on ${worker}, sent to ${sent?.worker}`,
     );
     const expected = this.#world.inputs.get(`${job.id}/${given.task}`);
-    this.#check(expected?.n === input.n, `${key} is given the input of another task`);
+    this.#check(expected?.n === input?.n, `${key} is given the input of another task`);
   }
 
   ended(job: number, task: number, attempt: number, code: number): void {

@@ -7,6 +7,7 @@ import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 import type { Executor, Slot, SlotAttempt, SlotHandlers } from "../../src/worker/slots/executor.ts";
 import type { WorkerBlobs } from "./data/worker-blobs.ts";
 import type { Process } from "./process.ts";
+import { SimReplica } from "./services/replica.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
 
@@ -35,7 +36,7 @@ export function resultOf(job: string, task: number, input: SimInput): string {
 }
 
 export class SimExecutor implements Executor {
-  readonly slots = new Set<SimSlot>();
+  readonly slots = new Set<SimSlot | SimReplica>();
   readonly world: World;
   readonly process: Process;
   readonly plan: WorkerPlan;
@@ -48,8 +49,12 @@ export class SimExecutor implements Executor {
     this.plan = plan;
   }
 
-  start(job: JobDescriptor, id: number, handlers: SlotHandlers): SimSlot {
-    const slot = new SimSlot(this, job, id, handlers);
+  start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
+    const { services } = this.world;
+    const slot =
+      services && job.serves
+        ? new SimReplica(services, this, { job, id, handlers })
+        : new SimSlot(this, job, id, handlers);
     this.slots.add(slot);
     return slot;
   }

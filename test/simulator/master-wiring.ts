@@ -23,6 +23,7 @@ import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
+import { masterServices } from "./services/master-services.ts";
 import type { World } from "./world.ts";
 
 /** The wait for an address that never answers. Other addresses refuse at once. */
@@ -83,6 +84,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   const parts: Parts = {
     ...simulatedStores(world, life),
     ...withBlobs,
+    ...(world.services && masterServices(world.services, { clock, log, loop, headTerm })),
     loop,
     tail,
     leadership,
@@ -162,6 +164,7 @@ function createLoop(
     deposed: () => {
       world.timeline.trace(`${process.name} leads no more`);
       parts().sessions.deposed();
+      parts().services?.deposed();
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,

@@ -22,6 +22,8 @@ export interface RunResult {
   readonly staleOrders: number;
   /** How often each situation with blobs arose. */
   readonly blobs: Readonly<Record<string, number>>;
+  /** The same for services. */
+  readonly services: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
 }
 
@@ -56,6 +58,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     reads: world.replicas.reads,
     staleOrders: world.obedience.refused,
     blobs: world.data?.counts ?? {},
+    services: world.services?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };
 }

@@ -23,6 +23,8 @@ import { Operator } from "./operator.ts";
 import type { JobPlan } from "./plans.ts";
 import { Random } from "./random.ts";
 import { Replicas } from "./replicas.ts";
+import { drawServiceKnobs, firstServiceSeed, withCards, withServices } from "./services/knobs.ts";
+import { SimServices } from "./services/services.ts";
 import { SimStore } from "./store.ts";
 import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
@@ -30,7 +32,7 @@ import { Watchdog } from "./watchdog.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
-export type { SimData };
+export type { SimData, SimServices };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
@@ -58,6 +60,7 @@ const streams = [
   "copies",
   "tokens",
   "data",
+  "services",
 ] as const;
 
 export class World {
@@ -76,6 +79,8 @@ export class World {
   readonly tokens = new Tokens(this);
   /** Set in the seeds that have blobs. */
   readonly data: SimData | undefined;
+  /** Set in the seeds that have services. */
+  readonly services: SimServices | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -91,7 +96,11 @@ export class World {
     const forks = streams.map((stream) => [stream, root.fork(stream)] as const);
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = drawKnobs(this.random.knobs);
-    this.knobs = seed < firstDataSeed ? knobs : withData(knobs, this.random.data);
+    const { data, services } = this.random;
+    const serving = seed < firstServiceSeed ? undefined : drawServiceKnobs(services, knobs);
+    const hasData = seed >= firstDataSeed && !serving;
+    if (serving) this.knobs = withServices(knobs, serving, services);
+    else this.knobs = hasData ? withData(knobs, data) : knobs;
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -101,10 +110,11 @@ export class World {
     for (let i = 1; i <= this.knobs.masters; i++) this.masters.push(new SimMaster(this, `m${i}`));
     if (this.random.knobs.chance(0.2)) this.dispatchMax = this.random.knobs.between(1, 5);
     for (const plan of drawWorkers(this.random.knobs, this.knobs.workers)) {
-      this.workers.push(new SimWorker(this, plan));
+      this.workers.push(new SimWorker(this, serving ? withCards(plan, services) : plan));
     }
     this.operator = new Operator(this);
-    this.data = seed < firstDataSeed ? undefined : new SimData(this);
+    this.data = hasData ? new SimData(this) : undefined;
+    this.services = serving && new SimServices(this, serving);
   }
 
   /** Runs the seed to its end, and throws on a violation. */
@@ -116,8 +126,8 @@ export class World {
     beginFaults(this);
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
-    // An older journal names blobs that were rightly deleted since.
-    if (!this.data) planOlderCopy(this);
+    // An older journal names blobs that were rightly deleted since. The checker of services cannot go back.
+    if (!this.data && !this.services) planOlderCopy(this);
     this.tokens.begin();
     this.#snapshots();
     this.#supervise();
@@ -125,6 +135,10 @@ export class World {
     this.#until(this.knobs.faultsMs, () => false);
     this.#heal();
     void new Liveness(this);
+    const { services } = this;
+    if (services && !this.#until(this.timeline.now + settleMs, () => services.settle() === "")) {
+      this.fail(`liveness: ${services.settle()}`);
+    }
     const settled = this.#until(this.timeline.now + settleMs, () => isSettled(this));
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
@@ -186,6 +200,7 @@ export class World {
     this.store.stalledUntil = 0;
     this.network.heal();
     this.data?.heal();
+    this.services?.heal();
     for (const { engine, life } of this.masters) {
       engine.heal();
       life?.process.wake();

@@ -1,0 +1,161 @@
+// One process of a gateway: the real balancer, with simulated beats around it. The beats follow
+// src/gateway/beats.ts, which needs promises: one is always under way, and news goes in another beside it.
+
+import { Balancer } from "../../../src/gateway/balancing/balancer.ts";
+import type { BeatAnswer } from "../../../src/master/services/service-term.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import type { Beat, Table, TableService } from "../../../src/protocol/services/gateway-views.ts";
+import { SimApi } from "../api.ts";
+import { Process } from "../process.ts";
+import type { SimServices } from "../world.ts";
+
+const pauseMs = 100;
+
+/** A call, as its gateway sees it. */
+export interface OpenCall {
+  /** The replica to which it has a connection, or is dialing. */
+  readonly at: string | undefined;
+  /** The gateway's process has ended. */
+  lose(): void;
+}
+
+export class SimGateway {
+  readonly node: string;
+  readonly process: Process;
+  readonly balancer: Balancer;
+  readonly calls = new Set<OpenCall>();
+  state: Beat["state"] = "serving";
+  /** When a rightful leader last got its newest beat. */
+  heardAt = -Infinity;
+  /** The services for which it has had a ready replica. */
+  readonly served = new Set<string>();
+  /** By replica, when a call last failed there. */
+  readonly troubledAt = new Map<string, number>();
+  readonly #services: SimServices;
+  readonly #api: SimApi;
+  readonly #incarnation: string;
+  #n = 0;
+  #heardN = 0;
+  #hasNews = false;
+  #isTellingNews = false;
+
+  constructor(services: SimServices, node: string) {
+    const { world, random } = services;
+    this.#services = services;
+    this.node = node;
+    this.#incarnation = random.hex(4);
+    const traits = { startedAt: random.between(0, 1_000_000), rate: 0.99 + 0.02 * random.float() };
+    this.process = new Process(`${node}#${this.#incarnation}`, world.timeline, traits);
+    this.#api = new SimApi(world, node);
+    this.balancer = new Balancer({
+      clock: this.process.clock,
+      random: () => random.float(),
+      onNews: () => this.#hurry(),
+    });
+    world.timeline.trace(`${this.process.name} starts`);
+    this.#keepBeating();
+  }
+
+  entryOf(service: string): TableService | undefined {
+    return this.balancer.directory?.table.services.find(({ name }) => name === service);
+  }
+
+  callsAt(replica: string): number {
+    return [...this.calls].filter(({ at }) => at === replica).length;
+  }
+
+  lists(replica: string): boolean {
+    const { services = [] } = this.balancer.directory?.table ?? {};
+    return services.some(({ replicas }) => replicas.some(({ id }) => id === replica));
+  }
+
+  kill(): void {
+    this.#services.world.timeline.trace(`${this.process.name} ends`);
+    this.process.kill();
+    this.#services.gateways.delete(this);
+    for (const call of this.calls) call.lose();
+  }
+
+  /** SIGTERM: it takes no more calls, lets the others end, and says goodbye (G8). */
+  leave(): void {
+    if (this.state !== "serving") return;
+    const { clock } = this.process;
+    const until = clock.now() + limits.gatewayDrainMs;
+    this.state = "stopping";
+    this.#hurry();
+    const look = () => {
+      if (this.calls.size > 0 && clock.now() < until) return void clock.after(200, look);
+      this.state = "gone";
+      this.#beat(0, () => {});
+      this.kill();
+    };
+    clock.after(0, look);
+  }
+
+  // ── beats ──────────────────────────────────────────────────────────────────────────────
+
+  #keepBeating(): void {
+    const { clock } = this.process;
+    const began = clock.now();
+    this.#beat(limits.gatewayBeatMs, (hasNewTable) => {
+      const leftMs = hasNewTable ? 0 : began + pauseMs - clock.now();
+      if (leftMs > 0) clock.after(leftMs, () => this.#keepBeating());
+      else this.#keepBeating();
+    });
+  }
+
+  #hurry(): void {
+    this.#hasNews = true;
+    if (this.#isTellingNews) return;
+    this.#isTellingNews = true;
+    this.process.later(0, "news", () => {
+      this.#hasNews = false;
+      this.#beat(0, (hasNewTable) => {
+        this.#isTellingNews = false;
+        if (hasNewTable || this.#hasNews) this.#hurry();
+      });
+    });
+  }
+
+  #beat(waitMs: number, done: (hasNewTable: boolean) => void): void {
+    const { world } = this.#services;
+    const own = { incarnation: this.#incarnation, n: ++this.#n, state: this.state };
+    const place = { port: 7480, listens: "pinned", network: this.node } as const;
+    const beat: Beat = { ...own, ...place, ...this.balancer.report() };
+    const heard = { id: this.node, beat, url: null };
+    this.#api.ask<BeatAnswer>(
+      ({ life, services, loop }, reply) => {
+        const { term } = services ?? {};
+        if (!term) return reply(loop.peek(({ leader }) => notLeading(leader?.addresses[0])));
+        if (life.master === world.leader && beat.n > this.#heardN) {
+          this.#heardN = beat.n;
+          this.heardAt = world.timeline.now;
+        }
+        term.beat(heard, waitMs, reply);
+      },
+      (answer) =>
+        this.process.enter("answer", () => {
+          const table = answer?.ok ? answer.table : null;
+          if (table) this.#take(table);
+          done(table !== null && table.index > beat.have);
+        }),
+    );
+  }
+
+  #take(table: Table): void {
+    const { world, counts } = this.#services;
+    const before = this.balancer.directory?.table.index ?? 0;
+    if (table.index < before) counts.olderTables++;
+    if (!this.balancer.take(table)) return;
+    const { name } = this.process;
+    world.check(table.index >= before, `G1: ${name} takes table ${table.index} after ${before}`);
+    if (table.index > before) world.timeline.trace(`${name} has table ${table.index}`);
+    for (const { name: service, replicas } of table.services) {
+      if (replicas.some(({ state }) => state === "ready")) this.served.add(service);
+    }
+  }
+}
+
+function notLeading(leader: string | undefined): BeatAnswer {
+  return { ok: false, code: "not_leading", message: "", ...(leader !== undefined && { leader }) };
+}
