@@ -305,6 +305,15 @@ describe("a replica that falls silent", () => {
     for (const one of stuck) expect([one.recalls, one.sent]).toEqual([1, [0, 1]]);
     expect([unsafe.recalls, begun.recalls]).toEqual([0, 0]);
   });
+
+  it("costs a call its one resend", () => {
+    const world = new World({ replicas: replicas(1) });
+    const one = world.begin();
+    world.table({ replicas: [{ state: "silent" }, { task: 1 }] });
+    world.table({ replicas: [{ task: 1, state: "silent" }, { task: 2 }] });
+    world.fail(one, "broken");
+    expect([one.sent, one.call.state]).toEqual([[0, 1], "ended"]);
+  });
 });
 
 describe("the breaker", () => {

@@ -244,9 +244,12 @@ export class Balancer {
       if (replica.listing.entry.state !== "silent") continue;
       for (const call of [...replica.calls]) {
         if (call.state !== "sent" || !isRepeatable(call, replica) || !call.port.hasBody()) continue;
+        // The silent replica may have carried the call out, so this is its one resend (G5).
+        if (call.wasBroken) continue;
         const [other] = candidates(service.replicas, call.request.fn, now);
         if (other?.listing.entry.state !== "ready") continue;
         call.port.recall();
+        call.wasBroken = true;
         call.seekingSince = now;
         this.#sendElsewhere(service, call, replica, now);
       }
