@@ -130,6 +130,22 @@ describe("a sick replica", () => {
     expect(cluster.picture()).toBe("v1/1 ready a");
   });
 
+  it("is replaced although one of an old version waits in vain for its successor", () => {
+    const cluster = new ServiceCluster();
+    cluster.host("a");
+    cluster.serve(2);
+    cluster.worker("b", { memory: 256_000, gpu: 1_000 }, { protocol: 3 });
+    cluster.set({ needs: { amounts: { gpu: 1_000 } } });
+    cluster.settle();
+    cluster.wait(limits.versionProvenMs);
+    for (const version of [1, 2]) {
+      cluster.say(cluster.replica(version, 0), "sick");
+      cluster.wait(2 * limits.sickMs);
+    }
+    expect(cluster.replica(1, 0).state).toBe("replacing");
+    expect(cluster.replica(2, 0).state).toBe("leaving");
+  });
+
   it("is one of at most four that a database which hangs for ten minutes costs", () => {
     const cluster = served(10);
     for (let second = 0; second < 600; second += 5) {

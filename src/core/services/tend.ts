@@ -105,9 +105,11 @@ function finishLeaving(turn: Turn, service: Service, deadlines: Deadlines): void
 function replaceSick(turn: Turn, service: Service, deadlines: Deadlines): void {
   const { record } = service;
   const replicas = replicasOf(turn.state, service);
-  const sick = replicas.filter(({ state }) => state === "sick");
+  // The successor of an old version's replica may never find room. That must not hold up other versions.
+  const busy = replicas.filter(({ state }) => state === "replacing").map(({ version }) => version);
+  const sick = replicas.filter(({ state, version }) => state === "sick" && !busy.includes(version));
   const [first] = sick.toSorted((a, b) => a.since - b.since);
-  if (!first || replicas.some(({ state }) => state === "replacing")) return;
+  if (!first) return;
   const { replaced } = record;
   const count = first.since - replaced.time >= limits.sickMaxMs ? 0 : replaced.count;
   const waitMs = Math.min(limits.sickMs << Math.min(count, 10), limits.sickMaxMs);
