@@ -1,4 +1,4 @@
-// npm run sim -- --seed N [--trace] | --seeds A..B | --minutes N [--from A]
+// npm run sim -- --seed N [--trace] | --seeds A..B[,C..D] | --minutes N [--from A]
 
 import { failureText, runSeed } from "./run.ts";
 
@@ -44,7 +44,11 @@ process.exitCode = failed === 0 ? 0 : 1;
 function* seedsToRun(): Generator<number> {
   const one = options.get("seed");
   if (one !== undefined) return yield Number(one);
-  const range = /^(\d+)\.\.(\d+)$/.exec(options.get("seeds") ?? "");
+  for (const text of (options.get("seeds") ?? "").split(",")) yield* seedsIn(text);
+}
+
+function* seedsIn(text: string): Generator<number> {
+  const range = /^(\d+)\.\.(\d+)$/.exec(text);
   const minutes = Number(options.get("minutes") ?? 0);
   const first = range ? Number(range[1]) : Number(options.get("from") ?? 1);
   const last = range ? Number(range[2]) : minutes > 0 ? Number.MAX_SAFE_INTEGER : 200;

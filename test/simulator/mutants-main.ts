@@ -4,10 +4,11 @@ import { dataMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
+import { serviceMutants } from "./services/mutants.ts";
 
 const seeds = Number(process.argv[2] ?? 200);
 const part = process.argv[3] ?? "";
-for (const mutant of [...mutants, ...masterMutants, ...dataMutants]) {
+for (const mutant of [...mutants, ...masterMutants, ...dataMutants, ...serviceMutants]) {
   if (!mutant.name.includes(part)) continue;
   const began = performance.now();
   const { caught, seeds: run } = await huntMutant(mutant, seeds, 120_000);

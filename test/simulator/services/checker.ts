@@ -145,8 +145,8 @@ export class ServiceChecker {
     const others = all.filter((one) => one !== replica && serves(one));
     if (others.length >= replicas.wanted || removed || next + current === 0) return;
     const { jobs } = this.#services.world.checker.shadow;
-    const target = jobs.get(versions.find(({ number }) => number === (next || current))?.job ?? 0);
-    const involved = [target, ...all.map(({ job }) => job)];
+    const wanted = versions.filter(({ number }) => number === next || number === current);
+    const involved = [...wanted.map(({ job }) => jobs.get(job)), ...all.map(({ job }) => job)];
     if (involved.some((job) => job?.spec.serves?.stopFirst)) return;
     const { state, worker } = replica;
     const isSpared = state !== "ready" || worker?.state === "suspect" || worker?.drainExit === true;

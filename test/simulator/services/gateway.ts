@@ -118,11 +118,27 @@ export class SimGateway {
   }
 
   #beat(waitMs: number, done: (hasNewTable: boolean) => void): void {
-    const { world } = this.#services;
     const own = { incarnation: this.#incarnation, n: ++this.#n, state: this.state };
     const place = { port: 7480, listens: "pinned", network: this.node } as const;
-    const beat: Beat = { ...own, ...place, ...this.balancer.report() };
+    const uptimeMs = this.process.clock.now();
+    const beat: Beat = { ...own, ...place, uptimeMs, ...this.balancer.report() };
+    this.#onTheWay("beat", () => this.#send(beat, waitMs, done));
+  }
+
+  /** Each beat has a connection of its own. One that loses packets is overtaken by the next. */
+  #onTheWay(label: string, arrive: () => void): void {
+    const { world, random, knobs } = this.#services;
+    if (world.calm || !random.chance(knobs.lateBeats)) return arrive();
+    world.timeline.after(random.float() * 3_000, `late ${label}`, arrive);
+  }
+
+  #send(beat: Beat, waitMs: number, done: (hasNewTable: boolean) => void): void {
+    const { world } = this.#services;
     const heard = { id: this.node, beat, url: null };
+    const answered = (table: Table | null) => {
+      if (table) this.#take(table);
+      done(table !== null && table.index > beat.have);
+    };
     this.#api.ask<BeatAnswer>(
       ({ life, services, loop }, reply) => {
         const { term } = services ?? {};
@@ -134,11 +150,9 @@ export class SimGateway {
         term.beat(heard, waitMs, reply);
       },
       (answer) =>
-        this.process.enter("answer", () => {
-          const table = answer?.ok ? answer.table : null;
-          if (table) this.#take(table);
-          done(table !== null && table.index > beat.have);
-        }),
+        this.#onTheWay("answer", () =>
+          this.process.enter("answer", () => answered(answer?.ok ? answer.table : null)),
+        ),
     );
   }
 

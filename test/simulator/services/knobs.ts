@@ -18,6 +18,8 @@ export interface ServiceKnobs {
   readonly gatewayFaultMs: number;
   readonly replicaFaultMs: number;
   readonly zoneCutMs: number;
+  /** The share of the beats, and of their answers, that are seconds late. */
+  readonly lateBeats: number;
   /** The shares of the versions that are bad, that stop first, and that need a scarce card. */
   readonly badShare: number;
   readonly stopFirstShare: number;
@@ -25,7 +27,7 @@ export interface ServiceKnobs {
 }
 
 export function drawServiceKnobs(random: Random, { profile }: Knobs): ServiceKnobs {
-  const isGentle = (profile === "quiet" || profile === "master only") && random.chance(0.8);
+  const isGentle = (profile === "quiet" || profile === "master only") && random.chance(0.7);
   const rough = (choices: readonly number[]) => (isGentle ? 0 : random.pick(choices));
   // The other profiles promise that no running task is lost.
   const mayLoseWorkers = profile === "everything";
@@ -34,13 +36,14 @@ export function drawServiceKnobs(random: Random, { profile }: Knobs): ServiceKno
     names: ["web", "api"].slice(0, random.between(1, 2)),
     gateways: random.between(1, 3),
     callMs: random.pick([100, 400]),
-    userMs: random.pick([3_000, 8_000, 20_000]),
+    userMs: random.pick([3_000, 8_000, 8_000, 20_000]),
     gatewayFaultMs: rough([0, 10_000, 40_000]),
-    replicaFaultMs: rough([0, 10_000, 40_000]),
-    zoneCutMs: mayLoseWorkers ? random.pick([0, 60_000]) : 0,
-    badShare: rough([0, 0.2, 0.5]),
+    replicaFaultMs: rough([0, 5_000, 20_000]),
+    zoneCutMs: mayLoseWorkers ? random.pick([0, 40_000]) : 0,
+    lateBeats: random.pick([0, 0.1, 0.3]),
+    badShare: rough([0.1, 0.3, 0.6]),
     stopFirstShare: rough([0, 0.1, 0.5]),
-    cardShare: rough([0, 0.3, 0.9]),
+    cardShare: rough([0, 0, 0.3, 0.9]),
   };
 }
 
@@ -53,10 +56,16 @@ const masterKills = new Set<string>([
   "clockStep",
 ] satisfies (keyof FaultRates)[]);
 
-/**
- * The rules of services wait for 30 s or a minute, so the run is longer and its faults are rarer. Only the waits
- * of a quarter of an hour and more are shortened.
- */
+/** The waits of several minutes are shortened. Those of deploys and gateways are the real ones. */
+const waits = {
+  versionRoomMs: 45_000,
+  sickMaxMs: 120_000,
+  sleepAfterMs: 15_000,
+  scaleDownMs: 15_000,
+  scaleDownMaxMs: 30_000,
+};
+
+/** The rules of services wait for 30 s or a minute, so the run is longer and its faults are rarer. */
 export function withServices(knobs: Knobs, { isGentle }: ServiceKnobs, random: Random): Knobs {
   const rarer = random.pick([1, 3, 8]);
   const rates = Object.entries(knobs.rates).map(([kind, ms]: [string, number]) => {
@@ -65,7 +74,7 @@ export function withServices(knobs: Knobs, { isGentle }: ServiceKnobs, random: R
   const odds = Object.keys(knobs.journal).map((kind) => [kind, 0]);
   return {
     ...knobs,
-    workers: random.between(isGentle ? 3 : 1, 5),
+    workers: random.between(isGentle ? 3 : 2, 5),
     faultsMs: random.between(90, 200) * 1_000,
     snapshotMs: 60_000,
     clients: 1,
@@ -79,17 +88,11 @@ export function withServices(knobs: Knobs, { isGentle }: ServiceKnobs, random: R
       operatorMs: 0,
       lostAnswers: 0,
     }),
-    limits: {
-      ...knobs.limits,
-      versionRoomMs: 60_000,
-      sickMaxMs: 120_000,
-      clientWindow: 1_024,
-      digestBatches: 64,
-    },
+    limits: { ...knobs.limits, ...waits, digestBatches: 64 },
   };
 }
 
 /** Only replicas use cards, so a cluster can be full for services while tasks still run. */
 export function withCards(plan: WorkerPlan, random: Random): WorkerPlan {
-  return { ...plan, amounts: { ...plan.amounts, card: random.between(0, 2) * 1_000 } };
+  return { ...plan, amounts: { ...plan.amounts, card: random.pick([0, 1, 1, 2, 3]) * 1_000 } };
 }

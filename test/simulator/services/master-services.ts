@@ -1,6 +1,8 @@
-// The leader's real handling of gateways, wired as src/master/service-wiring.ts does it.
+// The leader's real handling of gateways and its replica policy, wired as src/master/service-wiring.ts does it.
 
+import { scalingTimes } from "../../../src/autoscaler/times.ts";
 import type { Loop } from "../../../src/master/loop/loop.ts";
+import { ReplicaScaler } from "../../../src/master/scaling/replica-scaler.ts";
 import type { ServicesPorts } from "../../../src/master/services/service-ports.ts";
 import { Services } from "../../../src/master/services/services.ts";
 import { replicaId } from "../../../src/protocol/services/calls.ts";
@@ -9,12 +11,21 @@ import type { SimServices } from "../world.ts";
 type Ports = Pick<ServicesPorts, "clock" | "log" | "headTerm"> & { readonly loop: Loop };
 
 export function masterServices(simulated: SimServices, ports: Ports) {
-  const services = new Services({
+  const services: Services = new Services({
     ...ports,
     loop: watched(simulated, ports.loop),
     key: "key",
     grant: () => "grant",
+    onWaiting: (name) => scaler.wake(name),
   });
+  const scaler = new ReplicaScaler({
+    ...ports,
+    times: scalingTimes(),
+    loadOf: (name) => services.loadOf(name),
+    coresOf: () => undefined,
+    hasSilentGateway: () => services.term?.hasSilentGateway ?? true,
+  });
+  services.watch(() => scaler.changed());
   return { services };
 }
 

@@ -45,11 +45,11 @@ export function drawVersion(random: Random, knobs: ServiceKnobs, n: number): Cha
   const amounts = {
     memory: random.pick([20, 20, 400]),
     ...(random.chance(0.2) && { cpu: 1_000 }),
-    ...(random.chance(knobs.cardShare) && { card: random.pick([1_000, 1_000, 2_000]) }),
+    ...(random.chance(knobs.cardShare) && { card: random.pick([1_000, 1_000, 1_000, 2_000]) }),
   };
   return {
     ...plain,
-    needs: { amounts, required: random.chance(0.1) ? { zone: "b" } : {} },
+    needs: { amounts, required: random.chance(0.05) ? { zone: "b" } : {} },
     concurrency: random.pick([2, 100]),
     drainMs: random.pick([5_000, 30_000, 90_000]),
     stopFirst: random.chance(knobs.stopFirstShare),

@@ -81,7 +81,7 @@ export class SimServices {
   /** Busy and quiet spells make a service with a range grow, shrink and sleep. */
   #changePace(): void {
     const { random, knobs } = this;
-    this.#paces.set(random.pick(knobs.names), random.pick([0.5, 1, 1, Infinity]));
+    this.#paces.set(random.pick(knobs.names), random.pick([0.5, 1, Infinity]));
   }
 
   #keepCalling(service: string): void {
@@ -102,7 +102,8 @@ export class SimServices {
     const entry = gateway.entryOf(service);
     if (!entry || gateway.state !== "serving") return;
     const isGentle = knobs.isGentle && gateway.served.has(service);
-    const isAtRest = world.calm && this.#restedMs >= restMs && entry.replicas.length > 0;
+    const hasReady = entry.replicas.some(({ state }) => state === "ready");
+    const isAtRest = world.calm && this.#restedMs >= restMs && hasReady;
     if (isGentle) counts.gentleCalls++;
     const isLong = !world.calm && random.chance(0.1);
     const call = new SimCall(this, gateway, {
@@ -119,6 +120,9 @@ export class SimServices {
   heal(): void {
     this.#unrestAt = this.world.timeline.now;
     for (const { process } of this.gateways) process.wake();
+    // During the faults, a deploy usually ends a sick replica before it is replaced.
+    const [replica] = this.processes.values();
+    if (!this.knobs.isGentle && this.random.chance(0.25)) replica?.ail("hung", Infinity);
   }
 
   get #restedMs(): number {

@@ -3,8 +3,8 @@
 
 import type { Service } from "../../../src/core/service.ts";
 import { explainService } from "../../../src/core/services/explain.ts";
-import { jobOf, needsRoom, replicasOf, targetOf } from "../../../src/core/services/replicas.ts";
-import type { Replica } from "../../../src/core/services/replicas.ts";
+import { jobOf, needsRoom, replicasOf } from "../../../src/core/services/replicas.ts";
+import { takesCalls, targetOf, type Replica } from "../../../src/core/services/replicas.ts";
 import type { Job } from "../../../src/core/state.ts";
 import { replicaId } from "../../../src/protocol/services/calls.ts";
 import type { WorkerPlan } from "../worker-plan.ts";
@@ -32,10 +32,10 @@ function wrongReplicas(
   const { next, replicas } = service.record;
   const target = targetOf(service);
   if (!target || next !== 0) return "is still being changed";
-  if (all.some((one) => one.state !== "ready" && !needsRoom(one)))
-    return "has a replica in between";
   const job = jobOf(world.checker.shadow, target);
-  const ready = all.filter(({ state }) => state === "ready");
+  // An old replica, even a sick one, stays for as long as its successor has no room.
+  const ready = all.filter((one) => (one.job === job ? one.state === "ready" : takesCalls(one)));
+  if (all.some((one) => !ready.includes(one) && !needsRoom(one))) return "has a replica in between";
   const own = ready.filter((one) => one.job === job).length;
   if (own === replicas.wanted && all.length === own) return "";
   if (own >= replicas.wanted || ready.length > replicas.wanted) return "has too many replicas";
@@ -72,14 +72,16 @@ function disagreement(
   all: readonly Replica[],
 ): string {
   const text = (ids: readonly string[]) => ids.toSorted().join();
-  const ready = text(all.filter(({ state }) => state === "ready").map(idOf));
+  const serving = text(all.filter(takesCalls).map(idOf));
+  const ready = all.filter(({ state }) => state === "ready").map(idOf);
   const running = [...processes.values()].filter(({ job }) => job.serves?.service === name);
-  if (running.some(({ health }) => health !== "well")) return "has a process that is not well";
-  if (text(running.map((one) => one.name)) !== ready) return "has other processes than it knows";
+  if (running.some((one) => ready.includes(one.name) !== (one.health === "well")))
+    return "is wrong about the health of a process";
+  if (text(running.map((one) => one.name)) !== serving) return "has other processes than it knows";
   for (const gateway of gateways) {
     const listed = gateway.entryOf(name)?.replicas ?? [];
-    const isRight = text(listed.map(({ id }) => id)) === ready;
-    if (!isRight || listed.some(({ state }) => state !== "ready")) {
+    const isRight = listed.every(({ id, state }) => ready.includes(id) === (state === "ready"));
+    if (!isRight || text(listed.map(({ id }) => id)) !== serving) {
       return `is listed wrongly at ${gateway.node}: ${JSON.stringify(listed)}`;
     }
   }

@@ -47,13 +47,15 @@ export class ServiceUser {
     else if (what <= 7) this.#set(name, drawRange(random, knobs));
     else if (what <= 9) this.#drain();
     else if (what <= 11) this.#repeat();
-    else this.remove(name);
+    else if (random.chance(0.4)) this.remove(name);
   }
 
   #deploy(name: string): void {
     const { world, random, knobs } = this.#services;
     const isNew = !world.checker.shadow.services.has(name);
-    const version = drawVersion(random, knobs, ++this.#n);
+    // Most services begin well, so that later versions have calls to lose.
+    const isPlain = isNew && random.chance(0.7);
+    const version = isPlain ? plainVersion(++this.#n) : drawVersion(random, knobs, ++this.#n);
     this.#set(name, isNew ? { ...version, ...drawRange(random, knobs) } : version);
   }
 

@@ -1,0 +1,30 @@
+// Seeds with services, and the mutants that they must catch. `npm run test:long` runs more of them.
+
+import { describe, expect, it } from "vitest";
+import { mutantTests } from "../mutant-tests.ts";
+import { failureText, runSeed } from "../run.ts";
+import { firstServiceSeed } from "./knobs.ts";
+import { serviceMutants } from "./mutants.ts";
+
+describe("the simulator with services", () => {
+  it("finds nothing wrong in 24 seeds, which meet every situation that it counts", () => {
+    const totals = new Map<string, number>();
+    for (let seed = firstServiceSeed; seed < firstServiceSeed + 24; seed++) {
+      const result = runSeed(seed);
+      if (result.failure) throw new Error(failureText(result));
+      for (const [name, count] of Object.entries(result.services)) {
+        totals.set(name, (totals.get(name) ?? 0) + count);
+      }
+    }
+    expect(totals.get("gentleCalls")).toBeGreaterThan(2_000);
+    expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
+  });
+
+  it("repeats a seed exactly", () => {
+    expect(runSeed(firstServiceSeed).traceHash).toBe(runSeed(firstServiceSeed).traceHash);
+  });
+
+  describe("notices that", () => {
+    mutantTests(serviceMutants);
+  });
+});
