@@ -10,6 +10,8 @@ import { wrk } from "./wrk.ts";
 const rate = 2_000;
 /** The time that the tasks get to start. */
 const leadMs = 1_000;
+/** With less idle time than this, something else is using the machine, and the ratio would flatter. */
+const leftMin = 0.25;
 
 export async function besideBatch(rounds: number, seconds: number): Promise<Row[]> {
   await using world = await startWorld();
@@ -41,7 +43,7 @@ export async function besideBatch(rounds: number, seconds: number): Promise<Row[
       what: "the batch job's work ÷ what the calls leave",
       unit: "×",
       goal: { atLeast: 0.9 },
-      ...medianOf(all.map(({ kept, left }) => kept / left)),
+      ...medianOf(all.map(({ kept, left }) => (left < leftMin ? NaN : kept / left))),
       note: `the calls leave ${middle(all.map(({ left }) => 100 * left))} % of the cores`,
     },
   ];

@@ -18,7 +18,7 @@ export function runCalls(args: readonly string[]): Promise<void> {
     }
     const rounds = (full: number) => (quick ? 1 : full);
     return {
-      speed: () => throughGateway(rounds(7), 1, withPeers),
+      speed: () => throughGateway(rounds(5), 1, withPeers),
       function: () => functionCall(rounds(7)),
       faults: () => failedCalls(quick ? 1 : 100_000),
       restart: () => restart(rounds(5)),

@@ -203,6 +203,16 @@ describe("the line", () => {
     expect(second.sent).toEqual([0]);
   });
 
+  it("does not hold a call for ever while a replica keeps failing to start", () => {
+    const world = new World({ replicas: [], wakes: true });
+    const one = world.begin();
+    for (let n = 0; n < 20; n++) {
+      world.table({ replicas: [], wakes: n % 2 === 0 });
+      world.clock.pass(1_000);
+    }
+    expect(one.error?.code).toBe("service_down");
+  });
+
   it("tells only insiders why a service is down", () => {
     const world = new World({ replicas: [], why: "It ended with `bad password hunter2`." });
     const calls = [world.begin(), world.begin({ isInsider: false })];

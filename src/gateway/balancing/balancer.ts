@@ -76,8 +76,8 @@ export class Balancer {
       const service = this.#services.get(entry.name) ?? new Service(entry);
       this.#services.set(entry.name, service);
       // The time that a start took is not held against the calls that waited for it.
-      if (service.entry.wakes && !entry.wakes)
-        for (const call of service.line) call.seekingSince = now;
+      const hasWoken = service.entry.wakes && entry.replicas.length > 0 && !entry.wakes;
+      if (hasWoken) for (const call of service.line) call.seekingSince = now;
       service.isListed = true;
       service.update(entry, workers);
       this.#recallFromSilent(service, now);
