@@ -78,7 +78,8 @@ export async function failedCalls(callsMin: number): Promise<Row[]> {
 export async function killReplica(world: World): Promise<number> {
   const [victim] = await world.processes();
   const { replicaList } = await world.skein.client.service("web");
-  const attempts = (all: typeof replicaList) => all.reduce((sum, { attempt }) => sum + attempt, 0);
+  const attempts = (all: Readonly<typeof replicaList>) =>
+    all.reduce((sum, { attempt }) => sum + attempt, 0);
   if (!victim) throw new Error("no replica answers");
   const began = performance.now();
   process.kill(victim.pid, "SIGKILL");

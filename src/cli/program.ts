@@ -36,7 +36,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     {
       name: "gateway",
       summary: "run a gateway, which passes calls to services",
-      load: async () => (await import("./commands/gateway.ts")).defineGateway,
+      load: async () => (await import("./commands/services/gateway.ts")).defineGateway,
     },
   ],
   "Add machines and people:": [

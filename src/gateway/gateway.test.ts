@@ -26,7 +26,7 @@ describe("a gateway that starts", () => {
     expect(first.port).toBeGreaterThanOrEqual(gatewayPort);
     expect(second.port).not.toBe(first.port);
     await expect(gatewayFor([], { port: first.port })).rejects.toThrow(
-      `The gateway cannot listen on port ${first.port}: it is in use.`,
+      `Port ${first.port} on 127.0.0.1 is in use.`,
     );
   });
 

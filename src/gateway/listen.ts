@@ -3,15 +3,14 @@
 // The gateway makes a key at each start, and programs learn its pin from the leader. They ask for the fixed name, so
 // they get that key also beside --cert, whatever names the operator's certificate has.
 
-import { once } from "node:events";
 import type { Server } from "node:http";
-import { Server as NetServer, type AddressInfo } from "node:net";
+import { Server as NetServer } from "node:net";
 import { hostname } from "node:os";
-import { asError } from "../lib/as-error.ts";
 import type { Log } from "../lib/log.ts";
 import { planListening, type ListenPlan } from "../lib/port/listen-options.ts";
 import type { ListenOptions as PortOptions } from "../lib/port/listen-options.ts";
-import { openShared } from "../lib/port/listeners.ts";
+import { listenOn } from "../lib/port/listen-on.ts";
+import { listenOnFree, openShared } from "../lib/port/listeners.ts";
 import { certificateFor, newKey, pinOf } from "../lib/tls/certificate.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -34,14 +33,16 @@ export interface Listening {
   close(): Promise<void>;
 }
 
-const portsTriedMax = 100;
 /** A burst of new connections waits in the kernel. Beyond this number, a client would try again after 1 s. */
 const backlog = 4_096;
 
 export async function listen(server: Server, options: ListenOptions, log: Log): Promise<Listening> {
   const plan = await planGateway(options, log);
   if (plan.hasTls) return listenForAll(server, plan, log).catch(withSkeinCode);
-  const port = await bind(server, options.port);
+  const loopback = {
+    listen: (_: unknown, port: number) => listenOn(server, "127.0.0.1", port, backlog),
+  };
+  const { port } = await listenOnFree(loopback, plan).catch(withSkeinCode);
   server.on("error", (error) => log.warn("a connection could not be accepted", { error }));
   // Anybody can open a connection and then stay. Closing the idle ones lets this client's retry in.
   server.on("drop", () => server.closeIdleConnections());
@@ -76,22 +77,4 @@ async function listenForAll(http: Server, plan: ListenPlan, log: Log): Promise<L
     address: { port: shared.port, listens: "pinned", pin: pinOf(key), advertise },
     names: [url.hostname, hostname().toLowerCase()],
   };
-}
-
-async function bind(server: Server, wanted: number | undefined): Promise<number> {
-  const last = wanted ?? gatewayPort + portsTriedMax;
-  for (let port = wanted ?? gatewayPort; ; port++) {
-    try {
-      await once(server.listen({ host: "127.0.0.1", port, backlog }), "listening");
-      return (server.address() as AddressInfo).port; // Only a pipe has a string here.
-    } catch (cause) {
-      const isTaken = cause instanceof Error && "code" in cause && cause.code === "EADDRINUSE";
-      if (isTaken && port < last) continue;
-      const why = isTaken ? "it is in use" : asError(cause).message;
-      throw new SkeinError("conflict", `The gateway cannot listen on port ${port}: ${why}.`, {
-        hint: "Stop what uses it, or choose another with --port (0: any free one).",
-        cause,
-      });
-    }
-  }
 }

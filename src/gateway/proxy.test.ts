@@ -220,10 +220,10 @@ describe("what a client can make the gateway hold", () => {
   it("is at most 256 KiB each way, however large the bodies are and however slow the reader", async () => {
     const replica = await httpReplica((request, response) => request.pipe(response));
     const { port } = await gatewayFor([{ replicas: [replica.local] }]);
-    // The test owns no other client socket than its call's, so these are the gateway's two sockets.
-    let [incoming, toReplica]: [IncomingMessage?, Socket?] = [];
-    beforeRequests((request) => void (incoming ??= request));
-    const note = (message: unknown) => (toReplica = (message as { socket: Socket }).socket);
+    // The first request is the one that the gateway gets, and the last socket is the one that it opens.
+    const [requests, sockets]: [IncomingMessage[], Socket[]] = [[], []];
+    beforeRequests((request) => requests.push(request));
+    const note = (message: unknown) => sockets.push((message as { socket: Socket }).socket);
     subscribe("net.client.socket", note);
     onTestFinished(() => void unsubscribe("net.client.socket", note));
     const block = randomBytes(1_000_003);
@@ -236,12 +236,13 @@ describe("what a client can make the gateway hold", () => {
     for await (const piece of (await once(call, "response"))[0]) {
       got.update(piece);
       if (pieces++ % 20 === 0) await new Promise((resolve) => setTimeout(resolve, 2));
+      const [incoming, toReplica] = [requests[0], sockets.at(-1)];
       const up = (incoming?.readableLength ?? NaN) + (toReplica?.writableLength ?? NaN);
       const down = (toReplica?.readableLength ?? NaN) + (incoming?.socket.writableLength ?? NaN);
       [held.up, held.down] = [Math.max(held.up, up), Math.max(held.down, down)];
     }
     expect(got.digest("hex")).toBe(sent.digest("hex"));
-    expect(toReplica?.localPort).not.toBe(call.socket?.localPort);
+    expect(sockets.at(-1)).not.toBe(call.socket);
     expect(Math.min(held.up, held.down)).toBeGreaterThan(0);
     expect(Math.max(held.up, held.down)).toBeLessThanOrEqual(256 * 1_024);
   });

@@ -20,7 +20,7 @@ function sizeText(bytes: number): string {
 function timeText(ms: number): string {
   if (ms > 86_400_000 && ms % 86_400_000 === 0) return `${ms / 86_400_000} days`;
   if (ms >= 3_600_000) return `${ms / 3_600_000} h`;
-  if (ms > 60_000) return `${ms / 60_000} min`;
+  if (ms > 60_000 && ms % 30_000 === 0) return `${ms / 60_000} min`;
   return ms >= 1_000 ? `${ms / 1_000} s` : `${ms} ms`;
 }
 

@@ -38,6 +38,8 @@ const server = createServer((request, response) => {
   else response.end(request.url);
 });
 new WebSocketServer({ server }).on("connection", (socket, { headers }) =>
-  socket.on("message", (text) => socket.send(`${headers.cookie ?? "nobody"} said ${text}`)),
+  socket.on("message", (text) =>
+    socket.send(`${headers.cookie ?? "nobody"} said ${Buffer.concat([text]).toString()}`),
+  ),
 );
 server.listen(process.env.PORT, "127.0.0.1");

@@ -101,7 +101,7 @@ withTool("command -v wrk")("wrk loses no GET while a replica is killed (needs wr
 test("a gateway says that its port is taken, and exits with 0 after SIGTERM", async () => {
   const second = cluster.spawn(["gateway", "--url", cluster.url, "--port", new URL(url).port]);
   expect((await once(second, "close"))[0]).toBe(5);
-  expect(cluster.stderr).toMatch(/The gateway cannot listen on port \d+: it is in use/);
+  expect(cluster.stderr).toMatch(/Port \d+ on 127.0.0.1 is in use/);
   gateway.child.kill("SIGTERM");
   expect((await once(gateway.child, "exit"))[0]).toBe(0);
   expect((await skein.client.gateways()).items).toEqual([]);

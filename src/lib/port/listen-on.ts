@@ -11,10 +11,12 @@ export function listenOn(
   backlog?: number,
 ): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
-    server.once("error", (error) => reject(cannotListen(error, host, port)));
-    server.listen({ host: host?.replace(/^\[|\]$/g, ""), port, backlog }, () => {
-      resolve(server.address() as AddressInfo); // Only a pipe has a string here.
+    const listens = () => resolve(server.address() as AddressInfo); // Only a pipe has a string here.
+    server.once("error", (error) => {
+      server.off("listening", listens);
+      reject(cannotListen(error, host, port));
     });
+    server.listen({ host: host?.replace(/^\[|\]$/g, ""), port, backlog }, listens);
   });
 }
 

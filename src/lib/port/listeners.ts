@@ -72,7 +72,11 @@ async function openPlain({ http, plan }: ListenersOptions): Promise<Listeners> {
   return { url, address: plan.advertise?.(port) ?? url, close: async () => {} };
 }
 
-async function listenOnFree(shared: SharedPort, { host, port, nextPort }: ListenPlan) {
+/** Takes the plan's port or, if the plan allows it, the next free one. */
+export async function listenOnFree(
+  shared: Pick<SharedPort, "listen">,
+  { host, port, nextPort }: ListenPlan,
+): Promise<AddressInfo> {
   for (let tries = 0; ; tries++) {
     try {
       return await shared.listen(host, port === 0 ? 0 : port + tries);

@@ -20,7 +20,10 @@ const services = {
   join: { is: "worker", load: async () => (await import("./join.ts")).defineJoin },
   master: { is: "master", load: async () => (await import("../master.ts")).defineMaster },
   worker: { is: "worker", load: async () => (await import("../worker.ts")).defineWorker },
-  gateway: { is: "gateway", load: async () => (await import("../gateway.ts")).defineGateway },
+  gateway: {
+    is: "gateway",
+    load: async () => (await import("../services/gateway.ts")).defineGateway,
+  },
   up: { is: "cluster", load: async () => (await import("../up.ts")).defineUp },
 };
 

@@ -1,13 +1,13 @@
 // skein gateway: runs a gateway in this process.
 
 import type { Command } from "commander";
-import { findCluster, type ClusterOptions } from "../connection/connection.ts";
-import { logOptions, ownedOption } from "../daemon/daemon.ts";
-import { listenOptions } from "../daemon/listen-flags.ts";
-import { runGateway, type GatewayFlags } from "../daemon/run-gateway.ts";
-import type { Cli } from "../invocation/cli.ts";
-import { collected, described, jsonOption, placeOptions } from "../invocation/options.ts";
-import { showOptions, wholeNumber } from "../invocation/options.ts";
+import { findCluster, type ClusterOptions } from "../../connection/connection.ts";
+import { logOptions, ownedOption } from "../../daemon/daemon.ts";
+import { listenOptions } from "../../daemon/listen-flags.ts";
+import { runGateway, type GatewayFlags } from "../../daemon/run-gateway.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { collected, described, jsonOption, placeOptions } from "../../invocation/options.ts";
+import { showOptions, wholeNumber } from "../../invocation/options.ts";
 
 interface GatewayOptions extends ClusterOptions, GatewayFlags {
   readonly master?: readonly string[];
