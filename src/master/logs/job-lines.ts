@@ -20,7 +20,8 @@ import { linesOfPiece } from "./piece-lines.ts";
 /** Limits on the bytes that one call scans and returns, so that other calls get a turn. */
 const lookBytesMax = 8 * 1024 * 1024;
 const answerBytesMax = 4 * 1024 * 1024;
-const batchPieces = 32;
+/** One large piece can fill a page, so the first batch is small. */
+const batchPieces = { first: 2, max: 32 };
 /** Each damaged piece costs a request to the other masters. */
 const damagedMax = 16;
 const begin: LinePlace = [0, 0, 0, 0, -1];
@@ -116,6 +117,7 @@ class SegmentCursor {
   #from: LinePlace;
   #pieces: readonly CheckedPiece[] = [];
   #index = 0;
+  #batch = batchPieces.first;
 
   constructor(segment: LogSegment, query: PiecesQuery, from: LinePlace) {
     this.#segment = segment;
@@ -134,15 +136,16 @@ class SegmentCursor {
 
   go(): void {
     this.#index++;
-    if (this.#index < this.#pieces.length || this.#pieces.length < batchPieces) return;
+    if (this.#index < this.#pieces.length || this.#pieces.length < this.#batch) return;
     const [at, task, attempt, start] = placeOf(this.#pieces.at(-1));
     this.#from = [at, task, attempt, start + 1, 0];
+    this.#batch = Math.min(batchPieces.max, 4 * this.#batch);
     this.#load();
   }
 
   #load(): void {
     this.#index = 0;
-    this.#pieces = this.#segment.pieces(this.#query, this.#from, batchPieces);
+    this.#pieces = this.#segment.pieces(this.#query, this.#from, this.#batch);
   }
 }
 
