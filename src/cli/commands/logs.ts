@@ -49,7 +49,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
       .option("--tail <n>", "only the last n lines", wholeNumber(0, 10_000))
       .option("--since <time>", "only lines newer than 90s, 10m, 2h, 1d, or a date and time")
       .option("--limit <n>", "maximum number of lines for a whole job", wholeNumber(1), 100_000),
-  ).action(async (text: string, options: LogsOptions) => {
+  ).action(async (text: string, options: LogsOptions, command: Command) => {
     const since = options.since === undefined ? undefined : timeOf(options.since, cli.io.now());
     const client = await cli.client(options);
     const { signal } = cli.io;
@@ -58,10 +58,12 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const service = parseServiceName(text);
     if (service) {
       const { showServiceLines } = await import("../services/service-logs.ts");
+      // A service never ends, so only a limit that the user has typed ends following it.
+      const isEndless = follow && command.getOptionValueSource("limit") === "default";
       return showServiceLines(
         client,
         { ...service, version: version ?? service.version },
-        lines,
+        isEndless ? { ...lines, limit: Number.POSITIVE_INFINITY } : lines,
         cli,
       );
     }
