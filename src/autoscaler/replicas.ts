@@ -126,6 +126,6 @@ function busyReplicas({ cores, coresEach, isUsed }: ReplicaFacts): number {
 
 function loadText(facts: ReplicaFacts): string {
   return busyReplicas(facts) > facts.calls / facts.concurrency
-    ? `its replicas use ${facts.cores.toFixed(1)} cores`
+    ? `its replicas use ${Number(facts.cores.toFixed(2))} cores`
     : `it has ${Number(facts.calls.toFixed(1))} calls at a time`;
 }

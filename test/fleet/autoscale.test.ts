@@ -60,8 +60,10 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
       "1s",
       "--detach",
     ]);
-    const why = async () => (await client.serviceWhy("web")).reasons.join(" ");
-    await expect.poll(why).toContain("Pool gpu has asked for 1 machine (gpu-1)");
+    const why = async () => (await client.serviceWhy("web")).verdict;
+    await expect
+      .poll(why)
+      .toMatch(/No worker has joined\. Pool gpu has asked for \d machines? \(gpu-1/);
     const [b, c] = [await network.add("borealis"), await network.add("cygnus")];
     const first = await boot("gpu-1", b);
     const again = await c.skein(["join", "--pool", "gpu"], first.line);

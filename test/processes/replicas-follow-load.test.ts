@@ -73,6 +73,12 @@ test("replicas follow the load up, down, to zero and back, and no call fails", a
   await (await cluster.leader()).kill();
   await callUntil(12, "/slow", "3: ready ready ready");
   await expect.poll(replicas).toBe("0: ");
+
+  // One caller is far below this concurrency, so only the cores can ask for a second replica.
+  const byCores = ["--replicas", "1..2", "--concurrency", "100", "--needs", "cpu=0.002"];
+  expect((await run(cluster, "service", "set", "web", ...byCores)).child.exitCode).toBe(0);
+  await callUntil(1, "/", "2: ready ready");
   const { items } = await skein.client.eventList();
+  expect(JSON.stringify(items)).toMatch(/from 1 to 2 replicas: its replicas use [\d.]+ cores/);
   expect(JSON.stringify(items)).toContain("scales from 0 to 1 replica: it was called");
 });

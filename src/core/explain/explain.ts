@@ -38,6 +38,8 @@ export interface WorkerFacts {
   readonly absent?: (hash: string) => string | undefined;
 }
 
+export const startWorkerAdvice = "Start one: skein worker";
+
 export function explain(
   state: State,
   job: Job,
@@ -222,7 +224,7 @@ function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] 
 function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new Map()): Reason[] {
   const workers = [...state.workers.values()].filter((worker) => worker.state !== "gone");
   if (workers.length === 0) {
-    return [reason("workers", "No worker has joined. Start one: skein worker")];
+    return [reason("workers", `No worker has joined. ${startWorkerAdvice}`)];
   }
   const own = state.classes.get(job.classKey) ?? makeClass(job);
   const refused = new Map<string, { filter: string; workers: string[] }>();

@@ -1,5 +1,6 @@
 // Converts services into the API's JSON views. Of a version's environment they have only the names.
 
+import { startWorkerAdvice } from "../../../core/explain/explain.ts";
 import type { Service, Version } from "../../../core/service.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
@@ -60,7 +61,11 @@ export function explained(
   const said = explainService(state, service, time, { ailing: sessions.conditions.ailing(state) });
   const waits = replicasOf(state, service).findLast(needsRoom);
   const machines = waits ? pools.newsFor(state, waits.job).map(({ text }) => text) : [];
-  return { ...said, reasons: [...machines, ...said.reasons] };
+  const [first, ...more] = machines;
+  if (first === undefined) return said;
+  // Nobody should start a worker by hand while a pool is getting one.
+  const verdict = `${said.verdict.replace(` ${startWorkerAdvice}.`, "")} ${first}`;
+  return { ...said, verdict, reasons: [...more, ...said.reasons] };
 }
 
 function versionView(state: State, service: Service, version: Version): ServiceVersionView {
