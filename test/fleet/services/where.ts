@@ -6,7 +6,7 @@ import { defineTask } from "skein";
 export const where = defineTask({
   name: "where",
   retry: { attempts: 2 },
-  run: (_: null) => hostname(),
+  run: (_input: null) => hostname(),
 });
 
 export async function fetch(request: Request): Promise<Response> {

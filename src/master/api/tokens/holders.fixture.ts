@@ -58,7 +58,7 @@ export function passOf(attempt: PassAttempt): Holder {
 /** Deploys a service in a name, and waits until its replica is placed on w1, which must have memory. */
 export async function replicaOf({ master }: ApiWorld, by: string, name = "web") {
   const id = randomBytes(16).toString("hex");
-  const change = { code: { kind: "command", argv: ["serve"] } } as const;
+  const change = { code: { kind: "command", argv: ["serve"], env: {}, stdin: "none" } } as const;
   const common = { name, by, anyOwner: false, key: null, namespace: "default" };
   await ask(master, { kind: "setService", ...common, id, change });
   const job = master.loop.peek(({ jobNumbers }) => present(jobNumbers.get(id), "the version"));
