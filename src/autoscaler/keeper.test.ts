@@ -7,7 +7,10 @@ import { scalingTimes } from "./times.ts";
 /** A keeper whose scripts end at once. */
 function keeperOf(max: number) {
   const keeper = new Keeper(max, scalingTimes());
-  const world = { second: 0, fails: (_: Script): boolean => false };
+  const world: { second: number; fails: (script: Script) => boolean } = {
+    second: 0,
+    fails: () => false,
+  };
   /** Returns the scripts of this time, as "second kind machine". */
   const pass = (seconds: number, wanted: number, states: Record<number, MemberState> = {}) => {
     const workers = Object.entries(states).map(([machine, state]) => {
