@@ -28,6 +28,13 @@ export function checkRequest(request: IncomingMessage): Target | Refusal {
   if (encoding !== undefined && httpVersion !== "1.1") {
     return malformed("Only HTTP/1.1 has Transfer-Encoding.", "Send Content-Length.");
   }
+  if (
+    httpVersion === "1.1" &&
+    (headers.expect?.toLowerCase() ?? "100-continue") !== "100-continue"
+  ) {
+    const message = "The gateway knows no Expect but 100-continue.";
+    return { ...malformed(message, "Leave the field out."), status: 417 };
+  }
   let hosts = 0;
   for (let n = 0; n < rawHeaders.length; n += 2) {
     if (rawHeaders[n]?.length === 4 && rawHeaders[n]?.toLowerCase() === "host") hosts++;

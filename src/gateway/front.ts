@@ -53,8 +53,10 @@ export class Front {
     // By default Node drops the fields after the first thousand, although its parser has obeyed them.
     server.maxHeadersCount = 0;
     server.maxConnections = limits.gatewayConnectionsMax;
+    // Node must answer no request by itself, or `Peer.response` would not know that the socket is in use.
+    for (const event of ["request", "checkContinue", "checkExpectation"])
+      server.on(event, this.#take);
     // The types say Duplex, but this server only gets sockets.
-    server.on("request", this.#take).on("checkContinue", this.#take);
     server.on("upgrade", (request, socket, rest) => this.#upgrade(request, socket as Socket, rest));
     server.on("clientError", (error, socket) => this.#turnAway(socket as Socket, unparsed(error)));
     server.on("connect", (_request, socket) => {

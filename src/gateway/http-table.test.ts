@@ -237,6 +237,16 @@ describe("a client", () => {
     expect(client.received).not.toMatch(/expect/i);
   });
 
+  it("that expects anything else gets 417, and cannot end the gateway with a handshake behind it", async () => {
+    const { port, seen } = await echoing();
+    const unknown = get("/", "Expect: magic");
+    await new RawClient(port, unknown + get("/", "Connection: Upgrade", "Upgrade: websocket"))
+      .closed;
+    expect(await new RawClient(port, unknown).closed).toMatch(/^HTTP\/1.1 417 .*"hint"/s);
+    await ask(port, { path: "/next" });
+    expect(seen).toEqual(["/next"]);
+  });
+
   it("that asks for h2c gets HTTP/1.1, again and again", async () => {
     const { port } = await echoing();
     const client = new RawClient(port);
