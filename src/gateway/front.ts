@@ -101,7 +101,8 @@ export class Front {
   #upgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void {
     const peer = this.#parts.peers.of(socket);
     // The connection cannot be taken from a response that is still being written.
-    if (peer.response || peer.pipelined > 0) return void socket.destroy();
+    // Node also parses the rest of a packet after the socket has broken, and the last response then keeps it.
+    if (peer.response || peer.pipelined > 0 || socket.destroyed) return void socket.destroy();
     if (rest.length > 0) socket.unshift(rest);
     if (!isWebSocket(request)) return ignoreUpgrade(this.server, request, socket);
     this.#upgraded.add(socket);

@@ -247,6 +247,23 @@ describe("a client", () => {
     expect(seen).toEqual(["/next"]);
   });
 
+  it("that resets its connection cannot end the gateway with a handshake that it sent ahead", async () => {
+    const { port } = await echoing();
+    const ready = get("/.skein/ready");
+    const client = new RawClient(port, ready);
+    await client.gets("ready\n");
+    // The first response cannot be written, while Node goes on parsing the packet.
+    client.send(
+      ready +
+        post("Content-Length: 2") +
+        "ab" +
+        get("/", "Connection: Upgrade", "Upgrade: websocket"),
+    );
+    client.socket.resetAndDestroy();
+    await client.closed;
+    expect((await ask(port)).status).toBe(200);
+  });
+
   it("that asks for h2c gets HTTP/1.1, again and again", async () => {
     const { port } = await echoing();
     const client = new RawClient(port);
