@@ -92,7 +92,8 @@ function progressOf(cli: Cli): (service: ServiceChangedView) => void {
     const now = cli.io.now();
     if (cli.canShowProgress) {
       const spent = now - began < 1_000 ? "" : `${duration(now - began)}: `;
-      return cli.progress(truncate(spent + verdict, cli.err.width - 1, cli.err));
+      // The terminal echoes Ctrl-C as "^C", and a line that this made wrap could not be erased.
+      return cli.progress(truncate(spent + verdict, cli.err.width - 3, cli.err));
     }
     if (verdict === noted.verdict || now - noted.at < noteMs) return;
     noted = { verdict, at: now };
@@ -129,7 +130,7 @@ function sayDone(service: ServiceChangedView, urls: readonly string[], cli: Cli)
   const call = first === undefined ? `skein call ${name} /` : `skein call ${first} INPUT`;
   const [reach = call, ...more] = urls;
   if (replicas.max === 0) {
-    return cli.sayNext(`${head} has no replicas.`, [
+    return cli.sayNext(`${head} is set to 0 replicas.`, [
       "start",
       `skein service set ${name} --replicas 1`,
     ]);
