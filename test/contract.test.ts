@@ -25,7 +25,9 @@ describe("CLI and SDK", () => {
         const code = text.replaceAll(/\/\/.*$|^\s*\*.*$/gm, "");
         if (/["'`]\/v1\b/.test(code) && !known.has(path)) found.push(path);
         // Code that sends HTTP without the client's transport could bypass the table.
-        const talks = /\bfrom "(undici|node:https?|node:net|ws)"|(?<![.#])\bfetch\(/.test(code);
+        const talks = /\bfrom "(undici|node:https?|node:net|ws)"|(?<![.#]|async )\bfetch\(/.test(
+          code,
+        );
         if (talks && !talkers.has(path)) found.push(path);
       }
     }
@@ -46,6 +48,8 @@ describe("CLI and SDK", () => {
  * doctor (to probe ports), the parser of addresses, and the tunnel (which carries a browser's bytes to the leader).
  */
 const talkers = new Set([
+  // It connects to gateways, which are not masters and have no routes in the table.
+  "sdk/services/gateway-list.ts",
   "client/transport.ts",
   "sdk/node-transport.ts",
   "sdk/exchange.ts",

@@ -94,15 +94,18 @@ export const checkCommands: Rule = (sources) => {
   return documentsOf(sources)
     .filter(({ path }) => !path.startsWith("bench/peers/"))
     .flatMap(({ path, text }) =>
-      [...text.matchAll(/\bnpm (run )?([a-z][\w:-]*)/g)].flatMap((match): readonly Finding[] => {
-        const name = match[2] ?? "";
-        const exists = name in scripts || (match[1] === undefined && npmVerbs.has(name));
-        const inCode = isQuoted(text, match.index);
-        if (exists || !inCode) return [];
-        const what = `“${match[0]}” is not a script of package.json.`;
-        const remedy = "add the script or correct the document.";
-        return [{ path, line: lineAt(text, match.index), rule: "command", what, remedy }];
-      }),
+      // What `skein` runs in a copy of the reader's own folder is not a script of this package.
+      [...text.matchAll(/(?<!--dir \. -- )\bnpm (run )?([a-z][\w:-]*)/g)].flatMap(
+        (match): readonly Finding[] => {
+          const name = match[2] ?? "";
+          const exists = name in scripts || (match[1] === undefined && npmVerbs.has(name));
+          const inCode = isQuoted(text, match.index);
+          if (exists || !inCode) return [];
+          const what = `“${match[0]}” is not a script of package.json.`;
+          const remedy = "add the script or correct the document.";
+          return [{ path, line: lineAt(text, match.index), rule: "command", what, remedy }];
+        },
+      ),
     );
 };
 

@@ -80,7 +80,7 @@ function nameOf(task: FunctionCall["task"]): string {
     "invalid",
     `The task ${task.name} is a command, and only functions are called.`,
     {
-      hint: "Use run() for a command that ends, and fetch() for one that serves HTTP.",
+      hint: "Use skein.run() for a command that ends, and skein.fetch() for one that serves HTTP.",
     },
   );
 }

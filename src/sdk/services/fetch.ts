@@ -14,7 +14,9 @@ import type { Exchange } from "../exchange.ts";
 import type { GatewayCall, GatewayCalls } from "./gateway-calls.ts";
 
 /** As for the global `fetch`. A `Request` will do, too. */
-export type FetchInit = Pick<RequestInit, "method" | "headers" | "body" | "signal">;
+export interface FetchInit extends Pick<RequestInit, "method" | "headers" | "signal"> {
+  readonly body?: RequestInit["body"] | AsyncIterable<Uint8Array>;
+}
 
 const repeatableMethods = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE"]);
 /** These fields describe one connection, or are Skein's own. */
@@ -31,7 +33,7 @@ export async function fetchService(
   if (signal?.aborted) throw abortReason(signal);
   // A Request checks the fields, and adds the type of a form or a text.
   const isStreamed = isStream(content);
-  const init = { method, headers: given, body: isStreamed ? new Uint8Array() : content };
+  const init = { method, headers: given, body: isStream(content) ? new Uint8Array() : content };
   const request = new Request(`http://${service}.invalid${path}`, init);
   const { pathname, search } = new URL(request.url);
   const headers = Object.fromEntries(
