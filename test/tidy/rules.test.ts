@@ -309,7 +309,7 @@ describe("citations", () => {
   it("a rule number in a comment, a test title or a document must be defined once", () => {
     const files = {
       "docs/rules.md": "- **K7** Slices.\n- **L1** Append first.\n- **K7** Again.",
-      "src/a.ts": '/** V8 keeps K7\n and (PS2). */ const path = "M1 2";',
+      "src/a.ts": '/** It keeps K7\n and (PS2). */ const path = "M1 2";',
       "src/a.test.ts": 'it("holds R1 and L1", f); it.skipIf(x)(`R2`, f);',
       "docs/b.md": "See K77.",
     };
