@@ -7,6 +7,7 @@ import { Random } from "../../../test/simulator/random.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { fitCount } from "../accounting.ts";
+import { present } from "../invariants.ts";
 import { isSuitable } from "../placement/filters.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { needsRoom, servesOf, stays, targetOf } from "./replicas.ts";
@@ -19,7 +20,8 @@ const names = ["web", "api"];
 function act(cluster: ServiceCluster, random: Random, step: number): void {
   const below = (count: number) => Math.floor(random.float() * count);
   const pick = <T>(items: readonly T[]) => items[below(items.length)];
-  const name = pick(names)!;
+  const oneOf = <T>(items: readonly T[]) => present(pick(items), "item");
+  const name = oneOf(names);
   const service = cluster.state.services.get(name);
   const running = pick(cluster.replicas(name).filter(({ worker }) => worker));
   const worker = pick([...cluster.state.workers.values()].filter(({ lostTime }) => lostTime === 0));
@@ -29,17 +31,17 @@ function act(cluster: ServiceCluster, random: Random, step: number): void {
     () => cluster.set({ needs: { amounts: { memory: (1 + below(3)) * 256_000 } } }, name),
     () => cluster.set({ replicas: { min: count, max: count } }, name),
     () => service && cluster.set({ version: rollbackTarget(service) ?? 1 }, name),
-    () => running && cluster.end(running, pick([endReasons.exit, endReasons.notReady])!.code),
+    () => running && cluster.end(running, oneOf([endReasons.exit, endReasons.notReady]).code),
     () => running && cluster.say(running, "sick"),
     () => worker && cluster.lose(worker.number),
     () => worker && cluster.drain(worker.number, below(2) === 0),
-    () => cluster.host(`w${step}`, 1 + below(6), { labels: { zone: pick(["a", "b", "c"])! } }),
-    () => cluster.wait(pick([100, 1_000, 31_000, 61_000])!),
+    () => cluster.host(`w${step}`, 1 + below(6), { labels: { zone: oneOf(["a", "b", "c"]) } }),
+    () => cluster.wait(oneOf([100, 1_000, 31_000, 61_000])),
     () => (cluster.state = decodeState(encodeState(cluster.state))),
     () => below(4) === 0 && cluster.ask({ kind: "removeService", name, ...anybody }),
     ...Array.from({ length: 10 }, () => () => cluster.step(name)),
   ];
-  pick(actions)!();
+  oneOf(actions)();
 }
 
 const anybody = { by: "test", anyOwner: true, key: null };

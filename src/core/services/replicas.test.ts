@@ -190,7 +190,8 @@ describe("a worker with replicas", () => {
 describe("placement", () => {
   function zoned() {
     const cluster = new ServiceCluster();
-    for (const id of ["a1", "a2", "a3", "b1"]) cluster.host(id, 16, { labels: { zone: id[0]! } });
+    for (const id of ["a1", "a2", "a3", "b1"])
+      cluster.host(id, 16, { labels: { zone: id.charAt(0) } });
     cluster.serve(4);
     return cluster;
   }

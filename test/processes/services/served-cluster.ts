@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { createClient, type Client } from "skein/client";
+import { present } from "../../../src/core/invariants.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { endProcess, isAlive, until } from "../tools.ts";
 import { CallLoad, type FailedCall } from "./call-load.ts";
@@ -51,7 +52,8 @@ export class ServedCluster implements AsyncDisposable {
     const masters = this.cluster.urls.flatMap((url) => ["--master", url]);
     const place = ["--data", this.cluster.dir, "--id", id, "--port", "0", "--json"];
     const child = this.cluster.spawn(["gateway", ...masters, ...place]);
-    const [line] = (await once(createInterface({ input: child.stdout! }), "line")) as [string];
+    const input = present(child.stdout ?? undefined, "stdout");
+    const [line] = (await once(createInterface({ input }), "line")) as [string];
     const { port } = JSON.parse(line) as { port: number };
     const ready = `http://127.0.0.1:${port}/.skein/ready`;
     const headers = { connection: "close" };
@@ -60,7 +62,7 @@ export class ServedCluster implements AsyncDisposable {
   }
 
   gateway(id: string): ChildProcess {
-    return this.gateways.get(id)!.child;
+    return present(this.gateways.get(id), id).child;
   }
 
   /** Begins a deploy, and returns its version. */
@@ -110,7 +112,7 @@ export class ServedCluster implements AsyncDisposable {
   /** The pid of a replica that answers calls. */
   async replica(): Promise<number> {
     await this.load.versions();
-    return [...this.load.replicas.keys()].find(isAlive)!;
+    return present([...this.load.replicas.keys()].find(isAlive), "replica");
   }
 
   get #ledger(): string {

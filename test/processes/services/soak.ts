@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { present } from "../../../src/core/invariants.ts";
 import { Random } from "../../simulator/random.ts";
 import { endProcess, until } from "../tools.ts";
 import type { FailedCall } from "./call-load.ts";
@@ -80,7 +81,10 @@ async function restartWorker({ cluster }: ServedCluster, random: Random, signal:
 
 async function soak(minutes: number, random: Random): Promise<string[]> {
   await using served = await ServedCluster.start();
-  const watched = { gateway: served.gateway("g1").pid!, worker: served.cluster.worker("w1").pid! };
+  const watched = {
+    gateway: present(served.gateway("g1").pid, "g1"),
+    worker: present(served.cluster.worker("w1").pid, "w1"),
+  };
   const wrong: string[] = [];
   const counts = new Map<string, number>();
   const memory: Record<string, number>[] = [];
@@ -88,7 +92,7 @@ async function soak(minutes: number, random: Random): Promise<string[]> {
   const passed = () => (performance.now() - began) / 60_000;
   let lostPosts = 0;
   while (passed() < minutes) {
-    const [name, fault] = Object.entries(faults)[random.next() % Object.keys(faults).length]!;
+    const [name, fault] = random.pick(Object.entries(faults));
     counts.set(name, (counts.get(name) ?? 0) + 1);
     await fault.strike(served, random);
     await served.cluster.workersActive(3);

@@ -25,7 +25,7 @@ async function expectOnlyPostsOfTheDead(code: string): Promise<void> {
 
 async function workerWithReplica(): Promise<string> {
   const { replicaList } = await served.client.service("web");
-  return replicaList[0]!.worker!;
+  return replicaList[0]?.worker ?? expect.unreachable();
 }
 
 describe("under constant load", () => {
@@ -62,7 +62,7 @@ describe("under constant load", () => {
 
   it("a rollback fails no call", async () => {
     const { rollbackTo } = await served.client.service("web");
-    await served.client.setService("web", { version: rollbackTo! });
+    await served.client.setService("web", { version: rollbackTo ?? expect.unreachable() });
     expect(await served.settled()).toBe(1);
     expect(await served.failures()).toEqual([]);
   });
