@@ -56,6 +56,7 @@ export class ServiceChecker {
 
   /** Checks an entry against the state before it. `batch` is all that is stored with it. */
   before(entry: Entry, batch: readonly Entry[]): void {
+    this.#services.listing.before(entry);
     if (entry.kind === "jobCreated" && entry.spec.serves) {
       const program = programOf(entry.spec.code);
       this.#check(!this.made.has(program), `K8: the deploy of "${program}" makes a second version`);

@@ -157,7 +157,8 @@ export class SimGateway {
   }
 
   #take(table: Table): void {
-    const { world, counts } = this.#services;
+    const { world, counts, listing } = this.#services;
+    listing.check(table);
     const before = this.balancer.directory?.table.index ?? 0;
     if (table.index < before) counts.olderTables++;
     if (!this.balancer.take(table)) return;

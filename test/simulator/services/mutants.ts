@@ -53,6 +53,13 @@ export const serviceMutants: readonly Mutant[] = [
     2_000_001,
   ),
   one(
+    "the replicas of a lost worker leave the table at once",
+    "src/core/services/replicas.ts",
+    `return takesCalls(record) && state.workers.get(record.worker)?.state === "lost";`,
+    "return false;",
+    2_000_004,
+  ),
+  one(
     "a gateway takes an older table",
     "src/gateway/balancing/balancer.ts",
     "if (this.#directory?.isReplacedBy(table) === false) return false;",

@@ -5,8 +5,9 @@ import type { JobDescriptor } from "../../../src/protocol/messages.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import { replicaId } from "../../../src/protocol/services/calls.ts";
 import type { Slot, SlotAttempt, SlotHandlers } from "../../../src/worker/slots/executor.ts";
-import type { SimExecutor } from "../executor.ts";
 import type { Link } from "../network.ts";
+import type { Process } from "../process.ts";
+import type { WorkerPlan } from "../worker-plan.ts";
 import type { SimServices } from "../world.ts";
 import { behaviorOf } from "./programs.ts";
 
@@ -14,6 +15,14 @@ import { behaviorOf } from "./programs.ts";
 export interface Work {
   readonly ms: number;
   carriedOut(): void;
+}
+
+/** What a replica needs of its worker's executor. */
+interface Host {
+  readonly plan: WorkerPlan;
+  readonly process: Process;
+  readonly slots: { delete(slot: SimReplica): void };
+  checkAmounts(): void;
 }
 
 /** The one byte that a replica answers with. */
@@ -36,12 +45,12 @@ export class SimReplica implements Slot {
   #calls = 0;
   readonly #links = new Set<Link>();
   readonly #services: SimServices;
-  readonly #executor: SimExecutor;
+  readonly #executor: Host;
   readonly #handlers: SlotHandlers;
 
   constructor(
     services: SimServices,
-    executor: SimExecutor,
+    executor: Host,
     { job, id, handlers }: { job: JobDescriptor; id: number; handlers: SlotHandlers },
   ) {
     this.#services = services;

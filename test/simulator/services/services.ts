@@ -11,6 +11,7 @@ import { ServiceChecker } from "./checker.ts";
 import { cutZone, injectGatewayFault, injectReplicaFault } from "./faults.ts";
 import { SimGateway } from "./gateway.ts";
 import type { ServiceKnobs } from "./knobs.ts";
+import { ListingChecker } from "./listing.ts";
 import { isGood } from "./programs.ts";
 import type { SimReplica } from "./replica.ts";
 import { unrestOf } from "./settled.ts";
@@ -25,6 +26,7 @@ export class SimServices {
   readonly random: Random;
   readonly knobs: ServiceKnobs;
   readonly checker = new ServiceChecker(this);
+  readonly listing = new ListingChecker(this);
   /** The processes that live. Those of replicas are by `replicaId`. */
   readonly gateways = new Set<SimGateway>();
   readonly processes = new Map<string, SimReplica>();
@@ -34,12 +36,13 @@ export class SimServices {
     ...{ deployed: 0, rolledBack: 0, promoted: 0, failed: 0, scaled: 0, replacing: 0, removed: 0 },
     ...{ toldDone: 0, toldFailed: 0, toldReplaced: 0, repeatedRequests: 0 },
     ...{ noRoom: 0, madeRoom: 0, stopFirstStarts: 0, earlyStops: 0, lateStops: 0 },
-    ...{ lostReplicas: 0, zoneCuts: 0, olderTables: 0 },
+    ...{ lostReplicas: 0, lastResorts: 0, zoneCuts: 0, olderTables: 0 },
   };
   readonly #user: ServiceUser;
   /** By service, its callers' mean time between calls as a multiple of the seed's. */
   readonly #paces = new Map<string, number>();
   #unrestAt = 0;
+  #hadLastTrouble = false;
   #hasRested = false;
 
   constructor(world: World, knobs: ServiceKnobs) {
@@ -120,9 +123,6 @@ export class SimServices {
   heal(): void {
     this.#unrestAt = this.world.timeline.now;
     for (const { process } of this.gateways) process.wake();
-    // During the faults, a deploy usually ends a sick replica before it is replaced.
-    const [replica] = this.processes.values();
-    if (!this.knobs.isGentle && this.random.chance(0.25)) replica?.ail("hung", Infinity);
   }
 
   get #restedMs(): number {
@@ -139,6 +139,7 @@ export class SimServices {
       const unrest = services.map((service) => this.#unrestOf(service)).find(Boolean);
       const waits = unrest ?? (this.#user.isDone ? "" : "a deploy is told nothing");
       if (waits) this.#unrestAt = this.world.timeline.now;
+      else if (!this.#hadLastTrouble) this.#makeLastTrouble();
       if (this.#restedMs < restMs + provingCallsMs) return waits || "the services keep changing";
       this.#hasRested = true;
       for (const { record } of services) this.#user.remove(record.name);
@@ -147,6 +148,14 @@ export class SimServices {
     if (left !== undefined) return `${left} is not removed`;
     const busy = [...this.gateways].find(({ calls }) => calls.size > 0);
     return busy ? `a call at ${busy.node} never ends` : "";
+  }
+
+  #makeLastTrouble(): void {
+    const { lastTrouble, names } = this.knobs;
+    const [replica] = this.processes.values();
+    this.#hadLastTrouble = true;
+    if (lastTrouble === "a replica hangs") replica?.ail("hung", Infinity);
+    else if (lastTrouble === "a version has no room") this.#user.overask(this.random.pick(names));
   }
 
   /** A bad version must go back by itself. Only if there is no good one to go back to does the user step in. */

@@ -59,6 +59,14 @@ export class ServiceUser {
     this.#set(name, isNew ? { ...version, ...drawRange(random, knobs) } : version);
   }
 
+  /** Deploys a version that no worker is large enough for. */
+  overask(name: string): void {
+    this.#set(name, {
+      ...plainVersion(++this.#n),
+      needs: { amounts: { memory: 20, card: 9_000 } },
+    });
+  }
+
   repair(name: string): void {
     this.#set(name, plainVersion(++this.#n));
   }
