@@ -49,27 +49,38 @@ const ofServices: readonly Screen[] = [
 ];
 
 async function main(wanted: readonly string[]): Promise<void> {
-  await mkdir(folder, { recursive: true });
-  await using dashboard = await Dashboard.open({ masters: 3, workers: 0, cpus: 3 });
-  const take = async (screens: readonly Screen[]) => {
-    for (const [look, options] of Object.entries(looks)) {
-      const page = await dashboard.page(options);
-      for (const [name, path, shown] of screens) {
-        if (wanted.length > 0 && !wanted.includes(name)) continue;
-        await page.goto(dashboard.cluster.url + path);
-        await page.getByText(shown).first().waitFor({ state: "attached" });
-        await picture(page, `${name}-${look}`);
-      }
-      await page.close();
-    }
-  };
   if (wanted.length === 0) await rm(folder, { recursive: true, force: true });
-  await take([firstSteps]);
+  await mkdir(folder, { recursive: true });
+  const isOfServices = (name: string) => ofServices.some(([one]) => one === name);
+  if (wanted.length === 0 || !wanted.every(isOfServices)) await takeStudio(wanted);
+  if (wanted.length === 0 || wanted.some(isOfServices)) await takeServices(wanted);
+}
+
+async function takeStudio(wanted: readonly string[]): Promise<void> {
+  await using dashboard = await Dashboard.open({ masters: 3, workers: 0, cpus: 3 });
+  await take(dashboard, [firstSteps], wanted);
   await using skein = await dashboard.cluster.connect();
-  await take(screensOf(await openStudio(dashboard.cluster, skein)));
-  if (wanted.length === 0 || ofServices.some(([name]) => wanted.includes(name))) {
-    await using _calls = await openServices(dashboard.cluster, skein);
-    await take(ofServices);
+  await take(dashboard, screensOf(await openStudio(dashboard.cluster, skein)), wanted);
+}
+
+/** Services get a cluster of their own, so that the studio's jobs do not show in their latency. */
+async function takeServices(wanted: readonly string[]): Promise<void> {
+  await using dashboard = await Dashboard.open({ workers: 0, cpus: 3 });
+  await using skein = await dashboard.cluster.connect();
+  await using _calls = await openServices(dashboard.cluster, skein);
+  await take(dashboard, ofServices, wanted);
+}
+
+async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: readonly string[]) {
+  for (const [look, options] of Object.entries(looks)) {
+    const page = await dashboard.page(options);
+    for (const [name, path, shown] of screens) {
+      if (wanted.length > 0 && !wanted.includes(name)) continue;
+      await page.goto(dashboard.cluster.url + path);
+      await page.getByText(shown).first().waitFor({ state: "attached" });
+      await picture(page, `${name}-${look}`);
+    }
+    await page.close();
   }
   for (const complaint of await dashboard.complained()) console.error(complaint);
 }

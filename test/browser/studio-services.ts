@@ -14,6 +14,10 @@ export async function openServices(
   skein: Skein,
 ): Promise<AsyncDisposable> {
   const { client } = skein;
+  for (const [id, zone] of Object.entries({ ash: "east", birch: "west" })) {
+    cluster.startWorker(id, ["--memory", "8GiB", "--label", `zone=${zone}`]);
+  }
+  await cluster.workersActive(2);
   const gateway = await startGateway(cluster, skein);
   const serve = (settings: Parameters<typeof serveSite>[2]) => serveSite(cluster, skein, settings);
   const env = { DATABASE_URL: "postgres://frames", SESSION_KEY: "geese" };
@@ -27,7 +31,7 @@ export async function openServices(
   // These two are meant to fail.
   await serve({ name: "uploads", routes: ["/uploads"], ...broken }).catch(() => {});
   await serve({ name: "gallery", ...broken }).catch(() => {});
-  await until(async () => (await client.service("gallery")).series.length >= pointsShown, 240_000);
+  while ((await client.service("gallery")).series.length < pointsShown) await sleep(1_000);
   await client.setService("gallery", { env: { HOLD: "1" } });
   await until(async () => {
     const { replicaList } = await client.service("gallery");
