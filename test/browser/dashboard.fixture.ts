@@ -94,9 +94,9 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** A page that is logged in with a named token. */
-  async pageOf(token: string, look?: Look): Promise<Page> {
+  async pageOf(token: string, look?: Look, master = this.cluster.url): Promise<Page> {
     const page = await this.stranger(look);
-    await page.goto(`${this.cluster.url}/login`);
+    await page.goto(`${master}/login`);
     await paste(page, token);
     await page.getByTitle("Logged in as").waitFor();
     return page;

@@ -48,6 +48,6 @@ export async function startGateway(cluster: ProcessCluster, skein: Skein): Promi
   if (!first) throw new Error(`the gateway did not start:\n${cluster.stderr}`);
   return {
     url: first.localUrl,
-    [Symbol.asyncDispose]: async () => void (await endProcess(child, "SIGKILL")),
+    [Symbol.asyncDispose]: () => endProcess(child, "SIGKILL"),
   };
 }

@@ -22,8 +22,8 @@ const patiently = { timeout: 120_000 };
 const serve = (settings: Parameters<typeof serveSite>[2]) =>
   serveSite(dashboard.cluster, skein, settings);
 const answerOf = async (path: string) => (await fetch(gateway.url + path)).text();
-const go = async (page: Page, path: string) =>
-  page.goto((await dashboard.cluster.leader()).url + path);
+/** It stays at the master where the page has logged in. */
+const go = (page: Page, path: string) => page.goto(new URL(path, page.url()).href);
 const versionOn = (page: Page, number: number) =>
   page.getByRole("listitem", { name: `v${number}`, exact: true });
 
@@ -48,7 +48,9 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
   }, 240_000);
   afterEach(async () => {
     await dashboard.closePages();
-    expect(await dashboard.complained()).toEqual([]);
+    // A standby sends the page on to the leader with this error.
+    const complaints = await dashboard.complained();
+    expect(complaints.filter((one) => !/^503 \S+( .*not_leading|$)/.test(one))).toEqual([]);
   });
   afterAll(async () => {
     await gateway[Symbol.asyncDispose]();
@@ -109,8 +111,8 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
 
   test("rates and output follow the calls, which only the leader counts, also on a page of a standby", async () => {
     const [standby] = await dashboard.cluster.standbys();
-    const page = await dashboard.page();
-    await page.goto(`${standby?.url}/services/web`);
+    const page = await dashboard.pageOf(await dashboard.token("wall", "viewer"), {}, standby?.url);
+    await go(page, "/services/web");
     await page.getByText("v1 listens").waitFor();
     const failed = page.getByRole("region", { name: "Failed calls" }).locator(".value");
     expect(await failed.innerText()).toBe("0/s");
@@ -118,10 +120,6 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
       .poll(() => answerOf("/web/broken").then(() => failed.innerText()), patiently)
       .not.toBe("0/s");
     await page.getByRole("log").getByText("no such frame").first().waitFor();
-    // The standby sent the page on to the leader.
-    expect((await dashboard.complained()).filter((one) => !one.includes("not_leading"))).toEqual(
-      [],
-    );
   });
 
   test("a deploy shows as it goes on, and the buttons take it back and return to a chosen version", async () => {

@@ -12,7 +12,7 @@ import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime, shortId } from "../ui/format.ts";
 import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
 import { Table, type Column } from "../ui/table.tsx";
-import { ServiceLink } from "./services/services.tsx";
+import { ServiceLink } from "../ui/service-link.tsx";
 
 const kindsOf = (...prefixes: string[]) =>
   eventKinds.filter((kind) => prefixes.some((prefix) => kind.startsWith(prefix)));

@@ -27,13 +27,13 @@ import {
   Trouble,
 } from "../../ui/parts.tsx";
 import { State, StateBar, StateLegend } from "../../ui/states.tsx";
-import { VersionHead } from "../services/version-head.tsx";
 import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
 import { Stream } from "./job-stream.tsx";
 import { Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
+import { VersionHead } from "./version-head.tsx";
 
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "logs"] as const;

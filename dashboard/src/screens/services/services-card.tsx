@@ -6,7 +6,7 @@ import { useServices } from "../../api/services.ts";
 import { count, rate } from "../../ui/format.ts";
 import { Card } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
-import { ServiceLink } from "./services.tsx";
+import { ServiceLink } from "../../ui/service-link.tsx";
 
 const shownMax = 12;
 

@@ -1,12 +1,13 @@
 // The Services screen: each service's state, version, replicas and calls.
 
-import { Link, useNavigate } from "@tanstack/react-router";
+import { useNavigate } from "@tanstack/react-router";
 import type { ServiceView } from "../../../../src/client/index.ts";
 import { replicasText } from "../../../../src/protocol/services/service-words.ts";
 import { useServices } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { count, latency, plural, rate } from "../../ui/format.ts";
-import { Command, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { ServiceLink } from "../../ui/service-link.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 
@@ -58,14 +59,6 @@ function summary(services: readonly ServiceView[]): string {
   const replicas = services.reduce((sum, one) => sum + one.replicas.ready, 0);
   const all = `${plural(services.length, "service")}, ${plural(replicas, "replica")} ready`;
   return ill === 0 ? all : `${all}, ${count(ill)} ${ill === 1 ? "needs" : "need"} attention`;
-}
-
-export function ServiceLink({ name }: { readonly name: string }) {
-  return (
-    <Link to="/services/$service" params={{ service: name }}>
-      <Name text={name} />
-    </Link>
-  );
 }
 
 /** Each word gets a frame, because a route such as "/" would be lost among commas. */

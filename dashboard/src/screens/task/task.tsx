@@ -13,7 +13,7 @@ import { clockTime, count, duration, exactTime, shortId } from "../../ui/format.
 import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { lookOf, State, TaskState } from "../../ui/states.tsx";
-import { ServiceLink } from "../services/services.tsx";
+import { ServiceLink } from "../../ui/service-link.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];

@@ -6,7 +6,7 @@ import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { count } from "../../ui/format.ts";
 import { Ago, Command, Fact, Id, Name } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
-import { ServiceLink } from "./services.tsx";
+import { ServiceLink } from "../../ui/service-link.tsx";
 
 export function VersionHead(props: {
   readonly job: JobView;
