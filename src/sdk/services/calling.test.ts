@@ -282,6 +282,17 @@ describe("fetch", () => {
     await expect(skein.fetch("web", "users")).rejects.toMatchObject({ code: "invalid" });
   });
 
+  test("a status that no Response can have is an error that names it, and is not asked for again", async () => {
+    const gone = defer<void>();
+    const odd = await gateway((_, response) => {
+      response.on("close", gone.resolve).writeHead(999).write("without end");
+    });
+    const { skein } = await connected([odd]);
+    await expect(skein.fetch("web")).rejects.toThrow(/web answered with the status 999/);
+    await gone.promise;
+    expect(odd.seen.calls).toBe(1);
+  });
+
   test("sends a form with its boundary", async () => {
     const form = await gateway((request, response) => {
       response.setHeader("content-type", request.headers["content-type"] ?? "");

@@ -21,6 +21,8 @@ export interface FetchInit extends Pick<RequestInit, "method" | "headers" | "sig
 const repeatableMethods = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE"]);
 /** These fields describe one connection, or are Skein's own. */
 const notPassed = /^(connection|keep-alive|transfer-encoding|upgrade|expect|skein-.*)$/;
+/** A gateway passes on up to 999, but a Response cannot have more than this. */
+const statusMax = 599;
 const withoutBody = new Set([204, 205, 304]);
 
 export async function fetchService(
@@ -59,6 +61,11 @@ export async function fetchService(
         "If the call may be repeated, give it an Idempotency-Key and a body that is not a stream.",
       signal: own.signal,
       read: async (response, exchange) => {
+        if (response.status > statusMax) {
+          // Aborting closes the connection, and keeps this error from being taken for a break.
+          own.abort(oddStatus(service, response.status));
+          throw abortReason(own.signal);
+        }
         const head = { status: response.status, headers: headersOf(exchange) };
         if (request.method !== "HEAD" && !withoutBody.has(response.status))
           return new Response(streamOf(response, { service, own, unlink }), head);
@@ -84,6 +91,11 @@ function checkTarget(service: string, path: string): void {
   throw new SkeinError("invalid", `${JSON.stringify(path)} is not a path.`, {
     hint: "Begin it with a slash, such as /users?page=2.",
   });
+}
+
+function oddStatus(service: string, status: number): SkeinError {
+  const message = `${service} answered with the status ${status}, which HTTP does not have.`;
+  return new SkeinError("call_broken", message, { hint: `Let it use 200 to ${statusMax}.` });
 }
 
 /** A body that fails aborts the call, so that its error is not taken for a broken connection. */
