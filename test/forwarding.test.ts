@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { tableOf } from "../src/gateway/balancing/tables.fixture.ts";
 import { ask, echo, FakeLeader, httpReplica, until } from "../src/gateway/gateway.fixture.ts";
+import { head, RawClient, rawReplica } from "../src/gateway/gateway.fixture.ts";
 import { startGateway } from "../src/gateway/gateway.ts";
 import { dialThroughWorker } from "../src/gateway/through-worker.ts";
 import { networkId } from "../src/lib/network-id.ts";
@@ -64,6 +65,18 @@ test("a response that its replica breaks off arrives as broken, and not as compl
   const replica = await httpReplica((_, response) => response.write("half", () => replica.kill()));
   const { port } = await gatewayBefore([(await workerWith(replica.local)).worker]);
   await expect(ask(port)).rejects.toThrow("aborted");
+});
+
+test("a response arrives although the replica closes in the middle of a large upload", async () => {
+  const refusal = head("HTTP/1.1 413 Too Large", "Content-Length: 0");
+  const replica = await rawReplica((socket) => socket.write(refusal, () => socket.destroy()));
+  const { port } = await gatewayBefore([(await workerWith(replica.local)).worker]);
+  const upload = head("POST / HTTP/1.1", "Host: localhost", "Content-Length: 4000000");
+  for (let n = 0; n < 10; n++) {
+    const client = new RawClient(port, upload + "x".repeat(4e6));
+    await client.gets("\r\n");
+    expect(client.received).toMatch(/^HTTP\/1.1 413 /);
+  }
 });
 
 test("a POST that a worker refuses goes to another replica, since it has reached none", async () => {

@@ -1,6 +1,7 @@
 // One connection to a replica. It carries one call at a time, and knows whether that call can have arrived.
 
 import type { Socket } from "node:net";
+import { readOnAfterFailedWrites } from "../lib/port/read-on.ts";
 import { MalformedResponse, ResponseParser, type Parsed } from "./response-parser.ts";
 
 /** The call that has the connection. */
@@ -11,8 +12,6 @@ export interface ConnectionUser {
   /** The connection has ended before the response did. `fault` is set if the response was malformed. */
   onBroken(fault: string | undefined): void;
 }
-
-type Written = (error?: Error | null) => void;
 
 export class Connection {
   readonly socket: Socket;
@@ -27,7 +26,7 @@ export class Connection {
   constructor(socket: Socket) {
     this.socket = socket;
     this.#isLoopbackTcp = socket.remoteAddress === "127.0.0.1" && !("encrypted" in socket);
-    this.#readOnAfterFailedWrites();
+    readOnAfterFailedWrites(socket, () => (this.#hasWriteFailed = true));
     socket.on("data", this.#read).on("end", this.#ended);
     socket.on("drain", () => this.#user?.onDrain());
     socket.on("error", () => this.#break(undefined)).on("close", () => this.#break(undefined));
@@ -100,23 +99,5 @@ export class Connection {
     const user = this.#user;
     this.destroy();
     user?.onBroken(fault);
-  }
-
-  /**
-   * A server may answer 413 and close while the upload goes on. Node would destroy the socket at the failed
-   * write, with that answer unread. So the failure is only noted, and the reading side ends the connection.
-   */
-  #readOnAfterFailedWrites(): void {
-    const { socket } = this;
-    const noting = (done: Written): Written => {
-      return (error) => {
-        if (error) this.#hasWriteFailed = true;
-        done();
-      };
-    };
-    const write = socket._write.bind(socket);
-    const writev = socket._writev?.bind(socket);
-    socket._write = (chunk, encoding, done) => write(chunk, encoding, noting(done));
-    if (writev) socket._writev = (chunks, done) => writev(chunks, noting(done));
   }
 }

@@ -8,6 +8,7 @@
 import { STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { asError } from "../../lib/as-error.ts";
+import { readOnAfterFailedWrites } from "../../lib/port/read-on.ts";
 import { splice } from "../../lib/port/splice.ts";
 import { dialLocal } from "../../lib/tls/opening.ts";
 import type { Grant } from "../../payloads/transfer/grants.ts";
@@ -41,6 +42,7 @@ export class Forwarder {
     this.#connect(request, grant).then(
       (replica) => {
         socket.write(switched);
+        readOnAfterFailedWrites(replica);
         splice(socket, replica);
       },
       (error: SkeinError) => refuse(socket, error),

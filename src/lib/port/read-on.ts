@@ -1,0 +1,22 @@
+// Keeps a socket readable after a write has failed.
+//
+// A server may answer 413 and close while the upload goes on. Node would destroy the socket at the failed write,
+// with that answer unread.
+
+import type { Socket } from "node:net";
+
+type Written = (error?: Error | null) => void;
+
+/** From now on a failed write only drops its bytes, and the reading side ends the connection. */
+export function readOnAfterFailedWrites(socket: Socket, onFailed?: () => void): void {
+  const noting = (done: Written): Written => {
+    return (error) => {
+      if (error) onFailed?.();
+      done();
+    };
+  };
+  const write = socket._write.bind(socket);
+  const writev = socket._writev?.bind(socket);
+  socket._write = (chunk, encoding, done) => write(chunk, encoding, noting(done));
+  if (writev) socket._writev = (chunks, done) => writev(chunks, noting(done));
+}
