@@ -66,17 +66,20 @@ export function givenLines(
   segments: LogSegments,
   { job, lines, came }: GivenQuery,
 ): readonly string[] {
-  /** Caches the last piece, because consecutive lines often end in the same one. */
-  let last: { readonly of: string; readonly ends: ReadonlySet<number> } | undefined;
+  /** Caches each segment's last piece, because consecutive lines often end in the same one. */
+  const lasts = new Map<LogSegment, { readonly of: string; readonly ends: ReadonlySet<number> }>();
   return lines.filter((id) => {
     const [task = 0, attempt = 0, behind = 0] = id.split(".").map(Number);
     return segments.all.some((segment) => {
-      const piece = segment.ending({ job, task, attempt }, behind, came);
-      if (!piece?.sound) return false;
-      const of = `${segment.number} ${task} ${attempt} ${piece.start}`;
+      const start = segment.endingStart({ job, task, attempt }, behind, came);
+      if (start === undefined) return false;
+      const of = `${task} ${attempt} ${start}`;
+      let last = lasts.get(segment);
       if (last?.of !== of) {
-        const ends = new Set(linesOfPiece(segments, job, piece).map((line) => line.behind));
-        last = { of, ends };
+        const piece = segment.ending({ job, task, attempt }, behind, came);
+        const found = piece?.sound ? linesOfPiece(segments, job, piece) : [];
+        last = { of, ends: new Set(found.map((line) => line.behind)) };
+        lasts.set(segment, last);
       }
       return last.ends.has(behind);
     });

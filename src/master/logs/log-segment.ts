@@ -230,6 +230,18 @@ export class LogSegment {
     return row && { ...row, sound: isSound(row) };
   }
 
+  /** Returns where the piece of `ending` starts, without reading its bytes. */
+  endingStart(
+    { job, task, attempt }: LogAddress,
+    behind: number,
+    came: number,
+  ): number | undefined {
+    const number = this.#jobNumber(job);
+    if (number === undefined) return undefined;
+    const row = this.#sql.endingStart.get(number, task, attempt, behind, came);
+    return (row as Pick<Row, "start"> | undefined)?.start;
+  }
+
   close(): void {
     if (this.#db.isOpen) this.#db.close();
   }
@@ -272,6 +284,10 @@ function prepare(db: DatabaseSyncInstance) {
     ),
     ending: db.prepare(
       `SELECT ${columns} FROM pieces WHERE ${ofAttempt} AND start < ? AND id <= ?
+       ORDER BY start DESC LIMIT 1`,
+    ),
+    endingStart: db.prepare(
+      `SELECT start FROM pieces WHERE ${ofAttempt} AND start < ? AND id <= ?
        ORDER BY start DESC LIMIT 1`,
     ),
     spans: db.prepare(`SELECT start, length, flags FROM pieces WHERE ${ofAttempt} ORDER BY start`),
