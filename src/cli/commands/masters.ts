@@ -5,9 +5,8 @@ import type { Client, MastersView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import { ago, count, duration } from "../text/format.ts";
-import { fromLeader } from "../invocation/from-leader.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { state, table } from "../text/render.ts";
 

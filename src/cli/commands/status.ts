@@ -3,9 +3,8 @@
 import type { Command } from "commander";
 import type { StatusView } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import { ago, bytes, count, plural } from "../text/format.ts";
-import { fromLeader } from "../invocation/from-leader.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { countsText } from "../text/job-text.ts";

@@ -6,7 +6,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 // The client's index would also load the decoder of outcomes, which slows every start.
 import { createClient } from "../../client/client.ts";
-import type { Client, Transport } from "../../client/index.ts";
+import type { CallOptions, Client, Transport } from "../../client/index.ts";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -186,3 +186,23 @@ function reportingFailures(
     }
   };
 }
+
+/** Longer than an election among healthy masters. */
+const leaderMs = 3_000;
+
+/** Reads from the leader, and falls back to any master if there is no leader. */
+export async function fromLeader<T>(
+  cli: { readonly io: Io },
+  ask: (options: CallOptions) => Promise<T>,
+): Promise<T> {
+  const { signal } = cli.io;
+  try {
+    return await ask({ signal, strong: true, retryMs: leaderMs });
+  } catch (error) {
+    const nobodyLeads = error instanceof SkeinError && nobody.has(error.code);
+    if (!nobodyLeads) throw error;
+    return ask({ signal });
+  }
+}
+
+const nobody: ReadonlySet<string> = new Set(["not_leading", "stalled"]);

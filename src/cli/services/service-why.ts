@@ -6,7 +6,7 @@ import type {
   ServiceVersionView,
 } from "../../protocol/services/service-views.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { fromLeader } from "../invocation/from-leader.ts";
+import { fromLeader } from "../connection/connection.ts";
 import { adviceText, linesOf } from "../text/wrap.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
 import { replicaTable } from "./service-text.ts";

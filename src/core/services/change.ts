@@ -116,7 +116,9 @@ function newSpec(
   const code = change.code ?? base?.code;
   if (!code) return undefined;
   const version = (newest?.number ?? 0) + 1;
-  const spec = versionSpec({ name, version, namespace, by }, base, { ...change, code });
+  // Replicas act in the name of their job (D12). An operator who restarts a service must not lend it theirs.
+  const owner = service?.record.by ?? by;
+  const spec = versionSpec({ name, version, namespace, by: owner }, base, { ...change, code });
   const isSame = target && base && settingsText(base) === settingsText(spec);
   return isSame && !change.restart ? undefined : spec;
 }

@@ -90,6 +90,15 @@ describe("a deploy", () => {
     expect(cluster.replicas()).toHaveLength(8);
   });
 
+  it("by an operator still runs in the name of the service's owner", () => {
+    const cluster = served(1);
+    const request = { name: "web", namespace: "default", id: "e".repeat(16), key: null };
+    const operator = { by: "olga", anyOwner: true };
+    cluster.ask({ kind: "setService", ...request, ...operator, change: { restart: true } });
+    expect(cluster.replica(2, 0).job.spec.by).toBe("test");
+    expect(cluster.service().record.versions.at(-1)?.by).toBe("olga");
+  });
+
   it("waits for masters that cannot read services", () => {
     const cluster = new ServiceCluster();
     cluster.state.featureLevel = 3;

@@ -105,6 +105,6 @@ function attemptOver(): SkeinError {
 function personGone(name: string): SkeinError {
   const message = `This pass acts in the name of ${name}, who no longer has a token that may submit.`;
   return new SkeinError("unauthorized", message, {
-    hint: `Take the service over with \`skein service restart NAME\`, or run \`skein token create ${name}\`.`,
+    hint: `Run \`skein token create ${name}\`, or remove the service and serve it under another token.`,
   });
 }

@@ -4,10 +4,9 @@ import type { Command } from "commander";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { fixedServerName } from "../../../lib/tls/certificate.ts";
 import { newToken } from "../../../protocol/access/token.ts";
-import type { ClusterOptions } from "../../connection/connection.ts";
+import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
 import { hashOfToken, listeningUrls, shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { fromLeader } from "../../invocation/from-leader.ts";
 import {
   clusterOptions,
   described,
@@ -181,8 +180,8 @@ function sayEnded(ended: EndedTokensView, cli: Cli): void {
     cli.print(jobs.map((job) => `${shortId(job.id)}  ${job.name}\n`).join(""));
   }
   if (services.length > 0) {
-    const text = `${plural(services.length, "service")} that ${name} deployed will go on, but can no longer use the API.`;
-    cli.sayNext(text, ["take over", "skein service restart NAME"]);
+    const text = `${plural(services.length, "service")} of ${name} will go on, but can no longer use the API.`;
+    cli.sayNext(text, ["remove one", "skein service remove NAME"]);
     cli.print(`${services.join("\n")}\n`);
   }
   if (made.length === 0) return;

@@ -95,9 +95,7 @@ export async function handleEndTokens(
 
 function servicesActingAs({ services }: State, name: string): string[] {
   const records = [...services.values()].map(({ record }) => record);
-  const acting = records.filter(({ versions, current, next }) =>
-    versions.some(({ number, by }) => by === name && (number === current || number === next)),
-  );
+  const acting = records.filter(({ by, removed }) => by === name && !removed);
   return acting.map((record) => record.name).sort();
 }
 
