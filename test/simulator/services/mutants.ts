@@ -50,7 +50,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/change.ts",
     `checkServicesLevel(state, "services") ?? repeated(state, key);`,
     `checkServicesLevel(state, "services");`,
-    2_000_001,
+    2_000_002,
   ),
   one(
     "the replicas of a lost worker leave the table at once",
@@ -64,7 +64,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/gateway/balancing/balancer.ts",
     "if (this.#directory?.isReplacedBy(table) === false) return false;",
     "",
-    2_000_003,
+    2_000_004,
   ),
   one(
     "a gateway sends a broken POST again",

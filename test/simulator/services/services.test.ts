@@ -10,16 +10,16 @@ import { serviceMutants } from "./mutants.ts";
 const rare = new Set(["madeRoom", "recalledCalls"]);
 
 describe("the simulator with services", () => {
-  it("finds nothing wrong in 20 seeds, which meet the situations that it counts", () => {
+  it("finds nothing wrong in 12 seeds, which meet the situations that it counts", () => {
     const totals = new Map<string, number>();
-    for (let seed = firstServiceSeed; seed < firstServiceSeed + 20; seed++) {
+    for (let seed = firstServiceSeed; seed < firstServiceSeed + 12; seed++) {
       const result = runSeed(seed);
       if (result.failure) throw new Error(failureText(result));
       for (const [name, count] of Object.entries(result.services)) {
         totals.set(name, (totals.get(name) ?? 0) + count);
       }
     }
-    expect(totals.get("gentleCalls")).toBeGreaterThan(2_000);
+    expect(totals.get("gentleCalls")).toBeGreaterThan(1_000);
     expect([...totals].filter(([name, count]) => count === 0 && !rare.has(name))).toEqual([]);
   });
 

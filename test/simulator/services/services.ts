@@ -156,6 +156,10 @@ export class SimServices {
     this.#hadLastTrouble = true;
     if (lastTrouble === "a replica hangs") replica?.ail("hung", Infinity);
     else if (lastTrouble === "a version has no room") this.#user.overask(this.random.pick(names));
+    else if (lastTrouble === "a worker is lost" && replica) {
+      const { masters, network } = this.world;
+      for (const { node } of masters) network.between(node, replica.node).cut(90_000);
+    }
   }
 
   /** A bad version must go back by itself. Only if there is no good one to go back to does the user step in. */
