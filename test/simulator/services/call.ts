@@ -118,6 +118,8 @@ export class SimCall implements CallPort, OpenCall, Work {
     if (code === "call_timeout") return now - this.#sentAt >= this.#timeoutMs * slack;
     if (code === "unknown_service") return this.#gateway.entryOf(service) === undefined;
     if (code !== "service_down" && code !== "service_full") return false;
+    const waiting = [...this.#gateway.calls].filter(({ at }) => at === undefined);
+    if (code === "service_full" && waiting.length > limits.callsWaitingMax) return true;
     return now - this.#beganAt >= limits.callWaitMs * slack && !this.#hasFineReplica();
   }
 

@@ -78,6 +78,6 @@ export const serviceMutants: readonly Mutant[] = [
     "src/gateway/balancing/resend.ts",
     `if (call.wasBroken) return "twice";`,
     "",
-    2_000_001,
+    2_000_010,
   ),
 ];
