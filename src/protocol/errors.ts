@@ -275,7 +275,7 @@ export const errorKinds = {
   call_timeout: kind(
     504,
     6,
-    false,
+    true,
     "The replica did not answer in time",
     "Look at `skein logs SERVICE`, or raise the limit: `skein service set SERVICE --timeout 5m`.",
   ),
