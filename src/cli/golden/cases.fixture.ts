@@ -30,7 +30,10 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("map square.ts --input 1..3 --detach", { json: true }),
     line("map none.ts --input 1..3"),
   ],
-  gateway: [line("gateway --port 70000"), line("gateway --trust balancer")],
+  gateway: [
+    line("gateway --id g1 --port 0", { real: true, endsAt: /g1.*http/ }),
+    line("gateway --port 0 --trust balancer"),
+  ],
   serve: [
     line("serve square.ts --replicas 0..8"),
     line("serve --name web --route / --route web.localhost -- npm start"),

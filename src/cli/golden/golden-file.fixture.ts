@@ -57,6 +57,7 @@ function scrubbed(text: string): string {
     .replace(/within [\d.]+ m?s/g, "within 2 ms")
     .replace(/in [\d.]+ m?s \([\d,]+\/s\)/g, "in 0.1 s (30/s)")
     .replace(/"pid":\d+/g, '"pid":4711')
+    .replace(/"port":\d{5}/g, '"port":17420')
     .replace(/\b[a-z0-9]{20}\b/g, "ckqyr7wmahypc9kknwhn")
     .replace(/"wall": \d+/g, '"wall": 1795176000000')
     .replace(/: \d+ KiB, up/g, ": 433 KiB, up")

@@ -234,6 +234,16 @@ describe("a call that fails", () => {
     expect(one.sent).toHaveLength(4);
   });
 
+  it("because other gateways fill its replica does not make the whole line try at once", () => {
+    const world = new World({ replicas: replicas(1) });
+    const refused = world.begin();
+    world.fail(refused, "refused");
+    const later = Array.from({ length: 10 }, () => world.begin());
+    expect(at(later, 0)).toEqual([]);
+    world.clock.pass(100);
+    expect(at(later, 0).length).toBeGreaterThan(0);
+  });
+
   it.each([
     ["a GET", {}, true, undefined],
     ["a POST with a key", { ...post, hasIdempotencyKey: true }, true, undefined],

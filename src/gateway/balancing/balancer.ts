@@ -161,6 +161,7 @@ export class Balancer {
     const now = this.#clock.now();
     replica.erred(now);
     if (failure.kind === "unreached") replica.breaker.failed(now);
+    if (failure.kind === "refused") replica.fullUntil = now + tickMs;
     if (failure.kind === "malformed") {
       this.#fail(service, call, "broken", badResponse(call, replica, failure.fault));
     } else if (failure.kind === "broken") {
@@ -181,6 +182,7 @@ export class Balancer {
     if (call.state === "ended") return;
     const service = this.#serviceOf(call);
     const now = this.#clock.now();
+    if (call.replica && how === "complete") call.replica.fullUntil = -Infinity;
     this.#close(service, call, how !== "complete" ? how : call.status >= 500 ? "error" : "ok", now);
     this.#serveLine(service, now);
   }
@@ -268,7 +270,7 @@ export class Balancer {
   #giveUp(service: Service, call: Call, now: number): void {
     service.line.remove(call);
     const busy = candidates(service.replicas, call.request.fn, now);
-    const isFull = busy.length > 0 && (call.wasRefused || busy.some((one) => !one.hasRoom));
+    const isFull = busy.length > 0 && (call.wasRefused || busy.some((one) => !one.hasRoom(now)));
     if (isFull) this.#fail(service, call, "full", serviceFull(service, busy));
     else this.#fail(service, call, "down", serviceDown(service, call));
   }

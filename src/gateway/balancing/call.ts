@@ -69,6 +69,8 @@ export class Replica {
   /** Its calls, without WebSockets. */
   readonly calls = new Set<Call>();
   sockets = 0;
+  /** It has refused a call, because other gateways fill it. Until this time it would only refuse the next. */
+  fullUntil = -Infinity;
   readonly breaker = new Breaker();
   /** The errors of the second that began at `#secondAt`, and of the second before. */
   #errors = 0;
@@ -79,8 +81,8 @@ export class Replica {
     this.listing = listing;
   }
 
-  get hasRoom(): boolean {
-    return this.calls.size < this.listing.version.concurrency;
+  hasRoom(now: number): boolean {
+    return this.calls.size < this.listing.version.concurrency && now >= this.fullUntil;
   }
 
   serves(fn: string | undefined): boolean {

@@ -21,7 +21,7 @@ export class Chooser {
       const [a, b] = this.#drawTwo(replicas);
       if (isFine(a, fn, now) && isFine(b, fn, now)) return lighter(a, b, now);
     }
-    const withRoom = candidates(replicas, fn, now).filter((one) => one.hasRoom);
+    const withRoom = candidates(replicas, fn, now).filter((one) => one.hasRoom(now));
     const [a, b] = this.#drawTwo(awayFromFailures(withRoom, call, now));
     return a && b && lighter(a, b, now);
   }
@@ -52,7 +52,7 @@ export function candidates(
 
 function isFine(one: Replica | undefined, fn: string | undefined, now: number): one is Replica {
   if (one?.listing.entry.state !== "ready") return false;
-  return one.hasRoom && one.breaker.allows(now) && one.serves(fn);
+  return one.hasRoom(now) && one.breaker.allows(now) && one.serves(fn);
 }
 
 function lighter(a: Replica, b: Replica, now: number): Replica {
