@@ -63,6 +63,8 @@ export async function scaleUp(rounds: number): Promise<Row> {
       const enough = () => world.replicasAre((all) => all.filter(isReady).length >= 4);
       await wrkDuring(url, 18, async () => times.push(await msOf(enough)));
     });
+    // The gateway counts by name, so the next round would begin with the last second of this load.
+    await sleep(2_500);
     await world.skein.client.removeService("web", { waitMs: 60_000 });
   }
   return {
