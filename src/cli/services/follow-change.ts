@@ -119,6 +119,8 @@ function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli:
 function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
   if (code?.kind !== "command" || code.files?.length) return error;
+  // A program that runs, but is not ready, has found its files.
+  if (!error.message.includes("did not start: it ended")) return error;
   const hint = `The command ran in an empty folder. To send your files along, add \`--dir .\`\n${error.hint}`;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }
