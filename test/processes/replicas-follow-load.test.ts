@@ -70,10 +70,13 @@ test("replicas follow the load up, down, to zero and back, and no call fails", a
   await expect.poll(replicas).toBe("0: ");
   expect(await call("/")).toBe("0");
 
-  await (await cluster.leader()).kill();
+  const leader = await cluster.leader();
+  await leader.kill();
   await callUntil(12, "/slow", "3: ready ready ready");
   await expect.poll(replicas).toBe("0: ");
 
+  // The command line knows only the first master.
+  await leader.restart();
   // One caller is far below this concurrency, so only the cores can ask for a second replica.
   const byCores = ["--replicas", "1..2", "--concurrency", "100", "--needs", "cpu=0.002"];
   expect((await run(cluster, "service", "set", "web", ...byCores)).child.exitCode).toBe(0);
