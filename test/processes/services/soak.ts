@@ -2,7 +2,8 @@
  * `npm run soak:services -- [--minutes 10] [--seed 1]` keeps a service under load while it kills processes and
  * deploys versions at random. It fails on a lost safe call, a leaked connection, or memory that keeps growing.
  */
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { present } from "../../../src/core/invariants.ts";
@@ -10,6 +11,8 @@ import { Random } from "../../simulator/random.ts";
 import { endProcess, until } from "../tools.ts";
 import type { FailedCall } from "./call-load.ts";
 import { ServedCluster } from "./served-cluster.ts";
+
+const probe = new URL("./live-memory.mjs", import.meta.url);
 
 interface Fault {
   /** The error with which a POST may fail. */
@@ -80,7 +83,7 @@ async function restartWorker({ cluster }: ServedCluster, random: Random, signal:
 }
 
 async function soak(minutes: number, random: Random): Promise<string[]> {
-  await using served = await ServedCluster.start();
+  await using served = await ServedCluster.start({ NODE_OPTIONS: `--import=${probe.href}` });
   const watched = {
     gateway: present(served.gateway("g1").pid, "g1"),
     worker: present(served.cluster.worker("w1").pid, "w1"),
@@ -102,9 +105,10 @@ async function soak(minutes: number, random: Random): Promise<string[]> {
     lostPosts += failures.filter(isAllowed).length;
     for (const one of failures) if (!isAllowed(one)) wrong.push(`${name}: ${JSON.stringify(one)}`);
     if (passed() < ((memory.length + 1) * minutes) / 10) continue;
-    memory.push({ gateway: mibOf(watched.gateway), worker: mibOf(watched.worker) });
+    const resident = mibOf(watched.gateway);
+    memory.push({ gateway: await liveMibOf(served), worker: mibOf(watched.worker) });
     const sockets = socketsOf(watched.gateway);
-    const costs = `MiB ${JSON.stringify(memory.at(-1))}, ${sockets} sockets in the gateway`;
+    const costs = `MiB ${JSON.stringify(memory.at(-1))}, ${resident} resident and ${sockets} sockets in the gateway`;
     console.log(`${passed().toFixed(1)} min  ${served.load.answered} calls  ${costs}`);
   }
   await served.stopLoad();
@@ -132,6 +136,15 @@ function growthOf(memory: readonly Record<string, number>[]): string[] {
     const [middle, end] = [Math.max(...samples.slice(-7, -4)), Math.min(...samples.slice(-3))];
     return end > middle * 1.1 ? [`the ${name} grew from ${middle} to ${end} MiB`] : [];
   });
+}
+
+/** Node enlarges its heap with the rate of calls, so only what survives a collection shows a leak. */
+async function liveMibOf(served: ServedCluster): Promise<number> {
+  const file = join(served.cluster.dir, "live-memory");
+  rmSync(file, { force: true });
+  served.gateway("g1").kill("SIGUSR2");
+  await until(() => existsSync(file));
+  return Number(readFileSync(file, "utf8"));
 }
 
 function mibOf(pid: number): number {
