@@ -101,7 +101,7 @@ async function listening<S extends Server>(server: S, path?: string): Promise<Te
     for (const socket of sockets) socket.destroy();
   };
   onTestFinished(kill);
-  const local = path ?? `127.0.0.1:${(server.address() as AddressInfo).port}`; // It is no pipe.
+  const local = path ?? `127.0.0.1:${(server.address() as AddressInfo).port}`; // A TCP server has a port.
   return { server, local, sockets, kill };
 }
 

@@ -121,7 +121,7 @@ class Up {
       listening: options,
       masters: options.masters,
       workers,
-      // Whoever asks for any free port, as a test does, must not take the usual one of a gateway either.
+      // A cluster on any free port, as in a test, must not take the gateway's usual port either.
       gateway: { id: host, port: options.gatewayPort ?? (options.port === 0 ? 0 : undefined) },
       logLevel: options.logLevel,
       // A token in the environment is a person's. A joined master needs the one in its directory.

@@ -75,7 +75,7 @@ test("nobody waits for the client of a version's job", async () => {
   expect(world.logged).toEqual([]);
 });
 
-test("replicas and free tasks are no jobs, tasks or queues in status, overview and metrics", async () => {
+test("replicas and free tasks do not count as jobs, tasks or queues in status, overview and metrics", async () => {
   await using world = await scaledDown();
   await new FakeGateway(world).catchUp();
   expect((await world.get("/v1/status")).json).toMatchObject({

@@ -51,7 +51,7 @@ function problemOf(
   const word = serviceState(state, service);
   if (word === "ready" || word === "asleep") return undefined;
   const all = replicasOf(state, service);
-  // A start or a deploy is no problem, unless no worker could ever run the version.
+  // A start or a deploy needs attention only if no worker could ever run the version.
   const waits = all.findLast(needsRoom);
   const isHopeless = waits && isStuck(state, waits.job, master.sessions.conditions.ailing(state));
   if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
