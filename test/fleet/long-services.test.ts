@@ -143,7 +143,11 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
       call: expect.stringMatching(/^(atlas|borealis|cirrus)$/) as string,
     };
     expect(usePass()).toMatchObject(used);
-    expect(JSON.parse(curl(desk, `http://${edge.address}:7480/whoami`))).toMatchObject(used.curl);
+    // Any of the three replicas of "where" may get this call.
+    expect(JSON.parse(curl(desk, `http://${edge.address}:7480/whoami`))).toMatchObject({
+      ...used.curl,
+      pass: { task: expect.toBeOneOf([0, 1, 2]) as number, attempt: 1 },
+    });
     expect((await atlas.skein(["master", "step-down"])).child.exitCode).toBe(0);
     expect(usePass()).toMatchObject(used);
     await callsGoOn();
