@@ -77,6 +77,12 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   worker_away:
     "The requested data is on the disk of a disconnected worker, and no master has a copy yet.",
   wait_expired: "The work is taking longer than you asked to wait. It has not been cancelled.",
+  attempt_over:
+    "A task submitted a job, or waited for one, after it was cancelled or its worker was declared lost.",
+  cannot_wait:
+    "A task may wait only for its own children. No child may need a device, a license or a concurrency key while a task above it keeps one. The members of a gang may not wait.",
+  too_deep:
+    "A task submitted a child below the greatest depth, usually by a recursion without end.",
   unknown_service:
     "No service has this name, route, or function. It may have been removed, or its first version may not have started yet.",
   start_failed:

@@ -236,6 +236,28 @@ export const errorKinds = {
     "The wait timed out, but the job continues",
     "Wait again, or check the job with `skein job get`.",
   ),
+  // Flows
+  attempt_over: kind(
+    409,
+    5,
+    false,
+    "The attempt that asks is over",
+    "Nothing: the task has ended, or another attempt has taken over.",
+  ),
+  cannot_wait: kind(
+    409,
+    5,
+    false,
+    "The task could wait forever",
+    "Submit the job with `outlive`, and let another job come `after` it.",
+  ),
+  too_deep: kind(
+    409,
+    5,
+    false,
+    "Children are nested too deeply",
+    "Use a loop in one task instead of recursion, or submit the job with `outlive`.",
+  ),
   // Services
   unknown_service: kind(
     404,

@@ -4,6 +4,12 @@ import { z } from "zod";
 import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
+import { failureModes, overlaps } from "./model.ts";
+
+export const rateSchema = z.strictObject({
+  count: z.int().min(1).max(1_000_000),
+  perMs: milliseconds.min(1),
+});
 
 export const needsSchema = z.strictObject({
   /** Thousandths: {cpu: 1000, memory: 512000 (MiB), gpu: 1000}. */
@@ -69,16 +75,22 @@ export const jobSpecSchema = z.strictObject({
       finalErrors: z.array(z.string().max(128)).max(64).default([]),
     })
     .default({ attempts: 1, backoffMs: 1_000, backoffMaxMs: 60_000, finalErrors: [] }),
-  onFailure: z.enum(["continue", "stop"]).default("continue"),
+  onFailure: z.enum(failureModes).default("continue"),
   concurrency: z
-    .strictObject({ key: name, limit: z.int().min(1).max(1_000_000) })
+    .strictObject({ key: name, limit: z.int().min(1).max(1_000_000), rate: rateSchema.optional() })
     .nullable()
     .default(null),
   fenced: z.boolean().default(false),
   delayMs: milliseconds.default(0),
   labels: labels.default({}),
   after: z
-    .array(z.strictObject({ job: jobRef, mode: z.enum(["all", "each"]).default("all") }))
+    .array(
+      z.strictObject({
+        job: jobRef,
+        mode: z.enum(["all", "each"]).default("all"),
+        on: z.literal("ended").optional(),
+      }),
+    )
     .max(limits.dependenciesMax)
     .default([]),
   encoding: z.literal("json").default("json"),
@@ -87,6 +99,9 @@ export const jobSpecSchema = z.strictObject({
   parent: z.string().nullable().default(null),
   group: name.nullable().default(null),
   scratch: z.boolean().optional(),
+  unique: z.string().min(1).max(255).optional(),
+  overlap: z.enum(overlaps).optional(),
+  gang: z.boolean().optional(),
 });
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;
@@ -102,6 +117,8 @@ export const submitSchema = z.strictObject({
   inputs: z.array(z.unknown()).optional(),
   /** Leave the job open so that parts can be added. */
   open: z.boolean().default(false),
+  /** A job that a task submits is its child, unless this is set. */
+  outlive: z.boolean().optional(),
   /** The hashes of stored payloads that the inputs reference. */
   payloads: z.array(hash).max(100_000).default([]),
 });

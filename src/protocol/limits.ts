@@ -418,4 +418,19 @@ export const limits = {
   /** The first and the longest delay after a machine could not be added or removed. */
   poolRetryMs: 10_000,
   poolRetryMaxMs: 30 * 60_000,
+
+  // Flows.
+  /** The children of one task, and how deeply children may be nested. */
+  childrenMax: 10_000,
+  childDepthMax: 16,
+  /** A worker gets no more tasks of a class while this many of them sleep there. */
+  asleepMax: 32,
+  /** Tasks that ask end as failed this long after the first one of their job began to ask. */
+  askMs: 7 * 86_400_000,
+
+  // Schedules.
+  schedulesMax: 10_000,
+
+  // Gangs.
+  gangMax: 1_024,
 } as const;

@@ -230,6 +230,8 @@ export interface MasterVerdict {
   readonly position?: JournalPosition;
   /** The worker keeps blobs. Otherwise it stores large results with the leader. */
   readonly data?: boolean;
+  /** All attempts that sleep (F5). The others are awake. */
+  readonly lent?: readonly AttemptRange[];
 }
 
 /** The facts that a worker needs about a job. Every start message for the job includes them. */
@@ -253,6 +255,8 @@ export interface JobDescriptor {
   readonly serves?: Serves;
   /** The variables of `serves.env` that the master could not open. No replica may start without them. */
   readonly unopened?: readonly string[];
+  /** The masters accept passes of this job's attempts. Replicas have passes without it. */
+  readonly passes?: boolean;
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */
@@ -260,6 +264,18 @@ export interface StartRange extends AttemptRange {
   /** The `ctx.fence` of these attempts: the journal index of their assignment. */
   readonly fence: number;
   readonly inputs: Uint8Array;
+  /** Set if the attempts are members of a gang. */
+  readonly round?: Round;
+}
+
+/** One common start of a gang. All members get the same. */
+export interface Round {
+  /** The key of the connections between members, in hex. */
+  readonly secret: string;
+  /** For each rank, the host at which other machines reach its worker. */
+  readonly hosts: readonly string[];
+  /** Rank r listens on `port + r`. */
+  readonly port: number;
 }
 
 export interface MasterStart {
@@ -286,6 +302,14 @@ export interface MasterCancel {
   readonly reason: number;
   /** The index of the batch that cancelled them. Older masters omit it. */
   readonly index?: number;
+}
+
+/** These attempts fall asleep and lend their cpu and memory, or wake and take them back (F5). */
+export interface MasterLend {
+  readonly kind: "lend";
+  readonly term: number;
+  readonly ranges: readonly AttemptRange[];
+  readonly on: boolean;
 }
 
 /** Reports up to `n` are recorded, so the worker can forget them. */

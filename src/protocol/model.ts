@@ -38,13 +38,42 @@ export interface Retry {
 export interface Concurrency {
   readonly key: string;
   readonly limit: number;
+  readonly rate?: Rate | undefined;
+}
+
+/** At most `count` attempts start in `perMs`, evenly spread. */
+export interface Rate {
+  readonly count: number;
+  readonly perMs: number;
 }
 
 /** A job to wait for. `all` waits for the whole job. With `each`, task n waits for that job's task n. */
 export interface Dependency {
   readonly job: JobId;
   readonly mode: "all" | "each";
+  /** With "ended", any end will do. Otherwise only a success does. */
+  readonly on?: "ended" | undefined;
 }
+
+/** What happens to a job when one of its tasks has failed for good. With `ask`, the task waits for a person. */
+export const failureModes = ["continue", "stop", "ask"] as const;
+
+/** What happens to a new job while an earlier one with its unique name has not ended. */
+export const overlaps = ["follow", "replace", "skip"] as const;
+export type Overlap = (typeof overlaps)[number];
+
+/** The task that submitted a child. */
+export interface ChildOf {
+  readonly job: JobId;
+  readonly task: number;
+  /** The child of an ordinary job has the depth 1. */
+  readonly depth: number;
+  /** A task above the child keeps something that it cannot lend (F6). */
+  readonly keeps: boolean;
+}
+
+/** The first version of the session protocol whose workers lend amounts and run gangs. */
+export const flowsProtocol = 4;
 
 export interface FunctionCode {
   readonly kind: "function";
@@ -108,7 +137,7 @@ export interface JobSpec {
   readonly needs: Needs;
   readonly timeouts: Timeouts;
   readonly retry: Retry;
-  readonly onFailure: "continue" | "stop";
+  readonly onFailure: (typeof failureModes)[number];
   readonly concurrency: Concurrency | null;
   /** If true, only the latest attempt's outcome counts. */
   readonly fenced: boolean;
@@ -129,6 +158,15 @@ export interface JobSpec {
   readonly scratch?: boolean | undefined;
   /** Set if the job is a version of a service. Its tasks are then replicas, and they never end. */
   readonly serves?: Serves | undefined;
+  /** Only the core sets this. It has nothing to do with `parent`, which is free text. */
+  readonly childOf?: ChildOf | undefined;
+  /** One of a submitter's jobs with this name runs at a time. `overlap` is "follow" unless it is set. */
+  readonly unique?: string | undefined;
+  readonly overlap?: Overlap | undefined;
+  /** If true, all tasks start together and restart together. A task's number is its rank. */
+  readonly gang?: boolean | undefined;
+  /** Set if a schedule made the job. `wall` is the time that was meant. */
+  readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
 }
 
 // ── services ─────────────────────────────────────────────────────────────────────────────
@@ -290,6 +328,8 @@ export const endReasons = {
   stopped: end(34, "stopped", "cancelled", false, false, "another task of its job failed"),
   superseded: end(35, "superseded", "cancelled", false, false, "another attempt succeeded first"),
   clientGone: end(36, "client_gone", "cancelled", false, false, "its client fell silent"),
+  parentEnded: end(37, "parent_ended", "cancelled", false, false, "its parent did not succeed"),
+  replaced: end(38, "replaced", "cancelled", false, false, "a newer job took its place"),
   // These end an attempt but do not become the task's outcome:
   workerLost: end(64, "worker_lost", "failed", true, false, "its worker was lost"),
   givenBack: end(65, "given_back", "failed", true, false, "its worker gave it back unstarted"),
@@ -298,6 +338,8 @@ export const endReasons = {
   noInput: end(68, "no_input", "failed", true, false, "its worker could not get its input"),
   notReady: end(69, "not_ready", "failed", true, true, "it did not become ready in time"),
   unwanted: end(70, "unwanted", "cancelled", true, false, "its service no longer needed it"),
+  startsOver: end(71, "starts_over", "cancelled", true, false, "a child's inputs had changed"),
+  roundOver: end(72, "round_over", "cancelled", true, false, "another member of its gang ended"),
 } as const satisfies Record<string, EndReason>;
 
 const byCode = new Map<number, EndReason>(
@@ -404,6 +446,7 @@ export interface QueueSettings {
   readonly runningMax: number;
   /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
+  readonly rate?: Rate | undefined;
 }
 
 /** What the holder of a token may do. Each of the first four roles includes those before it. */

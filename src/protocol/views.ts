@@ -38,7 +38,9 @@ export const jobSchema = z.object({
   by: z.string(),
   parent: z.string().nullable(),
   retryOf: z.string().nullable(),
-  after: z.array(z.object({ job: z.string(), mode: z.enum(["all", "each"]) })),
+  after: z.array(
+    z.object({ job: z.string(), mode: z.enum(["all", "each"]), on: z.literal("ended").optional() }),
+  ),
   tasks: z.int(),
   /** Whether the job accepts more inputs. This is independent of `state`. */
   open: z.boolean(),
@@ -54,6 +56,17 @@ export const jobSchema = z.object({
   ended: z.string().nullable(),
   /** Retired to the archive. */
   retired: z.boolean(),
+  /** The task that submitted this job as its child. */
+  childOf: z.object({ job: z.string(), task: z.int() }).optional(),
+  /** The number of children that its tasks have submitted. Absent without any. */
+  children: z.int().optional(),
+  /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
+  asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
+  unique: z.string().optional(),
+  /** The schedule that made this job. */
+  schedule: z.string().optional(),
+  /** Set for a gang. `round` is 0 until it has started. */
+  gang: z.object({ size: z.int(), round: z.int() }).optional(),
 });
 export type JobView = z.infer<typeof jobSchema>;
 
@@ -97,6 +110,10 @@ export const taskSchema = z.object({
   /** In lists: the start of the error message and of the JSON input. Each is omitted if absent or unknown. */
   message: z.string().optional(),
   inputText: z.string().optional(),
+  /** It has failed for good, and waits for a person. Its state is `backoff`. */
+  asks: z.literal(true).optional(),
+  /** It waits for children, and lends its cpu and memory meanwhile. */
+  asleep: z.literal(true).optional(),
 });
 export type TaskView = z.infer<typeof taskSchema>;
 

@@ -15,8 +15,11 @@ export const dataLevel = 3;
 /** The level that has services, and tokens for gateways. */
 export const servicesLevel = 4;
 
+/** The level that has children, tasks that ask, unique names, rates, schedules, gangs and saves. */
+export const workLevel = 5;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, servicesLevel] as const;
+export const featureLevels = [1, workLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
@@ -44,6 +47,10 @@ export function checkDataLevel(state: State, what: string): Refusal | undefined 
 
 export function checkServicesLevel(state: State, what: string): Refusal | undefined {
   return checkLevel(state, servicesLevel, what);
+}
+
+export function checkWorkLevel(state: State, what: string): Refusal | undefined {
+  return checkLevel(state, workLevel, what);
 }
 
 function checkLevel(state: State, level: number, what: string): Refusal | undefined {

@@ -11,6 +11,8 @@ const submittedSchema = jobSchema.extend({
   outcome: z.unknown().optional(),
   /** False if the idempotency key matched an existing job, and absent otherwise. */
   isNew: z.literal(false).optional(),
+  /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
+  skipped: z.literal(true).optional(),
 });
 
 const groupedSubmitSchema = z.strictObject({
