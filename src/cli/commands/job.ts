@@ -3,7 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { Client, JobView } from "../../client/index.ts";
+import type { Client, JobView, Page } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { jobStates } from "../../protocol/model.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
@@ -42,7 +42,9 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import { countsText, doneTasks, failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { askingNotice } from "../task-output/say-asking.ts";
+import { askingSteps, askingText } from "../text/flow-text.ts";
+import { doneTasks, failedSteps, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 const waitMsMax = 25_000;
@@ -63,6 +65,7 @@ export function defineJob(job: Command, cli: Cli): void {
 interface ListOptions extends ClusterOptions, FilterOptions {
   readonly limit: number;
   readonly oldest?: boolean;
+  readonly children?: boolean;
 }
 
 function defineList(list: Command, cli: Cli): void {
@@ -79,23 +82,43 @@ function defineList(list: Command, cli: Cli): void {
   );
   clusterOptions(
     filterOption(narrowed)
+      .option("--children", "also list the jobs that tasks have submitted")
       .option("--oldest", "list the oldest first")
       .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (options: ListOptions) => {
     const { limit } = options;
     const client = await cli.client(options);
     const filter = filterQuery(options);
-    const query = { ...filter, ...(options.oldest && { sort: "created" as const }) };
+    const order = options.oldest && { sort: "created" as const };
     const { signal } = cli.io;
-    const page = await take(limit, (part) => client.jobs({ ...query, ...part }, { signal }));
+    const jobs = (query: typeof filter) =>
+      take(limit, (part) => client.jobs({ ...query, ...order, ...part }, { signal }));
+    const page = await jobs(filter);
     if (options.json) return printPage(cli, page, "jobs", limit);
     if (page.total === 0) {
       cli.say(filter.filter ? "No job matches." : "No jobs yet. Try: skein run -- echo hi");
       return;
     }
-    cli.print(jobTable(page.items, cli));
-    sayPart(cli, page, "jobs", limit);
+    const shown = options.children ? page : await withoutChildren(page, filter.filter, jobs);
+    cli.print(jobTable(shown.items, cli));
+    sayPart(cli, shown, "jobs", limit);
+    const folded = page.total - shown.total;
+    if (folded > 0) cli.say(cli.err.dim(`and ${plural(folded, "child", "children")}: --children`));
   });
+}
+
+/**
+ * Lists again without children, since one flow could fill the page. If only children match, they were asked
+ * for. An older master never gets the filter, because it has no children.
+ */
+async function withoutChildren(
+  page: Page<JobView>,
+  filter: string | undefined,
+  jobs: (query: { readonly filter: string }) => Promise<Page<JobView>>,
+): Promise<Page<JobView>> {
+  if (!page.items.some(({ childOf }) => childOf)) return page;
+  const others = await jobs({ filter: `${filter ?? ""} child:false`.trimStart() });
+  return others.total > 0 ? others : page;
 }
 
 function jobTable(jobs: readonly JobView[], cli: Cli): string {
@@ -106,7 +129,7 @@ function jobTable(jobs: readonly JobView[], cli: Cli): string {
   return table<JobView>(
     [
       { title: "JOB", cell: (job) => shortId(job.id) },
-      { title: "STATE", cell: (job) => state(job.state, style) },
+      { title: "STATE", cell: (job) => state(job.asks ? "asking" : job.state, style) },
       { title: "TASK", cell: jobTitle, shrinks: true },
       { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
       {
@@ -158,10 +181,12 @@ async function getJob(
   const { signal } = cli.io;
   const limitMs = wait === undefined ? 0 : wait === true ? Infinity : parseDuration(wait, "--wait");
   const end = performance.now() + limitMs;
+  const notice = askingNotice(cli);
   let job = await client.job(id, { signal });
   while (!hasEnded(job)) {
     const leftMs = Math.ceil(end - performance.now());
     if (leftMs <= 0) break;
+    notice(job);
     cli.progress(`waiting: job ${shortId(job.id)} is ${job.state}, ${doneTasks(job)}/${job.tasks}`);
     job = await client.job(job.id, { signal, waitMs: Math.min(waitMsMax, leftMs) });
   }
@@ -173,7 +198,10 @@ function jobPage(job: JobView, cli: Cli): string {
   const style = cli.out;
   const now = cli.io.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
-  const after = job.after.map(({ job: id, mode }) => `${shortId(id)} (${mode})`).join(", ");
+  const after = job.after
+    .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
+    .join(", ");
+  const { asks, childOf, children } = job;
   const page = fieldList(
     [
       ["job", job.id],
@@ -183,7 +211,8 @@ function jobPage(job: JobView, cli: Cli): string {
       ["env", job.env?.join(", ")],
       ["folder", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
-      ["tasks", `${count(job.tasks)}: ${countsText(job.counts, style)}`],
+      ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
+      ["asks", asks && `${askingText(asks.tasks)} what to do, until ${asks.until}`],
       ["attempts", `${count(job.attempts)}${lost}`],
       ["run time", `${duration(job.runMs)} across all attempts`],
       ["created", `${job.created} (${ago(job.created, now)})`],
@@ -192,13 +221,17 @@ function jobPage(job: JobView, cli: Cli): string {
       ["took", between(job.started, job.ended, now)],
       ["labels", labelText(job.labels)],
       ["after", after],
+      ["unique", job.unique],
+      ["schedule", job.schedule],
       ["parent", job.parent ?? undefined],
+      ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
+      ["children", children === undefined ? undefined : count(children)],
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
       ["archived", job.retired ? "yes" : undefined],
     ],
     style,
   );
-  return `${page}\n${stepsText(steps(job), style)}`;
+  return `${page}\n${stepsText([...steps(job), ...childSteps(job)], style)}`;
 }
 
 function steps(job: JobView): readonly Step[] {
@@ -208,7 +241,12 @@ function steps(job: JobView): readonly Step[] {
     return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
   }
   const why: Step = ["why", `skein why ${id}`];
-  return hasEnded(job) ? [why, ...failedSteps(job)] : [why, ["cancel", `skein job cancel ${id}`]];
+  if (hasEnded(job)) return [why, ...failedSteps(job)];
+  return [why, ...(job.asks ? askingSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
+}
+
+function childSteps({ id, children }: JobView): readonly Step[] {
+  return children ? [["children", `skein job list --filter parent:${shortId(id)}`]] : [];
 }
 
 interface CancelOptions extends ClusterOptions, BulkOptions {
@@ -280,7 +318,10 @@ function bulkOptions(command: Command): Command {
 }
 
 function defineRetry(retry: Command, cli: Cli): void {
-  described(retry, "Retry the tasks that did not succeed, as a new job.", [
+  const about =
+    "Retry the tasks that did not succeed, as a new job.\n" +
+    "If the job has not ended, its tasks that ask get another attempt in the same job.";
+  described(retry, about, [
     "skein job retry 4f2a",
     "skein job retry - < ids.txt",
     "skein job retry --filter 'state:failed created>2h' --expect 12",
@@ -309,14 +350,15 @@ function defineRetry(retry: Command, cli: Cli): void {
     const ids = (await idsFrom(words, cli)).map(jobArgument);
     const jobs = await forEach(ids, cli, async (id) => {
       const old = await client.job(id, { signal });
-      const again = plural(lostTasks(old), "task");
+      const again = plural(old.asks?.tasks ?? lostTasks(old), "task");
       if (options.dryRun) {
         if (!options.json) cli.say(`Would retry ${again} of job ${shortId(old.id)}.`);
         return old;
       }
       const job = await client.retryJob(old.id, { signal });
       const { ok } = cli.err.symbols;
-      const text = `${ok} Job ${shortId(job.id)} retries ${again} of ${shortId(old.id)}.`;
+      const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
+      const text = `${ok} Job ${shortId(job.id)} retries ${again} ${whose}.`;
       if (!options.json) cli.sayNext(text, ...retriedSteps(old, job));
       return job;
     });
@@ -327,6 +369,7 @@ function defineRetry(retry: Command, cli: Cli): void {
 /** If an earlier job has results too, suggests the command that combines them with the retry's. */
 function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
   const watch: Step = ["watch", `skein watch ${shortId(id)}`];
+  if (id === old.id) return [watch];
   const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];
   return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
 }

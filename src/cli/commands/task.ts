@@ -5,6 +5,7 @@ import type { TaskDetailView, TaskView } from "../../client/index.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
+import { answerSteps, shownState } from "../text/flow-text.ts";
 import { between, duration, shortId } from "../text/format.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
@@ -73,7 +74,7 @@ function taskTable(tasks: readonly TaskView[], cli: Cli): string {
   return table<TaskView>(
     [
       { title: "TASK", cell: (task) => `${shortId(task.job)}/${task.task}` },
-      { title: "STATE", cell: (task) => state(task.state, style) },
+      { title: "STATE", cell: (task) => state(shownState(task), style) },
       { title: "ATTEMPT", cell: (task) => String(task.attempt || ""), align: "right" },
       { title: "WORKER", cell: (task) => task.worker ?? "", shrinks: true },
       {
@@ -143,7 +144,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
     if (options.json) return cli.json({ dryRun, ...view });
     const name = `${shortId(before.job)}/${task}`;
     if (hasEnded(before)) cli.say(`Task ${name} has already ended: ${before.state}.`);
-    else if (dryRun) cli.say(`Would cancel task ${name}, which is ${before.state}.`);
+    else if (dryRun) cli.say(`Would cancel task ${name}, which is ${shownState(before)}.`);
     else cli.say(`${cli.err.symbols.ok} Task ${name} cancelled.`);
   });
 }
@@ -151,28 +152,32 @@ function defineCancel(cancel: Command, cli: Cli): void {
 function taskPage(task: TaskDetailView, cli: Cli): string {
   const style = cli.out;
   const name = `${shortId(task.job)}/${task.task}`;
-  const error = taskError(task.error);
+  // A task that asks has no outcome yet, so its last attempt tells what went wrong.
+  const failure = (task.asks && task.attempts.at(-1)) ?? task;
+  const error = taskError(failure.error);
   const at = task.progress;
+  const reason = task.reason === null ? "" : ` (${task.reason})`;
   const head = fieldList(
     [
       ["task", name],
-      ["state", state(task.state, style) + (task.reason === null ? "" : ` (${task.reason})`)],
+      ["state", state(shownState(task), style) + reason],
       ["command", task.command, "verbatim"],
       ["worker", task.worker ?? undefined],
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],
-      ["error", error && style.red(describeTaskError(error, task.reason))],
+      ["error", error && style.red(describeTaskError(error, failure.reason))],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
       ["output", error?.tail?.trimEnd(), "verbatim"],
     ],
     style,
   );
   const attempts = task.attempts.length === 0 ? "" : `\n${attemptTable(task, cli)}`;
-  const follow = hasEnded(task) ? "" : " -f";
+  const follow = hasEnded(task) || task.asks ? "" : " -f";
   const steps: readonly Step[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
+    ...(task.asks ? answerSteps(task) : []),
   ];
   return `${head}${attempts}\n${stepsText(steps, style)}`;
 }

@@ -9,6 +9,7 @@ import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../text/format.ts";
 import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
+import { askingNotice } from "../task-output/say-asking.ts";
 import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
@@ -62,6 +63,7 @@ interface Seen {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
+  readonly job?: JobView;
   readonly frame: (size: ScreenSize) => string[];
   /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
@@ -81,6 +83,7 @@ async function follow(
   const live = io.stdout.isTTY && io.env["TERM"] !== "dumb" && !json;
   if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
+  const notice = askingNotice(cli);
   const show = (seen: Seen, trouble: string | undefined) => {
     if (live) {
       const lines = seen.frame(sizeOf(io.stdout));
@@ -89,6 +92,7 @@ async function follow(
     const at = new Date(io.now()).toISOString();
     if (json) cli.jsonLine({ at, ...seen.document });
     else cli.print(`${at}  ${seen.line}\n`);
+    if (seen.job) notice(seen.job);
   };
   try {
     await poll(source, signal, hint, (seen, trouble, changed) => {
@@ -203,6 +207,7 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
       return {
         line: jobLine(job),
         document: { job },
+        job,
         frame: (size) => jobFrame(seen, size, cli.io.now(), cli.out),
         end: over ? code : undefined,
       };

@@ -9,7 +9,7 @@ import { count, shortId } from "../text/format.ts";
 import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { countsText } from "../text/job-text.ts";
+import { jobCountsText } from "../text/job-text.ts";
 import { adviceText, linesOf, stepsText, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
@@ -51,12 +51,13 @@ export function defineWhy(why: Command, cli: Cli): void {
       number = telling.task.task;
       if (job.tasks > 1) {
         const { task, like } = telling;
-        const all = countsText(job.counts, cli.out);
+        const word = task.asks ? "asking" : task.state;
+        const all = jobCountsText(job, cli.out);
         head =
           `Job ${shortId(job.id)}, ${state(job.state, cli.out)}: ${all}.\n` +
           (like === 1
-            ? `The one that is ${task.state}:\n`
-            : `The first of ${count(like)} that are ${task.state}:\n`);
+            ? `The one that is ${word}:\n`
+            : `The first of ${count(like)} that are ${word}:\n`);
       }
     }
     const said = await client.why(name.job, number, { signal });

@@ -24,6 +24,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("run --dir square.ts -- ls"),
     line("run --dir . --cwd . -- ls"),
     line("run --out . --detach -- ls"),
+    line("run --concurrency 4 -- ls"),
   ],
   map: [
     line("map square.ts --input 1..3"),
@@ -81,6 +82,9 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   job: [line("job")],
   "job list": [
     line("job list --limit 4"),
+    line("job list --queue ci"),
+    line("job list --queue ci --children"),
+    line("job list --filter parent:b01d"),
     line("job list --filter colour:red"),
     line("job list --state happy"),
   ],
@@ -88,6 +92,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job get 4f2a"),
     line("job get 77aa"),
     line("job get 9b03 --wait"),
+    line("job get b01d"),
+    line("job get a5c5"),
     line("job get beef"),
   ],
   "job cancel": [
@@ -97,11 +103,20 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job cancel - ", { stdin: "beef\n77aa\n" }),
     line("job cancel"),
   ],
-  "job retry": [line("job retry 9b03"), line("job retry --filter state:failed --dry-run")],
+  "job retry": [
+    line("job retry 9b03"),
+    line("job retry a5c5"),
+    line("job retry --filter state:failed --dry-run"),
+  ],
   "job report": [line("job report 4f2a job.html"), line("job report 4f2a none/job.html")],
   task: [line("task")],
-  "task list": [line("task list 77aa")],
-  "task get": [line("task get 77aa/17"), line("task get 9b03"), line("task get 4f2a")],
+  "task list": [line("task list 77aa"), line("task list a5c5"), line("task list b01d")],
+  "task get": [
+    line("task get 77aa/17"),
+    line("task get 9b03"),
+    line("task get a5c5/1"),
+    line("task get 4f2a"),
+  ],
   "task cancel": [line("task cancel 77aa/17"), line("task cancel 77aa")],
   logs: [
     line("logs 9b03"),
@@ -155,7 +170,11 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("status", { env: { SKEIN_TOKEN: "", SKEIN_URL: "", SKEIN_DATA: "empty" } }),
     line("status", { env: { SKEIN_URL: "http://127.0.0.1:2" } }),
   ],
-  watch: [line("watch 9b03"), line("watch", { endsAt: /Healthy|overview/ })],
+  watch: [
+    line("watch 9b03"),
+    line("watch a5c5", { endsAt: /job retry/ }),
+    line("watch", { endsAt: /Healthy|overview/ }),
+  ],
   events: [
     line("events"),
     line("events --worker w3 --limit 1"),

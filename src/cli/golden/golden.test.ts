@@ -17,6 +17,7 @@ import { runCli, wholeProgram } from "../program.ts";
 import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
+import { withFlows } from "./flows.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
 import type { Case, Run } from "./transcript.fixture.ts";
@@ -49,7 +50,7 @@ beforeAll(async () => {
       ...tokenRoutes,
       ...dataRoutes,
       ...serviceRoutes(() => places.fake.url),
-      ...worldRoutes(() => places.fake.url),
+      ...withFlows(worldRoutes(() => places.fake.url)),
     }),
   );
   places.fake.url = fake.url;

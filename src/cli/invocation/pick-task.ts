@@ -27,7 +27,7 @@ export async function oneTask(
 }
 
 /**
- * Picks the most informative task: a failed one, then a waiting one, then any. `like` counts the tasks in its
+ * Picks the most informative task: one that asks, a failed one, then a waiting one, then any. `like` counts the tasks in its
  * state.
  */
 export async function mostRelevantTask(
@@ -35,6 +35,10 @@ export async function mostRelevantTask(
   job: JobView,
   options: CallOptions,
 ): Promise<{ readonly task: TaskView; readonly like: number } | undefined> {
+  if (job.asks) {
+    const [task] = (await client.tasks(job.id, { filter: "asks:true", limit: 1 }, options)).items;
+    if (task) return { task, like: job.asks.tasks };
+  }
   const states = ["failed", "backoff", "ready", "waiting", "assigned", "cancelled", "succeeded"];
   const counts: Readonly<Record<string, number>> = job.counts;
   for (const state of states) {

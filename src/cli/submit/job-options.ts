@@ -1,6 +1,7 @@
 // The scheduling, retry and timeout options that `run` and `map` share.
 
-import { Option, type Command } from "commander";
+import { InvalidArgumentError, Option, type Command } from "commander";
+import type { Concurrency } from "../../protocol/model.ts";
 import type { TaskNeeds } from "../../sdk/define-task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { usageError } from "../text/errors.ts";
@@ -14,6 +15,7 @@ export interface JobOptions {
   readonly needs?: Readonly<Record<string, string>>;
   readonly require?: Readonly<Record<string, string>>;
   readonly prefer?: Readonly<Record<string, string>>;
+  readonly concurrency?: Concurrency;
   readonly attempts?: number;
   readonly backoff?: string;
   readonly timeout?: string;
@@ -39,6 +41,11 @@ export function jobOptions(command: Command): Command {
     .addOption(option("--require <k=v...>", "labels its worker must have").argParser(pairs))
     .addOption(option("--prefer <k=v...>", "labels to prefer in a worker").argParser(pairs))
     .addOption(
+      option("--concurrency <key=n>", "run at most n tasks with this key at once").argParser(
+        keyAndLimit,
+      ),
+    )
+    .addOption(
       option("--attempts <n>", "maximum attempts per task (default: 1)").argParser(
         wholeNumber(1, 1_000),
       ),
@@ -56,6 +63,12 @@ export function jobOptions(command: Command): Command {
     );
 }
 
+function keyAndLimit(text: string): Concurrency {
+  const [, key, limit] = /^([^=]+)=(\d+)$/.exec(text) ?? [];
+  if (key !== undefined && limit !== undefined) return { key, limit: wholeNumber(1, 1e6)(limit) };
+  throw new InvalidArgumentError("Write a key of your choice and a limit, such as db=4.");
+}
+
 export function toSubmitOptions(options: JobOptions): SubmitOptions {
   const { queue, priority, key, delay } = options;
   return {
@@ -63,6 +76,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     priority,
     key,
     delay,
+    concurrency: options.concurrency,
     scratch: options.scratch,
     labels: options.label,
     after: options.after?.map(jobArgument),

@@ -6,6 +6,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
+import { sayTaskAsks } from "./say-asking.ts";
 
 export interface TaskAddress {
   readonly job: string;
@@ -14,6 +15,8 @@ export interface TaskAddress {
 
 const lookMsFirst = 10;
 const lookMsMax = 250;
+/** A task that asks may wait for days. */
+const lookMsAsking = 1_000;
 const missingTries = 4;
 const missingMs = 50;
 /** If the task has not started after this long, the progress line shows why. */
@@ -28,6 +31,7 @@ export async function followTask(
   signal: AbortSignal,
 ): Promise<void> {
   let shown = 0;
+  let askedAfter: number | undefined;
   let lookMs = lookMsFirst;
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
@@ -41,7 +45,12 @@ export async function followTask(
       continue;
     }
     if (hasEnded(view)) return;
-    if (performance.now() >= whyAt) {
+    if (view.asks) {
+      cli.progress("");
+      if (askedAfter !== view.attempt) sayTaskAsks(view, cli);
+      askedAfter = view.attempt;
+      lookMs = lookMsAsking;
+    } else if (performance.now() >= whyAt) {
       await sayWhy(client, view, cli, signal);
       whyAt = performance.now() + whyEveryMs;
     }

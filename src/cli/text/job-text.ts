@@ -28,6 +28,14 @@ export function countsText(counts: JobView["counts"], style: Style): string {
   return parts.join(", ") || "none";
 }
 
+/** Like `countsText`, but counts the tasks that ask apart from those in backoff. */
+export function jobCountsText({ counts, asks }: JobView, style: Style): string {
+  if (!asks) return countsText(counts, style);
+  const asking = `${count(asks.tasks)} ${state("asking", style)}`;
+  const others = countsText({ ...counts, backoff: counts.backoff - asks.tasks }, style);
+  return others === "none" ? asking : `${asking}, ${others}`;
+}
+
 export interface FailedJob {
   readonly id: string;
   readonly tasks: number;

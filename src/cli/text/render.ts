@@ -139,6 +139,8 @@ export function state(word: string, style: Style): string {
     lost: style.red,
     suspect: style.yellow,
     backoff: style.yellow,
+    asking: style.red,
+    sleeping: style.cyan,
     draining: style.yellow,
     cordoned: style.yellow,
     cancelled: style.yellow,

@@ -16,7 +16,8 @@ import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
 import { widthOf, type Style } from "../text/style.ts";
-import { countsText, doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
+import { askingText } from "../text/flow-text.ts";
+import { doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
 
 const labelColumns = 9;
@@ -264,9 +265,10 @@ export function jobFrame(
     `${style.bold(visible(jobTitle(job)))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${visible(job.queue)}`)}`,
     `${bar(done / Math.max(1, job.tasks), wide, style)}  ${text}`,
     "",
-    `${style.dim("tasks".padEnd(labelColumns))}${countsText(job.counts, style)}`,
+    `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
     `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${rateText(rate)}`,
     ...errorLines(job, errors, style),
+    ...askingLines(job, style),
   ];
   const steps = ["", style.dim(stepsOf(job))];
   const room = rows - 1 - lines.length - steps.length - 2;
@@ -286,6 +288,12 @@ function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: St
     const where = style.dim(`  skein logs ${shortId(job.id)}/${group.first.task}`);
     return `${name}${style.red(`${count(group.count)} x`)} ${visible(line)}${where}`;
   });
+}
+
+function askingLines({ id, asks }: JobView, style: Style): string[] {
+  if (!asks) return [];
+  const text = `${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
+  return ["", `${style.symbols.warn} ${text}`];
 }
 
 /** The symbol for each state in `pictureStates`. They are readable without color. */
@@ -332,6 +340,7 @@ export function jobLine(job: JobView): string {
     `${doneTasks(job)}/${job.tasks} done`,
     `${counts.assigned} assigned`,
     `${counts.failed} failed`,
+    ...(job.asks ? [`${job.asks.tasks} asking`] : []),
   ];
   return parts.join("  ");
 }
