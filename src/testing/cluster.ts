@@ -13,11 +13,15 @@ import type { RunningWorker } from "../worker/lives.ts";
 import { startWorker } from "../worker/worker.ts";
 
 export interface TestClusterOptions {
-  /** The number of workers. Defaults to 1. */
-  readonly workers?: number | undefined;
+  /** The number of workers, or a list with the labels of each. Defaults to 1. */
+  readonly workers?: number | readonly TestWorker[] | undefined;
   /** The CPUs that each worker offers. Defaults to 2. */
   readonly cpus?: number | undefined;
   readonly log?: Log | undefined;
+}
+
+export interface TestWorker {
+  readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -33,21 +37,24 @@ export interface TestCluster extends AsyncDisposable {
 
 /** Starts a cluster in a temporary directory. Disposing of it stops everything and removes the directory. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { log = silentLog } = options;
+  const { log = silentLog, workers: wanted = 1 } = options;
   await using opening = new Closer();
   const dir = await mkdtemp(join(tmpdir(), "skein-test-"));
   opening.defer(() => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
   const journalUrl = "memory:";
   const master = opening.use(await startMaster({ dataDir: dir, port: 0, journalUrl, log }));
   const workers: RunningWorker[] = [];
-  for (let n = 1; n <= (options.workers ?? 1); n++) {
-    const id = `worker-${n}`;
+  const each = typeof wanted === "number" ? Array<TestWorker>(wanted).fill({}) : wanted;
+  for (const [i, { labels = {} }] of each.entries()) {
+    const id = `worker-${i + 1}`;
     const amounts = { cpu: (options.cpus ?? 2) * 1000 };
     const masters = [master.url];
     const { token } = master;
     const dataDir = join(dir, id);
     workers.push(
-      opening.use(await startWorker({ id, dataDir, masters, token, version, amounts, log })),
+      opening.use(
+        await startWorker({ id, dataDir, masters, token, version, amounts, labels, log }),
+      ),
     );
   }
   const skein = opening.use(await connect({ url: master.url, token: master.token }));
