@@ -75,6 +75,8 @@ export type SubmittedView = JobView & {
   readonly outcome?: unknown;
   /** False if the key matched an existing job, which may be your own if a response was lost. */
   readonly isNew?: false;
+  /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
+  readonly skipped?: true;
 };
 
 export type LoginCode = z.output<(typeof routes)["loginCode"]["answer"]>;
@@ -386,7 +388,8 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
 async function revoke(ask: AskRoute, request: AskRequest): Promise<void> {
   const options = { retryMs: 5_000 };
   try {
-    const job = await ask<JobView>("submit", { ...request, query: {}, waitMs: 0 }, options);
+    const job = await ask<SubmittedView>("submit", { ...request, query: {}, waitMs: 0 }, options);
+    if (job.skipped) return;
     const json = { reason: "its client aborted the submit" };
     await ask("cancelJob", { params: { job: job.id }, json }, options);
   } catch {

@@ -60,8 +60,13 @@ export interface TaskPolicy {
   readonly retry?: TaskRetry | undefined;
   /** At most `limit` attempts with this key run at once, over all jobs that use it. */
   readonly concurrency?: { readonly key: string; readonly limit: number } | undefined;
-  /** When a task fails permanently, either continue with the others (the default) or cancel them. */
-  readonly onFailure?: "continue" | "stop" | undefined;
+  /**
+   * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
+   * cancels them. With "ask", the task waits up to 7 days for somebody to retry or cancel it.
+   */
+  readonly onFailure?: "continue" | "stop" | "ask" | undefined;
+  /** All tasks of the job start together and restart together. A task's number is its rank. */
+  readonly gang?: boolean | undefined;
   /** Only the latest attempt's outcome counts. */
   readonly fenced?: boolean | undefined;
   /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */

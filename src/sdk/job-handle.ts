@@ -43,6 +43,13 @@ export interface LogOptions extends WaitOptions {
   readonly tail?: number | undefined;
 }
 
+/** What the submit that made a handle knows about its job. */
+export interface Submitted {
+  readonly isNew: boolean;
+  /** Called whenever the job is seen to have ended. */
+  readonly onEnd?: (() => void) | undefined;
+}
+
 /** The longest time one request waits for a job's end. */
 const waitMsMax = 25_000;
 /** Extra time for the response that is sent when a wait expires. */
@@ -57,13 +64,15 @@ export class JobHandle<out Output> {
   readonly id: string;
   /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
   readonly outputs: OutputsRef<Output>;
+  /** False if the job existed before: it was found by its id, by a key, or by `overlap: "skip"`. */
+  readonly isNew: boolean;
   readonly #client: Client;
-  /** Called whenever the job is seen to have ended. */
   readonly #onEnd: () => void;
 
-  constructor(client: Client, id: string, onEnd = () => {}) {
+  constructor(client: Client, id: string, submitted?: Submitted) {
     this.#client = client;
-    this.#onEnd = onEnd;
+    this.#onEnd = submitted?.onEnd ?? (() => {});
+    this.isNew = submitted?.isNew ?? false;
     this.id = id;
     this.outputs = allOutputs(id);
   }
@@ -185,7 +194,8 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0.
+   * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0. If the
+   * job has not ended, its tasks that ask get another attempt instead, and the handle is for the same job.
    *
    * @example
    * const again = await job.retry();
@@ -193,7 +203,7 @@ export class JobHandle<out Output> {
    */
   async retry(options: WaitOptions = {}): Promise<JobHandle<Output>> {
     const job = await this.#client.retryJob(this.id, options);
-    return this.#other(job.id);
+    return new JobHandle(this.#client, job.id, { isNew: !job.id.startsWith(this.id) });
   }
 
   /** A job of the same task. */
@@ -232,10 +242,13 @@ export class TaskHandle<out Output> {
   readonly job: JobHandle<Output>;
   /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
+  /** False if the job existed before: it was found by a key, or by `overlap: "skip"`. */
+  readonly isNew: boolean;
 
-  constructor(client: Client, id: string, onEnd?: () => void) {
+  constructor(client: Client, id: string, submitted?: Submitted) {
     this.id = id;
-    this.job = new JobHandle(client, id, onEnd);
+    this.job = new JobHandle(client, id, submitted);
+    this.isNew = this.job.isNew;
     this.output = oneOutput(id, 0);
   }
 

@@ -1,7 +1,7 @@
 // The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
 import { EventEmitter } from "node:events";
-import type { CallOptions, Client, JobSpecInput } from "../client/index.ts";
+import type { CallOptions, Client, JobSpecInput, SubmittedView } from "../client/index.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -12,7 +12,7 @@ import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { PutOptions } from "./data/put.ts";
 import type { Task } from "./define-task.ts";
-import { JobHandle, TaskHandle } from "./job-handle.ts";
+import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
@@ -23,7 +23,7 @@ import { checkNames, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
 import { PartBuilder } from "./submit/inputs.ts";
-import { JobWriter, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
+import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
 import { Uploads, type Payloads } from "./submit/uploads.ts";
 
@@ -80,7 +80,7 @@ export class Skein implements AsyncDisposable {
     options: SubmitOptions = {},
   ): Promise<TaskHandle<Output>> {
     const job = await this.#one(task, input, options);
-    return new TaskHandle(this.client, job.id, this.#cancels.add(options.signal, job.id));
+    return new TaskHandle(this.client, job.id, this.#submitted(job, options));
   }
 
   /**
@@ -103,7 +103,7 @@ export class Skein implements AsyncDisposable {
       // Types do not cross the wire, so trust the task's definition.
       return outcome.value as Output;
     } catch (error) {
-      if (signal?.aborted) await this.#cancel(job.id);
+      if (signal?.aborted && !job.skipped) await this.#cancel(job.id);
       throw error;
     }
   }
@@ -141,7 +141,9 @@ export class Skein implements AsyncDisposable {
     const paired = isOutputs(inputs) ? inputs : undefined;
     const plan = await this.#plan(task, options, {
       dependencies: paired ? [{ job: paired.job, mode: "each" }] : [],
-      onJob: onJob && ((id) => onJob(new JobHandle(this.client, id))),
+      onJob:
+        onJob &&
+        ((job) => onJob(new JobHandle(this.client, job.id, { isNew: this.#isNew(job, options) }))),
       traceparent,
     });
     const items = paired ? await this.#pairs(paired.job, signal) : inputs;
@@ -156,17 +158,21 @@ export class Skein implements AsyncDisposable {
         rejected,
         keyed: options.key !== undefined,
       });
-      let id: string;
+      let job: SubmittedView;
       if (writer.begun) {
         if (!builder.empty) await writer.write(builder.take(), builder.jobs);
-        id = (await writer.finish()).id;
+        job = await writer.finish();
       } else {
         const part = builder.take();
-        id = (await whenThereIsRoom(signal, () => writer.whole(part, builder.jobs))).id;
-        plan.onJob?.(id);
+        job = await whenThereIsRoom(signal, () => writer.whole(part, builder.jobs));
+        plan.onJob?.(job);
       }
-      return new JobHandle(this.client, id, this.#cancels.add(signal, id));
+      return new JobHandle(this.client, job.id, this.#submitted(job, options));
     } catch (error) {
+      if (error instanceof Skipped) {
+        plan.onJob?.(error.job);
+        return new JobHandle(this.client, error.job.id);
+      }
       await writer.abandon("its client could not send all inputs");
       throw error;
     }
@@ -299,6 +305,17 @@ export class Skein implements AsyncDisposable {
       const writer = new JobWriter(this.client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
     });
+  }
+
+  /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */
+  #submitted(job: SubmittedView, options: SubmitOptions): Submitted {
+    const onEnd = job.skipped ? undefined : this.#cancels.add(options.signal, job.id);
+    return { isNew: this.#isNew(job, options), onEnd };
+  }
+
+  /** Without a key, an existing job is our own: the response to the first try was lost. */
+  #isNew(job: SubmittedView, { key }: SubmitOptions): boolean {
+    return !job.skipped && (job.isNew !== false || key === undefined);
   }
 
   async #plan(

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
-import type { Dependency } from "../protocol/model.ts";
+import type { Dependency, Overlap } from "../protocol/model.ts";
 import type { Task, TaskNeeds, TaskPolicy } from "./define-task.ts";
 import { parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
@@ -20,8 +20,23 @@ export interface SubmitOptions extends TaskPolicy {
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The tasks wait at least this long. */
   readonly delay?: Duration | undefined;
-  /** Jobs that must succeed first. Jobs whose outputs appear in the inputs are added automatically. */
-  readonly after?: readonly (string | { readonly id: string })[] | undefined;
+  /**
+   * Jobs that must succeed first. With `on: "ended"`, any end of that job will do. Jobs whose outputs appear
+   * in the inputs are added automatically.
+   */
+  readonly after?:
+    | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
+    | undefined;
+  /** Of your jobs with this name, only one runs at a time. */
+  readonly unique?: string | undefined;
+  /**
+   * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default),
+   * the new job waits, and replaces one that has not begun. "replace" cancels the earlier job. "skip" submits
+   * nothing, and returns the earlier job with `isNew: false`.
+   */
+  readonly overlap?: Overlap | undefined;
+  /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
+  readonly outlive?: boolean | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -72,6 +87,9 @@ export function toSpec(
   if (fenced !== undefined) spec.fenced = fenced;
   // Older masters would reject the field.
   if (options.scratch ?? policy.scratch) spec.scratch = true;
+  if (options.gang ?? policy.gang) spec.gang = true;
+  if (options.unique !== undefined) spec.unique = options.unique;
+  if (options.overlap !== undefined) spec.overlap = options.overlap;
   return spec;
 }
 
@@ -82,8 +100,8 @@ export function allDependencies(
 ): Dependency[] {
   const all = new Map<string, Dependency>();
   for (const job of options.after ?? []) {
-    const id = typeof job === "string" ? job : job.id;
-    all.set(id, { job: id, mode: "all" });
+    const { id, on } = typeof job === "string" ? { id: job, on: undefined } : job;
+    all.set(id, { job: id, mode: "all", ...(on !== undefined && { on }) });
   }
   for (const dependency of dependencies) all.set(dependency.job, dependency);
   return [...all.values()];
@@ -98,11 +116,13 @@ const policyNames: readonly string[] = [
   "onFailure",
   "fenced",
   "scratch",
+  "gang",
 ] satisfies (keyof TaskPolicy)[];
 const submitNames: readonly string[] = [
   ...policyNames,
   ...(["queue", "priority", "key", "labels"] satisfies (keyof SubmitOptions)[]),
   ...(["delay", "after", "signal"] satisfies (keyof SubmitOptions)[]),
+  ...(["unique", "overlap", "outlive"] satisfies (keyof SubmitOptions)[]),
   // Only `map` uses this option.
   "onJob",
 ];

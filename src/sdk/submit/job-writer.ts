@@ -6,6 +6,7 @@
 // - After `finish`, every input is durable. After a failure, the job is cancelled.
 // - A key may match an existing job. All inputs are still sent, because only the master can tell whether they
 //   are the same. It refuses different, extra, or missing parts.
+// - With `overlap: "skip"` the answer may be somebody else's job. Nothing more is sent, and it is never cancelled.
 // - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
 //   detects a cancellation without waiting for the next input.
 
@@ -27,7 +28,7 @@ export interface JobPlan {
   readonly bundle: Payloads;
   /** The dependencies known in advance. Jobs that the inputs reference are added to them. */
   readonly dependencies: readonly Dependency[];
-  readonly onJob?: ((id: string) => void) | undefined;
+  readonly onJob?: ((job: SubmittedView) => void) | undefined;
   /** The W3C trace context to propagate. */
   readonly traceparent: string | undefined;
   /** The clock for polling an open job. */
@@ -51,6 +52,16 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
   "part_differs",
   "part_gap",
 ]);
+
+/** Ends the writing of a job that was not made, because an earlier one has its unique name. */
+export class Skipped extends Error {
+  readonly job: SubmittedView;
+
+  constructor(job: SubmittedView) {
+    super(`job ${job.id} has the same unique name`);
+    this.job = job;
+  }
+}
 
 export class JobWriter {
   readonly #client: Client;
@@ -104,7 +115,7 @@ export class JobWriter {
   }
 
   /** Waits until every part is acknowledged, and closes the job. */
-  async finish(): Promise<JobView> {
+  async finish(): Promise<SubmittedView> {
     await Promise.all(this.#inFlight);
     this.#stopLooking();
     this.failed.throwIfAborted();
@@ -113,7 +124,7 @@ export class JobWriter {
     const closed = await this.#close(job);
     // The master cannot check the parts of a retired job, so compare the task count.
     if (closed.tasks !== this.#tasks) throw this.#keyReused(job);
-    return closed;
+    return { ...job, ...closed };
   }
 
   async #close(job: SubmittedView): Promise<JobView> {
@@ -142,6 +153,7 @@ export class JobWriter {
         bundle,
       ),
     );
+    if (job.skipped) return job;
     if (this.#wasThere(job) && job.state === "cancelled") throw this.#cancelled(job);
     return job;
   }
@@ -173,9 +185,10 @@ export class JobWriter {
         bundle,
       ),
     );
+    if (job.skipped) throw new Skipped(job);
     // A job whose dependency failed is cancelled from the start and accepts no inputs.
     if (job.state === "cancelled") throw this.#cancelled(job);
-    onJob?.(job.id);
+    onJob?.(job);
     this.#lookLater(job);
     return job;
   }
@@ -281,6 +294,7 @@ export class JobWriter {
       spec: after.length > 0 ? { ...spec, after } : spec,
       key: this.#plan.options.key,
       open: more.open,
+      outlive: this.#plan.options.outlive || undefined,
       payloads: more.payloads?.length ? more.payloads : undefined,
     };
   }
