@@ -264,6 +264,7 @@ class WorkerProcess implements Life {
       fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
       storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
       openFiles: this.#data.openFiles,
+      issuePass: (attempt) => this.#data.issuePass(attempt),
       onUnstored: (at, why) => this.#unstored.set(at, why),
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,
@@ -274,7 +275,6 @@ class WorkerProcess implements Life {
     const data = this.#data;
     const replicas = new ReplicaExecutor({
       tasks: this.#executor,
-      issuePass: (attempt) => data.issuePass(attempt),
       onStart: () => data.servesReplicas(this.#sessions.welcomeOf(this.agent.leader)),
     });
     replicas.addresses.onChange = (id, local) => data.forwardTo(id, local);

@@ -1,8 +1,8 @@
 // The variables that a replica has beside those of a task.
 
-import type { PassAttempt } from "../../protocol/access/token.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
+import type { IssuePass } from "../slots/parent/slot-support.ts";
 
 export interface ReplicaIdentity {
   readonly job: JobDescriptor;
@@ -10,9 +10,6 @@ export interface ReplicaIdentity {
   readonly attempt: number;
   readonly port: number;
 }
-
-/** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt. */
-export type IssuePass = (attempt: PassAttempt) => Promise<Labels>;
 
 export async function replicaEnvironment(
   { job, task, attempt, port }: ReplicaIdentity,

@@ -7,7 +7,6 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import { deadSlot, type SlotExecutor } from "../slots/parent/process-executor.ts";
 import { ReplicaAddresses } from "./addresses.ts";
-import type { IssuePass } from "./environment.ts";
 import { ReplicaPorts } from "./ports.ts";
 import { ReplicaSlot, type ReplicaSupport } from "./replica-slot.ts";
 import { SpareProcess } from "./spare-process.ts";
@@ -17,7 +16,6 @@ const closeMs = 10_000;
 
 export interface ReplicaExecutorOptions {
   readonly tasks: SlotExecutor;
-  readonly issuePass: IssuePass;
   /** Called before each replica starts. */
   readonly onStart?: () => void;
 }
@@ -39,7 +37,6 @@ export class ReplicaExecutor implements Executor {
       ports,
       addresses: this.addresses,
       spare: new SpareProcess(support),
-      issuePass: options.issuePass,
     };
   }
 

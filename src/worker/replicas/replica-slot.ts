@@ -27,7 +27,7 @@ import { killGroup, killStraysGently } from "../slots/shared/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
 import { type Check, pathCheck, portCheck } from "./checks.ts";
 import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
-import { type IssuePass, nodeEnvironment, replicaEnvironment } from "./environment.ts";
+import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
 import { cpuMsOf, portsOf } from "./processes.ts";
@@ -39,7 +39,6 @@ export interface ReplicaSupport extends SlotSupport {
   readonly ports: ReplicaPorts;
   readonly addresses: ReplicaAddresses;
   readonly spare: SpareProcess;
-  readonly issuePass: IssuePass;
 }
 
 type ReplicaJob = JobDescriptor & { readonly serves: Serves };

@@ -84,7 +84,7 @@ export class ReplicaTrial {
       clock: quickChecks,
       ...executor,
     });
-    this.executor = new ReplicaExecutor({ tasks: this.tasks, issuePass: async () => ({}) });
+    this.executor = new ReplicaExecutor({ tasks: this.tasks });
     const code = argv && ({ kind: "command", argv, env: {}, stdin: "none" } as const);
     this.job = { ...replicaJob(1, serves), ...(code && { code }), ...job };
     this.slot = this.start();

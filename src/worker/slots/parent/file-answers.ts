@@ -116,6 +116,8 @@ export class FileAnswers {
           return await this.#put(held, question);
         case "kept":
           return (await held.files.kept(String(question.name))) ?? null;
+        case "pass":
+          return await this.#pass(entry);
         default:
           question satisfies never;
           throw new Error("This worker does not know what the task asks for: update it");
@@ -148,6 +150,21 @@ export class FileAnswers {
   #put({ files }: Held, asked: Questions["put"]): Promise<Answers["put"]> {
     const slot = { folder: this.#folder, log: this.#support.log };
     return withSlotFile(slot, asked.path, (path) => files.put(path));
+  }
+
+  async #pass({ job, given: { task, attempt } }: SentAttempt): Promise<Answers["pass"]> {
+    const isAccepted = job.passes === true || job.serves !== undefined;
+    const issued =
+      isAccepted && (await this.#support.issuePass({ job: job.number, task, attempt }));
+    const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
+    if (url !== undefined && token !== undefined) return { url, token };
+    throw new SkeinError(
+      "not_yet",
+      "The masters of this cluster do not take calls from tasks yet.",
+      {
+        hint: "Upgrade all masters to Skein 0.5.0 or later.",
+      },
+    );
   }
 
   async #path(held: Held, asked: Questions["path"]): Promise<string> {

@@ -20,7 +20,8 @@ import { lowerPriority } from "../shared/priority.ts";
 import { RealPipes } from "../shared/real-pipes.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 import { killLeftovers } from "./slot-folder.ts";
-import type { ForgetResults, OnUnstored, SlotSupport, StoreResult } from "./slot-support.ts";
+import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
+import type { SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "../shared/wire.ts";
 
 const recycleAfterDefault = 100_000;
@@ -41,6 +42,7 @@ export interface ExecutorOptions {
   readonly forgetResults?: ForgetResults;
   readonly onUnstored?: OnUnstored;
   readonly openFiles?: OpenTaskFiles;
+  readonly issuePass?: IssuePass;
   readonly log: Log;
   readonly clock?: Clock;
   readonly sandbox?: SandboxOptions | undefined;
@@ -108,6 +110,7 @@ class ProcessExecutor implements SlotExecutor {
       onUnstored,
       sandbox,
       openFiles: options.openFiles ?? noFiles,
+      issuePass: options.issuePass ?? (async () => ({})),
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),

@@ -2,7 +2,9 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
+import type { PassAttempt } from "../../../protocol/access/token.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
+import type { Labels } from "../../../protocol/model.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
@@ -29,6 +31,9 @@ export type OnUnstored = (
 /** Releases payloads whose outcomes will not be reported after all. */
 export type ForgetResults = (hashes: readonly string[]) => void;
 
+/** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt, or nothing if the masters gave this worker no key. */
+export type IssuePass = (attempt: PassAttempt) => Promise<Labels>;
+
 export interface SlotSupport {
   readonly dataDir: string;
   readonly workerId: string;
@@ -46,6 +51,7 @@ export interface SlotSupport {
   readonly forgetResults: ForgetResults;
   readonly onUnstored: OnUnstored;
   readonly openFiles: OpenTaskFiles;
+  readonly issuePass: IssuePass;
   readonly inputs: LocalInputs;
   /**
    * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is

@@ -1,4 +1,4 @@
-// What a slot asks its worker about stored files, on fd 3. Each question gets one answer.
+// What a slot asks its worker about stored files and its pass, on fd 3. Each question gets one answer.
 //
 // A task can write to that pipe too. So the worker checks every question, and chooses every path that it
 // writes to by itself.
@@ -13,6 +13,7 @@ export interface Questions {
   /** Stores a file that lies directly in the slot's folder. The worker takes the file away. */
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
+  readonly pass: object;
 }
 
 export interface Answers {
@@ -22,6 +23,14 @@ export interface Answers {
   readonly put: { readonly hash: string; readonly size: number };
   /** JSON with tags, or null if nothing has that name. */
   readonly kept: Uint8Array | null;
+  readonly pass: AttemptPass;
+}
+
+/** What an attempt needs to talk to the masters itself. */
+export interface AttemptPass {
+  /** An address on this machine that leads to the leader. */
+  readonly url: string;
+  readonly token: string;
 }
 
 export type Question = {
