@@ -67,6 +67,8 @@ function callsOf(
     tasks: () => client.tasks("4f2a"),
     task: () => client.task("4f2a", 0),
     cancelTask: () => client.cancelTask("4f2a", 0),
+    retryTask: () => client.retryTask("4f2a", 0),
+    waits: () => client.waits("4f2a"),
     why: () => client.why("4f2a", 0),
     logs: () => first(client.logs("4f2a", 0)),
     ...dataCallsOf(client),

@@ -193,6 +193,10 @@ export interface Client
     body?: RouteBody<"cancelTask">,
     options?: CallOptions,
   ): Promise<TaskView>;
+  /** Gives a task that asks another attempt. */
+  retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
+  /** Says that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
+  waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
   why(job: string, task: number, options?: CallOptions): Promise<WhyView>;
   logs(
     job: string,
@@ -377,6 +381,11 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
     },
     cancelTask: (job, task, body = {}, options) =>
       ask("cancelTask", { params: { job, task }, json: body }, options),
+    retryTask: (job, task, options = {}) =>
+      keys.use(options.signal, (key) =>
+        ask<TaskView>("retryTask", { params: { job, task }, json: {}, key }, options),
+      ),
+    waits: (job, options) => ask("waits", { params: { job } }, options),
     drainWorker: (worker, body = {}, options) =>
       ask("drainWorker", { params: { worker }, json: body }, options),
     poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),

@@ -32,6 +32,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   findTasks: ["GET", "/v1/tasks"],
   task: ["GET", "/v1/jobs/:job/tasks/:task"],
   cancelTask: ["POST", "/v1/jobs/:job/tasks/:task/cancel"],
+  retryTask: ["POST", "/v1/jobs/:job/tasks/:task/retry"],
+  waits: ["PUT", "/v1/attempt/waits/:job"],
   why: ["GET", "/v1/jobs/:job/tasks/:task/why"],
   logs: ["GET", "/v1/jobs/:job/tasks/:task/logs"],
   jobLogs: ["GET", "/v1/jobs/:job/logs"],

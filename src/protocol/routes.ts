@@ -8,6 +8,7 @@ import { tokenRoutes } from "./access/token-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { limits } from "./limits.ts";
+import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
 import { poolRoutes } from "./services/pool-routes.ts";
@@ -451,6 +452,7 @@ export const routes = {
     }),
     answer: queueSchema,
   },
+  ...flowRoutes,
   ...dataRoutes,
   ...serviceRoutes,
   ...poolRoutes,

@@ -44,8 +44,9 @@ export function checkAccess(bearer: Bearer, { may, act }: Access): SkeinError | 
     });
   }
   if (party === "pass") {
-    return new SkeinError("forbidden", `This is the pass of a replica, which cannot ${act}.`, {
-      hint: "Give the service a token of its own: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
+    const message = `This is the pass of a task or a replica, which cannot ${act}.`;
+    return new SkeinError("forbidden", message, {
+      hint: "Give the program a token of its own: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
     });
   }
   const who = party === "master" ? "This" : name;
@@ -66,13 +67,14 @@ export const partyWords: Readonly<Record<Party, string>> = {
   admin: "an admin",
   worker: "a worker",
   gateway: "a gateway",
-  pass: "a replica's pass",
+  pass: "the pass of a task or a replica",
   invitation: "an invitation",
   master: "the cluster's own token",
 };
 
 function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
+  if (party === "pass") return "Inside a task, use `ctx.skein`, or the pass in SKEIN_TOKEN.";
   if (party === "gateway") return "Make a token for it: `skein token create NAME --role gateway`.";
   if (party === "worker" || party === "invitation") {
     return "Run `skein invite` on a machine of the cluster, and run the line that it prints here.";

@@ -2,11 +2,12 @@
 //
 // - The state says which worker process runs the attempt, and so which key must have signed the pass.
 // - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
-//   ended could go on with the pass of a service that they deployed earlier.
+//   ended could go on with the pass of a service or a job that they started earlier.
 // - As with tokens, a pass is refused only after this master has read the journal to its end.
 
 import { timingSafeEqual } from "node:crypto";
 import { workerOf } from "../../core/columns.ts";
+import { workLevel } from "../../core/commands/feature-level.ts";
 import { tokenStatus } from "../../core/commands/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";
@@ -82,12 +83,13 @@ export class Passes {
 }
 
 function runningAttempt(
-  { jobs, workers }: State,
+  { jobs, workers, featureLevel }: State,
   { job: number, task, attempt }: PassAttempt,
 ): { readonly job: Job; readonly worker: Worker } | undefined {
   const job = jobs.get(number);
-  // Only replicas get passes. A worker must not gain rights by signing one for a task that it attracted.
-  if (!job?.spec.serves || task >= job.tasks.count) return undefined;
+  if (!job || task >= job.tasks.count) return undefined;
+  // An older master would refuse the pass of a task, so no master admits it until all of them can.
+  if (!job.spec.serves && featureLevel < workLevel) return undefined;
   const worker = workers.get(workerOf(job.tasks, task));
   return worker && isCurrent(job, task, attempt, worker.number) ? { job, worker } : undefined;
 }
@@ -96,7 +98,7 @@ function runningAttempt(
 function attemptOver(): SkeinError {
   const message = "This pass does not belong to an attempt that runs in this cluster.";
   return new SkeinError("unauthorized", message, {
-    hint: "A pass ends with its replica. For a program that runs elsewhere: `skein token create NAME`.",
+    hint: "A pass ends with its task or replica. For a program that runs elsewhere: `skein token create NAME`.",
     ended: true,
   });
 }
@@ -105,6 +107,6 @@ function attemptOver(): SkeinError {
 function personGone(name: string): SkeinError {
   const message = `This pass acts in the name of ${name}, who no longer has a token that may submit.`;
   return new SkeinError("unauthorized", message, {
-    hint: `Run \`skein token create ${name}\`, or remove the service and serve it under another token.`,
+    hint: `Run \`skein token create ${name}\`, or start the job or the service again under another token.`,
   });
 }

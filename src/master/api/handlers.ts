@@ -21,6 +21,8 @@ import { handleKept, handleNameInfo, handleNames } from "./data/names.ts";
 import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/uploads.ts";
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
+import { handleRetryTask } from "./flows/retry-task.ts";
+import { handleWaits } from "./flows/waits.ts";
 import type { Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
@@ -84,6 +86,8 @@ export function createHandlers(
     findTasks: handleFindTasks,
     task: handleTask,
     cancelTask: handleCancelTask,
+    retryTask: handleRetryTask,
+    waits: handleWaits,
     why: handleWhy,
     workerAttempts: handleWorkerAttempts,
 

@@ -1,5 +1,6 @@
 // Pure functions that turn `start` effects into messages for a worker.
 
+import { workLevel } from "../../core/commands/feature-level.ts";
 import { partOf } from "../../core/tasks.ts";
 import type { Job, State } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -65,6 +66,7 @@ export function startMessages(
   let ranges: StartRange[] = [];
   let bytes = 0;
   const told = new Set<number>();
+  const passes = state.featureLevel >= workLevel && { passes: true };
   const flush = () => {
     if (ranges.length > 0) messages.push({ kind: "start", term: state.term, jobs, ranges });
     jobs = [];
@@ -76,7 +78,7 @@ export function startMessages(
     const job = state.jobs.get(start.job);
     if (!job) continue;
     for (const range of rangesOf(job, start)) {
-      if (!told.has(job.number)) jobs.push(describeJob(job, unseal));
+      if (!told.has(job.number)) jobs.push(Object.assign(describeJob(job, unseal), passes));
       told.add(job.number);
       ranges.push(range);
       bytes += range.inputs.length;

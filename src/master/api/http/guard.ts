@@ -52,6 +52,8 @@ export const acts: Partial<Record<RouteName, string>> = {
   cancelJobs: "cancel jobs",
   retryJobs: "retry jobs",
   cancelTask: "cancel a task",
+  retryTask: "retry a task",
+  waits: "say that its attempt waits",
   pushLogs: "send logs",
   putPayload: "upload",
   postPayload: "upload",

@@ -20,14 +20,14 @@ export async function resolveAfter(
 ): Promise<ResolvedAfter> {
   const archived = new Map<string, string>();
   const after: Dependency[] = [];
-  for (const { job: ref, mode } of dependencies) {
+  for (const { job: ref, mode, on } of dependencies) {
     const found = await upstream(context, ref);
     if (!found && gone === "leave out") continue;
     if (!found) {
       throw new SkeinError("unknown_dependency", `The job it waits for, ${ref}, does not exist.`);
     }
     const { id, ended } = found;
-    after.push({ job: id, mode });
+    after.push({ job: id, mode, ...(on && { on }) });
     if (ended !== "") archived.set(id, ended);
   }
   return { after, archived };

@@ -1,6 +1,7 @@
 // The pass of a replica, at a leader and at a standby.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { servicesLevel } from "../../../core/commands/feature-level.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
@@ -37,7 +38,9 @@ test("a pass submits in the name of whoever deployed, and cannot touch the jobs 
   const job = await submitAs(leader, pass);
   expect((await leader.get(`/v1/jobs/${job}`, ana)).json).toMatchObject({ by: "ana" });
   const foreign = await leader.post(`/v1/jobs/${await submitAs(leader, bob)}/cancel`, {}, pass);
-  expect(said(foreign)).toMatch(/^403 This is the pass of a replica, which cannot change a job/);
+  expect(said(foreign)).toMatch(
+    /^403 This is the pass of a task or a replica, which cannot change a job/,
+  );
 });
 
 test("the pass of a service that the cluster's own token deployed is still only a submitter", async () => {
@@ -63,7 +66,8 @@ test("a pass may do what a submitter may, except change services and touch token
   ];
   expect(leader.api.routes).toEqual(expect.arrayContaining(beyond));
   for (const route of leader.api.routes) {
-    const expected = beyond.includes(route) || (await isForbidden(route, ana));
+    const isOwn = route.includes(" /v1/attempt/");
+    const expected = beyond.includes(route) || (!isOwn && (await isForbidden(route, ana)));
     expect([route, await isForbidden(route, pass)]).toEqual([route, expected]);
   }
   for (const path of ["/v1/session", "/v1/peer"]) {
@@ -96,11 +100,14 @@ test("only the worker process that runs a replica can make its pass", async () =
   for (const text of forged) expect([text, await statusOf(bearing(text))]).toEqual([text, 401]);
 });
 
-test("a worker gains nothing by signing a pass for an ordinary task", async () => {
+test("an ordinary task has a pass once all masters admit it", async () => {
   const id = await leader.submit([1]);
   await expect.poll(() => leader.assigned(worker, id)).toHaveLength(1);
   const job = leader.master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
-  expect(await statusOf(passOf({ job, task: 0, attempt: 1 }))).toBe(401);
+  const pass = passOf({ job, task: 0, attempt: 1 });
+  expect(await statusOf(pass)).toBe(200);
+  leader.master.loop.peek((state) => (state.featureLevel = servicesLevel));
+  expect(await statusOf(pass)).toBe(401);
 });
 
 test("a pass ends with its attempt, and every master cuts its streams", async () => {

@@ -63,6 +63,8 @@ const table: Readonly<Record<string, string>> = {
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
+  "POST /v1/jobs/:job/tasks/:task/retry": "SOAC",
+  "PUT /v1/attempt/waits/:job": "",
   "POST /v1/jobs/:job/cancel": "SOAC",
   "POST /v1/jobs/:job/retry": "SOAC",
   "DELETE /v1/jobs/:job/results": "SOAC",
@@ -166,7 +168,7 @@ test.each(Object.entries(table))(
     }
     expect(stateOf(world)).toEqual(before);
     // A read may lack its query or its file, and this cluster has no standby and no lost worker.
-    const conflicts = /step-down|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
+    const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
     for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
       await keepAsOwner(route);
@@ -181,7 +183,7 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin, a replica&#39;s pass. A submitter may change only the jobs of its own name.",
+    "Allowed for: a submitter, an operator, an admin, the pass of a task or a replica. A submitter may change only the jobs of its own name.",
   );
 });
 

@@ -1,0 +1,29 @@
+// The routes of tasks that wait for children, and of tasks that ask what to do.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { jobRef } from "../fields.ts";
+import type { Route } from "../route.ts";
+import { taskSchema } from "../views.ts";
+
+export const flowRoutes = {
+  waits: {
+    method: "PUT",
+    path: "/v1/attempt/waits/:job",
+    may: ["pass"],
+    summary: "Say that the attempt waits for a child, so that it lends its cpu and memory",
+    params: z.object({ job: jobRef }),
+    /** `asleep` is false if nothing is lent, as when the job has ended. */
+    answer: z.object({ asleep: z.boolean() }),
+  },
+  retryTask: {
+    method: "POST",
+    path: "/v1/jobs/:job/tasks/:task/retry",
+    may: may.submit,
+    only: "A submitter may change only the jobs of its own name.",
+    summary: "Give a task that asks another attempt in its own job",
+    params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
+    body: z.strictObject({}).default({}),
+    answer: taskSchema,
+  },
+} as const satisfies Record<string, Route>;
