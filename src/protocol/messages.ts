@@ -10,7 +10,7 @@ import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.
 import type { Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
 import type { ServedFunction, WorkerInfo } from "./model.ts";
 
-export const protocolVersion = 3;
+export const protocolVersion = 4;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
 export const clientProtocol = 1;
@@ -363,6 +363,7 @@ export type MasterMessage =
   | MasterStart
   | MasterRecall
   | MasterCancel
+  | MasterLend
   | MasterRecorded
   | MasterDrain
   | LogRequest

@@ -5,9 +5,15 @@ import { endsIn, jobOf, namesIn, rangeOf, startOf, World } from "./agent.fixture
 
 // Runs an agent against a correct leader, with lossy sessions and unreliable slots. The leader's records are
 // the oracle: every assigned attempt must start at most once, end exactly once, and appear in registrations.
+// Attempts sleep exactly when the leader says so, and no slot gets work while the worker has too much.
 
-const jobs = [jobOf(1), jobOf(2, { cpu: 2_000 }), jobOf(3, { cpu: 500, memory: 1_000 })];
-const capacity = { cpu: 3_000, memory: 2_000 };
+const jobs = [
+  jobOf(1),
+  jobOf(2, { cpu: 2_000 }),
+  jobOf(3, { cpu: 500, memory: 1_000 }),
+  jobOf(4, { cpu: 500, gpu: 1_000 }),
+];
+const capacity = { cpu: 3_000, memory: 2_000, gpu: 1_000 };
 
 class Leader {
   readonly world = new World({ amounts: capacity, slotsMax: 8 });
@@ -15,11 +21,28 @@ class Leader {
   readonly open = new Map<string, AttemptRange>();
   readonly outcomes = new Map<string, number>();
   readonly returned = new Map<string, number>();
+  /** The attempts that the worker was told to let sleep, and those that sleep by the leader's records. */
+  #told = new Set<string>();
+  readonly #lent = new Map<string, AttemptRange>();
+  #hasWoken = false;
   session = 0;
   term = 0;
   #read = 0;
   #nextTask = 0;
   #recorded = 0;
+
+  constructor() {
+    this.world.onGive = (slot) => {
+      expect(slot.isAsleep).toBe(false);
+      // A slot that was starting when an attempt woke has its amounts already.
+      if (slot.running) expect(this.#fits).toBe(true);
+    };
+  }
+
+  get #fits(): boolean {
+    const { used } = this.world.agent.attempts;
+    return Object.entries(capacity).every(([name, amount]) => (used.get(name) ?? 0) <= amount);
+  }
 
   /** A new connection; in a new term, or the same one. */
   connect(newTerm: boolean, kill = false): void {
@@ -56,7 +79,24 @@ class Leader {
     for (const report of register.reports) this.#book(report.n, [report]);
     const recorded = this.#recorded;
     const kill = kills ? register.held.slice(0, 2) : [];
-    this.world.tell(this.session, { kind: "verdict", term: this.term, kill, recorded });
+    const lent = [...this.#lent.values()];
+    this.world.tell(this.session, { kind: "verdict", term: this.term, kill, recorded, lent });
+    this.#told = new Set(this.#lent.keys());
+  }
+
+  /** Names an attempt that has started. It may have ended since, and the order may be lost or repeated. */
+  lend(on: boolean, pick: number): void {
+    const name = this.world.starts.at(-1 - (pick % 4));
+    if (name === undefined) return;
+    const [job = 0, first = 0, attempt = 0] = name.split(/[/#]/).map(Number);
+    const range = { job, first, count: 1, attempt };
+    if (on) this.#lent.set(name, range);
+    else this.#lent.delete(name);
+    this.#hasWoken ||= !on;
+    if (!this.connected) return;
+    this.world.tell(this.session, { kind: "lend", term: this.term, ranges: [range], on });
+    if (on) this.#told.add(name);
+    else this.#told.delete(name);
   }
 
   #ended(name: string): boolean {
@@ -132,15 +172,26 @@ class Leader {
     const { world } = this;
     world.clock.pass(0);
     expect(new Set(world.starts).size).toBe(world.starts.length);
-    for (const [name, amount] of world.agent.attempts.used) {
-      expect(amount).toBeLessThanOrEqual(capacity[name as keyof typeof capacity]);
-      expect(amount).toBeGreaterThanOrEqual(0);
-    }
+    this.#checkAmounts();
     // Known = held + ended and not recorded.
     const reports = world.agent.unrecorded;
     const ended = endsIn(reports).length + reports.flatMap((r) => namesIn(r.returned)).length;
     expect(world.agent.attempts.known).toBe(world.agent.attempts.held + ended);
     expect(world.agent.attempts.held).toBeGreaterThanOrEqual(0);
+  }
+
+  #checkAmounts(): void {
+    const { used } = this.world.agent.attempts;
+    // An attempt that ends in its sleep wakes, and so does its slot if it has more work.
+    if (!this.#hasWoken && this.#lent.size === 0) expect(this.#fits).toBe(true);
+    expect(used.get("gpu") ?? 0).toBeLessThanOrEqual(capacity.gpu);
+    let cpuOfAwake = 0;
+    for (const { job, running, isAsleep } of this.world.alive) {
+      if (!running) continue;
+      expect(isAsleep).toBe(this.#told.has(`${job.number}/${running.task}#${running.attempt}`));
+      if (!isAsleep) cpuOfAwake += job.needs.amounts["cpu"] ?? 0;
+    }
+    expect(used.get("cpu") ?? 0).toBeGreaterThanOrEqual(cpuOfAwake);
   }
 
   /** Lets everything end. */
@@ -162,7 +213,7 @@ const step = fc.oneof(
     weight: 4,
     arbitrary: fc.record({
       kind: fc.constant("assign" as const),
-      job: fc.integer({ min: 1, max: 3 }),
+      job: fc.integer({ min: 1, max: 4 }),
       count: fc.integer({ min: 1, max: 30 }),
       delivered: fc.boolean(),
     }),
@@ -178,6 +229,10 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("drain" as const), on: fc.boolean() }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("disconnect" as const) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("resend" as const), pick }) },
+  {
+    weight: 5,
+    arbitrary: fc.record({ kind: fc.constant("lend" as const), on: fc.boolean(), pick }),
+  },
   {
     weight: 3,
     arbitrary: fc.record({
@@ -216,6 +271,8 @@ function act(leader: Leader, step: Step): void {
       return leader.resend(step.pick);
     case "order":
       return leader.order(step.order, step.pick);
+    case "lend":
+      return leader.lend(step.on, step.pick);
     case "record":
       return leader.record(step.some);
     case "wait":

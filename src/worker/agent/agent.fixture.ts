@@ -32,6 +32,7 @@ export class FakeSlot implements Slot {
   running: Queued | undefined;
   alive = true;
   isReady = false;
+  #sleeper: Queued | undefined;
   readonly #handlers: SlotHandlers;
   readonly #world: World;
 
@@ -55,6 +56,7 @@ export class FakeSlot implements Slot {
 
   give(attempts: readonly SlotAttempt[]): void {
     if (!this.alive || !this.isReady) throw new Error("a slot that is not ready was given work");
+    this.#world.onGive?.(this);
     this.queue.push(...attempts.map((attempt) => ({ ...attempt })));
   }
 
@@ -109,6 +111,16 @@ export class FakeSlot implements Slot {
     this.begin();
     this.#handlers.onServing?.({ state, local: "127.0.0.1:20000", functions: [] });
     if (cpu !== undefined) this.#handlers.onLoad?.(cpu);
+  }
+
+  sleep(task: number, attempt: number, on: boolean): void {
+    const { running } = this;
+    if (running?.task === task && running.attempt === attempt)
+      this.#sleeper = on ? running : undefined;
+  }
+
+  get isAsleep(): boolean {
+    return this.running !== undefined && this.running === this.#sleeper;
   }
 
   drop(count: number): void {
@@ -213,6 +225,8 @@ export class World {
   readonly slots: FakeSlot[] = [];
   /** "job/task#attempt", in the order begun. */
   readonly starts: string[] = [];
+  /** Called whenever a slot is given attempts. */
+  onGive: ((slot: FakeSlot) => void) | undefined;
   readonly cancels: { task: number; attempt: number; code: number; graceMs: number }[] = [];
   readonly sent: { session: number; message: WorkerMessage }[] = [];
   readonly closes: { session: number; reason: string }[] = [];

@@ -160,6 +160,7 @@ export class Agent {
       case "start":
       case "recall":
       case "cancel":
+      case "lend":
       case "recorded":
       case "drain":
         if (session === this.#leader && message.term === this.#term) return this.#obey(message);
@@ -234,6 +235,8 @@ export class Agent {
       case "cancel":
         for (const range of message.ranges) this.#attempts.cancel(range, message.reason, true);
         return;
+      case "lend":
+        return this.#attempts.lending.lend(message.ranges, message.on);
       case "recorded":
         return this.#attempts.recorded(message.n);
       case "drain":
@@ -243,10 +246,11 @@ export class Agent {
     }
   }
 
-  #applyVerdict({ kill, recorded, data }: MasterVerdict): void {
+  #applyVerdict({ kill, recorded, data, lent = [] }: MasterVerdict): void {
     this.#ports.blobs?.verdict(data === true);
     this.#attempts.recorded(recorded);
     for (const range of kill) this.#attempts.cancel(range, endReasons.superseded.code, false);
+    this.#attempts.lending.lendOnly(lent);
   }
 
   // ── leaving ────────────────────────────────────────────────────────────────────────────

@@ -1,8 +1,10 @@
 // Tracks this worker's resources and how much of them is in use, in thousandths.
 //
-// `used` counts slots that have attempts and never exceeds the capacity. `warm` counts idle slots and
-// reserves nothing. An idle process still holds memory, so idle slots are stopped before used + warm exceeds
-// the capacity.
+// `used` counts slots that have attempts, without the cpu and memory that sleeping attempts lend (F5). It
+// exceeds the capacity only when an attempt wakes, and then nothing fits until it is within the capacity again.
+//
+// `warm` counts idle slots and reserves nothing. An idle process still holds memory, so idle slots are stopped
+// before a new slot makes used + warm exceed the capacity.
 
 import type { Amounts } from "../../protocol/model.ts";
 
@@ -12,13 +14,28 @@ export function needList(amounts: Amounts): NeedList {
   return Object.entries(amounts).filter(([, amount]) => amount > 0);
 }
 
+const isLent = ([name]: NeedList[number]): boolean => name === "cpu" || name === "memory";
+const isKept = (need: NeedList[number]): boolean => !isLent(need);
+
 export class WorkerResources {
   readonly #capacity: ReadonlyMap<string, number>;
   readonly #used = new Map<string, number>();
   readonly #warm = new Map<string, number>();
+  /** The part of `used` that sleeping attempts keep. */
+  readonly #kept = new Map<string, number>();
+  #isOverdrawn = false;
 
   constructor(capacity: Amounts) {
     this.#capacity = new Map(Object.entries(capacity));
+  }
+
+  capacityOf(name: string): number {
+    return this.#capacity.get(name) ?? 0;
+  }
+
+  /** Whether more is in use than the worker has. */
+  get isOverdrawn(): boolean {
+    return this.#isOverdrawn;
   }
 
   /** Why these needs can never be met here; undefined when they can. */
@@ -41,6 +58,7 @@ export class WorkerResources {
   }
 
   fits(needs: NeedList): boolean {
+    if (this.#isOverdrawn) return false;
     return needs.every(
       ([name, amount]) => (this.#used.get(name) ?? 0) + amount <= (this.#capacity.get(name) ?? 0),
     );
@@ -55,6 +73,13 @@ export class WorkerResources {
     );
   }
 
+  /** Whether the needs can fit before a sleeping attempt has ended. */
+  fitsBesideSleepers(needs: NeedList): boolean {
+    return needs.every(
+      ([name, amount]) => (this.#kept.get(name) ?? 0) + amount <= this.capacityOf(name),
+    );
+  }
+
   take(needs: NeedList): void {
     if (!this.fits(needs)) throw new Error("amounts were taken that are not free");
     add(this.#used, needs, 1);
@@ -62,6 +87,22 @@ export class WorkerResources {
 
   release(needs: NeedList): void {
     add(this.#used, needs, -1);
+    if (this.#isOverdrawn) this.#noteOverdraft();
+  }
+
+  lend(needs: NeedList): void {
+    add(this.#kept, needs.filter(isKept), 1);
+    this.release(needs.filter(isLent));
+  }
+
+  takeBack(needs: NeedList): void {
+    add(this.#kept, needs.filter(isKept), -1);
+    add(this.#used, needs.filter(isLent), 1);
+    this.#noteOverdraft();
+  }
+
+  #noteOverdraft(): void {
+    this.#isOverdrawn = [...this.#used].some(([name, used]) => used > this.capacityOf(name));
   }
 
   warm(needs: NeedList): void {

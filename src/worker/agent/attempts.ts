@@ -2,6 +2,7 @@
 //
 // 1. Accept: the attempt becomes known (jobs.ts) and joins the queue (orders.ts).
 // 2. Run: when resources are free, it goes to a slot (lanes.ts). Replicas take these two steps in replicas.ts.
+//    While it waits for a child, it sleeps (lending.ts).
 // 3. End: it finishes, is cancelled, or is returned unstarted.
 // 4. Report: it is packed into a numbered report and sent to the leader (../reports).
 // 5. Forget: the leader has recorded the report.
@@ -24,6 +25,7 @@ import { type WorkerJob, Jobs } from "./jobs.ts";
 import { type AttemptKey, endItem } from "./lane.ts";
 import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { Leaving } from "./leaving.ts";
+import { Lending } from "./lending.ts";
 import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
@@ -41,6 +43,7 @@ export interface AttemptsOptions extends Omit<LanesOptions, "room" | "orders" | 
 
 export class WorkerAttempts {
   readonly replicas: WorkerReplicas;
+  readonly lending: Lending;
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
   readonly #orders = new OrderQueue();
@@ -66,6 +69,7 @@ export class WorkerAttempts {
         changed: onChange,
       },
     });
+    this.lending = new Lending({ pool: this.#lanes.pool, room: this.#room, orders: this.#orders });
     this.replicas = new WorkerReplicas({
       ...options,
       room: this.#room,
@@ -117,6 +121,7 @@ export class WorkerAttempts {
   dispatch(): void {
     if (this.#o.leaving.rests || this.#o.outbox.full) return;
     if (this.replicas.dispatch()) this.#lanes.dispatch();
+    if (this.lending.clearQueue(this.#o.reports.returned)) this.#o.onChange();
   }
 
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────

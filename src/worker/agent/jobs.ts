@@ -183,6 +183,11 @@ class Profile {
     this.#ceiling = Math.min(depthMax, this.#ceiling * 2);
   }
 
+  /** Records that an attempt waits for a child. The next ones may do so too, so they go one at a time. */
+  slept(): void {
+    this.slow(busyMicros);
+  }
+
   /** Records that an attempt has already taken this long and is still running. */
   slow(micros: number): void {
     this.#meanMicros = Math.max(this.#meanMicros ?? 0, micros);

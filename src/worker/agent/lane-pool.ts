@@ -1,7 +1,9 @@
 // The set of lanes: which slot to reuse, when to start one, and when to stop one.
 //
-// - A lane holds its job's amounts while it has any attempt, even a cancelled one. The total never exceeds
-//   the capacity. Attempts queued on a busy lane hold nothing extra.
+// - A lane holds its job's amounts while it has any attempt, even a cancelled one. A lane starts work only
+//   if they are free. Attempts queued on a busy lane hold nothing extra.
+// - A lane whose attempt sleeps lends its cpu and memory, and does not count for `slotsMax`. It takes them
+//   back before it releases them, so nothing is freed twice.
 // - An idle slot stays warm until it times out or a new slot needs its place.
 // - After a slot exits without running anything, further starts are delayed with exponential backoff.
 
@@ -9,13 +11,13 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
-import { Lane } from "./lane.ts";
+import { type AssignedAttempt, Lane } from "./lane.ts";
 
 export interface LanePoolOptions {
   readonly clock: Clock;
   readonly executor: Executor;
   readonly room: WorkerResources;
-  /** The maximum number of slot processes, however small their needs. */
+  /** The maximum number of slot processes that are awake, however small their needs. */
   readonly slotsMax: number;
   readonly handlersOf: (lane: Lane) => SlotHandlers;
   /** Called when the backoff is over and a slot may start again. */
@@ -32,6 +34,7 @@ export class LanePool {
   readonly #lanes = new Map<number, Lane>();
   /** Ready lanes without attempts, the longest idle first. */
   readonly #idle = new Set<Lane>();
+  readonly #asleep = new Set<Lane>();
   #lastId = 0;
   #failures = 0;
   #startAfter = Number.NEGATIVE_INFINITY;
@@ -46,6 +49,14 @@ export class LanePool {
     return this.#lanes.values();
   }
 
+  get asleep(): ReadonlySet<Lane> {
+    return this.#asleep;
+  }
+
+  get #awakeCount(): number {
+    return this.#lanes.size - this.#asleep.size;
+  }
+
   get slots(): { readonly slots: number; readonly busy: number } {
     return { slots: this.#lanes.size, busy: this.#lanes.size - this.#idle.size };
   }
@@ -54,6 +65,8 @@ export class LanePool {
 
   /** The most recently used idle lane that can serve this job. */
   idleLane(job: WorkerJob): Lane | undefined {
+    // Lanes that have woken may exceed the limit.
+    if (this.#awakeCount - this.#idle.size >= this.#o.slotsMax) return undefined;
     let found: Lane | undefined;
     for (const lane of this.#idle) {
       if (lane.job === job) found = lane;
@@ -69,7 +82,7 @@ export class LanePool {
     const { depth } = job.profile;
     let found: Lane | undefined;
     for (const lane of this.#lanes.values()) {
-      if (lane.job !== job || !lane.holds) continue;
+      if (lane.job !== job || !lane.holds || lane.sleeper) continue;
       if (lane.state !== "ready" || lane.dropping) continue;
       if (lane.waiting.length > 0 || lane.givenCount > depth / 2) continue;
       if (!found || lane.givenCount < found.givenCount) found = lane;
@@ -85,10 +98,10 @@ export class LanePool {
       return undefined;
     }
     while (this.#idle.size > 0) {
-      if (room.fitsBesideWarm(job.needs) && this.#lanes.size < slotsMax) break;
+      if (room.fitsBesideWarm(job.needs) && this.#awakeCount < slotsMax) break;
       this.#stopLongestIdle();
     }
-    if (this.#lanes.size >= slotsMax) return undefined;
+    if (this.#awakeCount >= slotsMax) return undefined;
     const lane = new Lane(this.newSlotId(), job);
     this.#lanes.set(lane.id, lane);
     lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));
@@ -125,8 +138,27 @@ export class LanePool {
     lane.movedAt = clock.now();
   }
 
+  sleep(lane: Lane, sleeper: AssignedAttempt): void {
+    this.wake(lane);
+    lane.sleeper = sleeper;
+    this.#asleep.add(lane);
+    this.#o.room.lend(lane.job.needs);
+    lane.slot?.sleep?.(sleeper.task, sleeper.attempt, true);
+  }
+
+  /** The attempt goes on at once, even if its amounts are in use. */
+  wake(lane: Lane): void {
+    const { sleeper } = lane;
+    if (!sleeper) return;
+    lane.sleeper = undefined;
+    this.#asleep.delete(lane);
+    this.#o.room.takeBack(lane.job.needs);
+    lane.slot?.sleep?.(sleeper.task, sleeper.attempt, false);
+  }
+
   /** Releases the amounts of a lane that has no attempts left, and marks it idle. */
   settle(lane: Lane): void {
+    if (lane.sleeper && !lane.given.includes(lane.sleeper)) this.wake(lane);
     if (lane.busy) return;
     const { room, clock } = this.#o;
     if (lane.holds) {

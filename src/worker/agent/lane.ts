@@ -3,6 +3,7 @@
 // `waiting` attempts have not reached the slot, because it is starting or an input is being fetched. `given`
 // attempts are with the slot, and the first of them is probably running.
 
+import type { AttemptRange } from "../../protocol/messages.ts";
 import { endReason, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt } from "../slots/executor.ts";
@@ -33,6 +34,8 @@ export class Lane {
   proven = false;
   /** The amounts that the lane holds, or undefined while it has no attempts. */
   holds: NeedList | undefined;
+  /** The attempt that waits for a child. The lane lends the cpu and memory in `holds` meanwhile. */
+  sleeper: AssignedAttempt | undefined;
   #given: AssignedAttempt[] = [];
   #head = 0;
 
@@ -145,6 +148,10 @@ export function assigned(
 export interface AttemptKey {
   readonly task: number;
   readonly attempt: number;
+}
+
+export function isIn(range: AttemptRange, { task, attempt }: AttemptKey): boolean {
+  return attempt === range.attempt && task >= range.first && task < range.first + range.count;
 }
 
 /** An outcome for an attempt that never reached a slot, or whose slot is gone. */

@@ -17,7 +17,14 @@ import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { WorkerJob } from "./jobs.ts";
 import { LanePool, type LanePoolOptions } from "./lane-pool.ts";
-import { type AssignedAttempt, assigned, type AttemptKey, endItem, type Lane } from "./lane.ts";
+import {
+  type AssignedAttempt,
+  assigned,
+  type AttemptKey,
+  endItem,
+  isIn,
+  type Lane,
+} from "./lane.ts";
 import type { OrderQueue } from "./orders.ts";
 
 export interface LaneEvents {
@@ -83,8 +90,8 @@ export class SlotLanes {
     return this.#pool.slots;
   }
 
-  /** What replicas share with lanes. */
-  get pool(): Pick<LanePool, "newSlotId" | "makeRoom"> {
+  /** What replicas and lending share with lanes. */
+  get pool(): Pick<LanePool, "newSlotId" | "makeRoom" | "all" | "asleep" | "sleep" | "wake"> {
     return this.#pool;
   }
 
@@ -104,12 +111,12 @@ export class SlotLanes {
         started.add(job.number, attempt, task);
       }
     }
-    for (const { job, waiting, given } of this.#pool.all) {
+    for (const { job, waiting, given, sleeper } of this.#pool.all) {
       for (const { attempt, task } of waiting) held.add(job.number, attempt, task);
       given.forEach((assignment, i) => {
         held.add(job.number, assignment.attempt, assignment.task);
         // Start notices are throttled, so the slot's first attempt always counts as started.
-        if (i > 0 && !assignment.started) return;
+        if (i > 0 && !assignment.started && assignment !== sleeper) return;
         started.add(job.number, assignment.attempt, assignment.task);
       });
     }
@@ -140,7 +147,7 @@ export class SlotLanes {
         return true;
       }
     }
-    const fed = reference ? undefined : this.#pool.laneWithRoom(job);
+    const fed = reference || room.isOverdrawn ? undefined : this.#pool.laneWithRoom(job);
     if (!fed) return false;
     this.#assign(fed, job, job.profile.depth - fed.givenCount, false);
     return true;
@@ -288,7 +295,9 @@ export class SlotLanes {
       const text = `its slot ended: ${reason}`;
       events.ended(
         lane.job,
-        silent.map((attempt) => endItem(attempt, endReasons.crashed.code, text)),
+        silent.map((attempt) =>
+          endItem(attempt, attempt.cancelCode ?? endReasons.crashed.code, text),
+        ),
       );
     }
     if (failed) {
@@ -368,9 +377,7 @@ export class SlotLanes {
   }
 
   #cancelOn(lane: Lane, range: AttemptRange | undefined, { code, now }: Cancel): void {
-    const hit = ({ task, attempt }: AttemptKey): boolean =>
-      range === undefined ||
-      (attempt === range.attempt && task >= range.first && task < range.first + range.count);
+    const hit = (attempt: AttemptKey): boolean => range === undefined || isIn(range, attempt);
     const unstarted = lane.waiting.filter(hit);
     if (unstarted.length > 0) {
       lane.waiting = lane.takeWaiting().filter((attempt) => !hit(attempt));

@@ -73,6 +73,12 @@ export class OrderQueue {
     return order && lineOf(order, order.next);
   }
 
+  /** The jobs that have queued attempts. */
+  jobs(): Set<WorkerJob> {
+    const orders = this.#orders.slice(this.#head).filter(({ next, end }) => next < end);
+    return new Set(orders.map(({ job }) => job));
+  }
+
   /** Lists the next `count` attempts, and leaves them queued. */
   peek(count: number): QueuedAttempt[] {
     const found: QueuedAttempt[] = [];

@@ -148,6 +148,7 @@ const descriptor = fields({
   labels,
   attemptsMax: isCount,
   finalErrors: listOf(isString),
+  passes: maybe(isBoolean),
 }) as (value: unknown) => value is JobDescriptor;
 
 const peer = fields({
@@ -181,10 +182,12 @@ const checks: { readonly [kind in MasterMessage["kind"]]: Check } = {
     recorded: isCount,
     position: maybe(position),
     data: maybe(isBoolean),
+    lent: maybe(listOf(range)),
   }),
   start: fields({ term: isCount, jobs: listOf(descriptor), ranges: listOf(startRange) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
   cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: maybe(isCount) }),
+  lend: fields({ term: isCount, ranges: listOf(range), on: isBoolean }),
   recorded: fields({ term: isCount, n: isCount, index: maybe(isCount) }),
   drain: fields({ term: isCount, on: isBoolean, exit: isBoolean, deadlineMs: isCount }),
   logRequest: fields({

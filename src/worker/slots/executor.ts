@@ -57,6 +57,8 @@ export interface Slot {
    * (a command gets SIGTERM), and the process group is killed after `graceMs`.
    */
   cancel(task: number, attempt: number, code: number, graceMs: number): void;
+  /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
+  sleep?(task: number, attempt: number, on: boolean): void;
   /** Exits once idle, or immediately with `force`, which kills the running attempt. `onExit` follows. */
   stop(force: boolean): void;
 }

@@ -3,7 +3,7 @@
 // are sent to keep the process busy for a few milliseconds.
 
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt } from "../executor.ts";
 import type { SlotGive } from "../shared/wire.ts";
 
@@ -19,7 +19,7 @@ export interface Verdict {
   readonly code: number;
   readonly reason: string;
   readonly graceMs: number;
-  /** Whether it also overrides a late success. This is true for timeouts and false for cancels. */
+  /** Whether it also overrides a late success. This is true for timeouts and false for most cancels. */
   readonly overSuccess: boolean;
   /** For `no_input`: the file that could not be had. */
   readonly hash?: string;
@@ -38,6 +38,12 @@ export const bystander: Verdict = {
   ...interrupted,
   reason: "its slot was killed because the task before it had used too much memory",
 };
+
+/** An attempt that must run again may have caught the error that ended it, so its success does not count. */
+export function cancelVerdict(code: number, graceMs: number): Verdict {
+  const overSuccess = code === endReasons.startsOver.code || code === endReasons.roundOver.code;
+  return { code, reason: endReason(code).text, graceMs, overSuccess };
+}
 
 /** An attempt that was sent to the process. */
 export interface SentAttempt {

@@ -16,6 +16,8 @@ export interface TimersOptions {
   readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
 }
 
+type Wait = "data" | "child";
+
 export class AttemptTimers {
   readonly #options: TimersOptions;
   #entry: SentAttempt | undefined;
@@ -23,6 +25,7 @@ export class AttemptTimers {
   #since = 0;
   #movedAt = 0;
   #waiter: SentAttempt | undefined;
+  readonly #waitsFor = new Set<Wait>();
   #waitsSince = 0;
   #cancel: CancelTimer | undefined;
 
@@ -45,13 +48,20 @@ export class AttemptTimers {
     this.#movedAt = this.#options.clock.now();
   }
 
-  /** An attempt that waits for data is not silent, and its `setup` is not slow. Its run timeout goes on. */
-  waiting(entry: SentAttempt, isWaiting: boolean): void {
-    if (!isWaiting && this.#waiter !== entry) return;
+  /** An attempt that waits is not silent, and its `setup` is not slow. Its run timeout goes on. */
+  waiting(entry: SentAttempt, what: Wait, isWaiting: boolean): void {
     const now = this.#options.clock.now();
-    this.#waiter = isWaiting ? entry : undefined;
-    if (isWaiting) this.#waitsSince = now;
-    if (isWaiting || this.#entry !== entry) return;
+    if (isWaiting && this.#waiter !== entry) {
+      this.#waiter = entry;
+      this.#waitsFor.clear();
+      this.#waitsSince = now;
+    }
+    if (this.#waiter !== entry) return;
+    if (isWaiting) this.#waitsFor.add(what);
+    else this.#waitsFor.delete(what);
+    if (this.#waitsFor.size > 0) return;
+    this.#waiter = undefined;
+    if (this.#entry !== entry) return;
     this.#movedAt = Math.max(this.#movedAt, this.#since);
     this.#movedAt += now - Math.max(this.#movedAt, this.#waitsSince);
     if (this.#phase === phase.setup) this.#since += now - Math.max(this.#since, this.#waitsSince);

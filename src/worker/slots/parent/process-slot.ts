@@ -17,7 +17,7 @@ import { killStraysGently } from "../shared/process-tree.ts";
 import { decodeRows } from "../shared/rows.ts";
 import { errorBytes } from "../shared/task-errors.ts";
 import type { FromSlot, SlotCode } from "../shared/wire.ts";
-import { AttemptQueue, type SentAttempt, interrupted } from "./attempt-queue.ts";
+import { AttemptQueue, cancelVerdict, type SentAttempt, interrupted } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";
 import { FileAnswers } from "./file-answers.ts";
@@ -84,7 +84,7 @@ export class ProcessSlot implements Slot {
     this.#files = new FileAnswers(this.#folder, support, {
       send: (answer) => this.#child.send(answer),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
-      onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, isWaiting),
+      onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, "data", isWaiting),
     });
     this.#uploads = new ResultUploads(support, {
       folder: this.#folder,
@@ -281,6 +281,11 @@ export class ProcessSlot implements Slot {
     this.#handlers.onProgress(entry.given.task, entry.given.attempt, percent, text);
   }
 
+  sleep(task: number, attempt: number, on: boolean): void {
+    const entry = this.#queue.findSent(task, attempt);
+    if (entry) this.#timers.waiting(entry, "child", on);
+  }
+
   /** Output that bypassed the capture is attributed to the running attempt, or to the last one. */
   #onRaw(stream: "stdout" | "stderr", bytes: Uint8Array): void {
     if (stream === "stderr") this.#stderr.push(bytes);
@@ -379,7 +384,7 @@ export class ProcessSlot implements Slot {
       return;
     }
     const entry = this.#queue.findSent(task, attempt);
-    if (entry) this.#killer.abort(entry, { code, reason: text, graceMs, overSuccess: false });
+    if (entry) this.#killer.abort(entry, cancelVerdict(code, graceMs));
     else this.#uploads.cancel(task, attempt, code);
   }
 

@@ -1,0 +1,97 @@
+// Carries out the leader's orders about sleeping attempts. An attempt that waits for a child sleeps, and
+// other attempts may use its cpu and memory (F5).
+//
+// - Only an attempt that a slot has can sleep, and it wakes by itself when it ends. So an order that is late
+//   or repeated changes nothing.
+// - Nothing waits in the slot of a sleeper, which may sleep for days.
+// - The queue starts strictly in order, and the children are at its end. So attempts that were sent ahead go
+//   back to the leader if they would block the children, or would only add to a crowd of sleepers.
+
+import { limits } from "../../protocol/limits.ts";
+import type { AttemptRange } from "../../protocol/messages.ts";
+import type { RangeList } from "../reports/ranges.ts";
+import type { WorkerResources } from "./amounts.ts";
+import type { WorkerJob } from "./jobs.ts";
+import type { LanePool } from "./lane-pool.ts";
+import { type AssignedAttempt, isIn, type Lane } from "./lane.ts";
+import type { OrderQueue } from "./orders.ts";
+
+export interface LendingOptions {
+  readonly pool: Pick<LanePool, "all" | "asleep" | "sleep" | "wake">;
+  readonly room: WorkerResources;
+  readonly orders: OrderQueue;
+}
+
+/** Attempts of the same task definition share a profile, also across jobs. */
+type Definition = WorkerJob["profile"];
+
+export class Lending {
+  readonly #o: LendingOptions;
+  /** The definitions of the attempts that have fallen asleep since the last `clearQueue`. */
+  readonly #lately = new Set<Definition>();
+
+  constructor(options: LendingOptions) {
+    this.#o = options;
+  }
+
+  lend(ranges: readonly AttemptRange[], on: boolean): void {
+    const { pool } = this.#o;
+    for (const lane of on ? pool.all : pool.asleep) {
+      const named = lastNamed(lane, ranges);
+      if (named && on) this.#sleep(lane, named);
+      else if (named && named === lane.sleeper) pool.wake(lane);
+    }
+  }
+
+  /** Lets exactly these attempts sleep. */
+  lendOnly(ranges: readonly AttemptRange[]): void {
+    const { pool } = this.#o;
+    for (const lane of pool.asleep) if (lastNamed(lane, ranges) !== lane.sleeper) pool.wake(lane);
+    if (ranges.length > 0) this.lend(ranges, true);
+  }
+
+  #sleep(lane: Lane, attempt: AssignedAttempt): void {
+    const { given, sleeper, job } = lane;
+    const at = given.indexOf(attempt);
+    // The attempts before a sleeper have run. Only their outcomes are still on the way.
+    if (sleeper && given.indexOf(sleeper) >= at) return;
+    this.#o.pool.sleep(lane, attempt);
+    job.profile.slept();
+    this.#lately.add(job.profile);
+    if (at < given.length - 1) lane.drop(given.length - 1 - at);
+  }
+
+  /**
+   * Moves the queued attempts that must not wait here to `returned`, and says whether there were any. Call it
+   * after all that fits has started, so that a child of the same definition as its parent is left alone.
+   */
+  clearQueue(returned: RangeList): boolean {
+    const { orders, pool, room } = this.#o;
+    if (pool.asleep.size === 0 && this.#lately.size === 0) return false;
+    const before = orders.size;
+    for (const definition of this.#lately) {
+      if (before === 0 || !this.#isCrowded(definition)) continue;
+      for (const job of orders.jobs()) {
+        if (job.profile === definition) orders.takeBack(job, job.queued, returned);
+      }
+    }
+    this.#lately.clear();
+    const next = orders.nextJob;
+    if (next && !room.fitsBesideSleepers(next.needs)) orders.takeBack(next, next.queued, returned);
+    return orders.size < before;
+  }
+
+  /** The leader stops at the same point (F8), but it has sent these attempts before it knew. */
+  #isCrowded(definition: Definition): boolean {
+    const lanes = [...this.#o.pool.asleep].filter(({ job }) => job.profile === definition);
+    const memory = lanes.length * (lanes[0]?.job.descriptor.needs.amounts["memory"] ?? 0);
+    if (lanes.length >= limits.asleepMax) return true;
+    return memory > 0 && memory * 4 >= this.#o.room.capacityOf("memory");
+  }
+}
+
+function lastNamed(lane: Lane, ranges: readonly AttemptRange[]): AssignedAttempt | undefined {
+  const own = ranges.filter(({ job }) => job === lane.job.number);
+  if (own.length === 0) return undefined;
+  return lane.given.findLast((attempt) => own.some((range) => isIn(range, attempt)));
+}
