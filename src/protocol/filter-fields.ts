@@ -16,6 +16,7 @@ const text = { kind: "text" } as const;
 const time = { kind: "time" } as const;
 const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
+const flag = words("true", "false");
 
 /** `unfinished` is open, waiting or running. */
 const jobStateWords = [...jobStates, "unfinished"] as const;
@@ -29,8 +30,14 @@ export const filterFields = {
     by: text,
     created: time,
     ended: time,
+    /** The job whose tasks submitted this one as a child. */
+    parent: text,
+    child: flag,
+    asks: flag,
+    unique: text,
+    schedule: text,
   },
-  tasks: { state: words(...shownTaskStates), worker: text, reason: text },
+  tasks: { state: words(...shownTaskStates), worker: text, reason: text, asks: flag },
   attempts: { state: words(...attemptStates), worker: text, reason: text },
   workers: { state: words(...workerStates), label: labels, pool: text },
   queues: { state: words("paused", "open") },

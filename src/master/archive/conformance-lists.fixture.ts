@@ -87,6 +87,40 @@ export const listCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "jobs are found by parent, unique name and schedule, and children can be left out",
+    async run({ open }) {
+      await using archive = await open();
+      const child = (job: string) => ({ childOf: { job, task: 0 } });
+      const specs = [{}, child("a"), child("a"), child("b"), { unique: "ci main" }, {}];
+      const jsons = [...specs, { scheduled: { name: "nightly" } }].map((spec) =>
+        JSON.stringify({ spec }),
+      );
+      for (const [at, json] of jsons.entries()) {
+        const queue = at % 2 === 0 ? "film" : "night";
+        const labels = at < 2 ? { parent: "b" } : {};
+        archive.add(at + 1, 1, [jobEvent(at + 1, { queue, labels, json })]);
+      }
+      archive.add(8, 2, [{ kind: "jobEnded", job: 3, state: "failed", json: jsons[2] ?? "" }]);
+      const numbers = (filter: string, more: Partial<JobsQuery> = {}) =>
+        listedJobs(archive, filter, more);
+      deepEqual(await numbers("parent:a"), [[3, 2], 2]);
+      deepEqual(await numbers("parent:b"), [[4], 1]);
+      deepEqual(await numbers("parent:a,b queue:night"), [[4, 2], 2]);
+      deepEqual(await numbers("child:true", { states: ["failed"] }), [[3], 1]);
+      deepEqual(await numbers("!child:true"), [[7, 6, 5, 1], 4]);
+      deepEqual(await numbers("!child:true", { limit: 1, beyond: 5 }), [[1], 4]);
+      deepEqual(await numbers("!child:true", { states: ["failed"] }), [[], 0]);
+      deepEqual(await numbers("!child:true queue:night"), [[6], 1]);
+      deepEqual(await numbers("!child:true label.parent=b"), [[1], 1]);
+      deepEqual(await numbers('unique:"ci main"'), [[5], 1]);
+      deepEqual(await numbers("schedule:nightly !child:true"), [[7], 1]);
+      archive.add(9, 3, [{ kind: "retired", job: 3 }]);
+      await archive.prune({ endedBefore: 10 });
+      deepEqual(await numbers("parent:a"), [[2], 1]);
+      deepEqual(await numbers("!child:true"), [[7, 6, 5, 1], 4]);
+    },
+  },
+  {
     name: "attempts of a job or a worker are given newest first, in pages, each once",
     async run({ open }) {
       await using archive = await open();

@@ -32,6 +32,7 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
+import { isTrait, storedTraits } from "./job-traits.ts";
 import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
 import { newestPlace, pageOfAttempts } from "./ended-attempts.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
@@ -385,6 +386,7 @@ function itemsOf(block: Uint8Array): OutcomeItem[] {
 
 function valueOf(row: JobRow, field: string): string | number | null | undefined {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
+  if (isTrait(field)) return storedTraits(row.json)[field];
   const { queue, task, by, created, ended } = row;
   return { queue, task, by, created, ended }[field];
 }

@@ -3,14 +3,16 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { holds, labelOf, labelPrefix, type Term } from "../../../protocol/filter.ts";
+import { holds, labelOf, labelPrefix, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../archive/archive.ts";
+import { isTrait, traitsOf } from "../../archive/job-traits.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
+import { findJob, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
@@ -32,7 +34,8 @@ export async function listJobs(
   const listing = readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
   const { limit, place } = listing;
   const order = query.sort === "created" ? "oldest" : "newest";
-  const { terms, states } = splitStates([...listing.terms, ...onlyTerms], onlyStates);
+  const all = await resolveTerms(context, [...listing.terms, ...onlyTerms]);
+  const { terms, states } = splitStates(all, onlyStates);
   const asked = {
     limit: limit + 1,
     order,
@@ -45,6 +48,35 @@ export async function listJobs(
   const more = found.items.length > limit && last !== undefined;
   const nextCursor = more ? listing.next(String(last.number)) : null;
   return { items, total: found.total, nextCursor };
+}
+
+const isChild: IsTerm = { kind: "is", field: "child", not: false, values: ["true"] };
+
+const wholeId = /^[0-9a-f]{16}$/;
+
+/**
+ * Brings `parent` and `child` into the form that the archive indexes.
+ * @throws SkeinError `not_found` or `ambiguous` for a prefix that does not name one job
+ */
+async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
+  const resolved: Term[] = [];
+  for (const term of terms) {
+    if (term.kind === "is" && term.field === "parent") {
+      const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
+      resolved.push({ ...term, values });
+    } else if (term.field === "child") {
+      if (!holds([term], () => "false")) resolved.push(isChild);
+      if (!holds([term], () => "true")) resolved.push({ ...isChild, not: true });
+    } else resolved.push(term);
+  }
+  return resolved;
+}
+
+/** A whole id is not looked up, because the archive may have children whose parent it has pruned. */
+async function idOf(context: ApiContext, ref: string): Promise<string> {
+  if (wholeId.test(ref)) return ref;
+  const id = (job: { readonly id: string }) => job.id;
+  return seeJob(context, await findJob(context, ref), id, id);
 }
 
 /** Splits a filter into the states that it allows and its remaining terms. */
@@ -78,14 +110,17 @@ async function findJobs(
   states: readonly JobState[],
 ): Promise<Found> {
   const live = liveStates.filter((state) => states.includes(state));
-  const final = endStates.filter((state) => states.includes(state));
-  if (live.length === 0) return archivedJobs(context, asked, final);
-  if (live.length === liveStates.length) {
+  // Only the state knows which jobs ask, and a job that has ended never does.
+  const onAsks = asked.terms.filter(({ field }) => field === "asks");
+  const stored = { ...asked, terms: asked.terms.filter(({ field }) => field !== "asks") };
+  const final = endStates.filter((state) => states.includes(state) && holds(onAsks, () => "false"));
+  if (live.length === 0) return archivedJobs(context, stored, final);
+  if (live.length === liveStates.length && onAsks.length === 0) {
     return archivedJobs(context, asked, [...final, "unfinished"]);
   }
   const unfinished = await liveJobs(context, asked, live);
   if (final.length === 0) return unfinished;
-  const ended = await archivedJobs(context, asked, final);
+  const ended = await archivedJobs(context, stored, final);
   const sign = asked.order === "newest" ? -1 : 1;
   const both = [...unfinished.items, ...ended.items].sort((a, b) => (a.number - b.number) * sign);
   return { items: both.slice(0, asked.limit), total: unfinished.total + ended.total };
@@ -133,7 +168,10 @@ function* unfinished(state: State): Iterable<Job> {
   for (const job of state.jobs.values()) if (job.ended === "") yield job;
 }
 
-function valueOf({ spec, createdWall }: Job, field: string): string | number | null | undefined {
+function valueOf(job: Job, field: string): string | number | null | undefined {
+  const { spec, createdWall } = job;
+  if (isTrait(field)) return traitsOf(spec)[field];
+  if (field === "asks") return String(jobView(job).asks !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(spec.labels, field);
   const { queue, task, by } = spec;
   return { queue, task, by, created: createdWall, ended: null }[field];

@@ -9,7 +9,7 @@ import { decodeJob, jobRecord } from "../../archive/job-json.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
-  return Object.assign(jobRecord(job), commandOf(job.spec.code));
+  return Object.assign(jobRecord(job), commandOf(job.spec.code), originOf(job.spec));
 }
 
 /** The view for a request for one job, which includes the full command. */
@@ -20,7 +20,7 @@ export function wholeJobView(job: Job): JobView {
 /** Like `jobView`, for a job in the archive. */
 export function viewOfRow(row: JobRow): JobView {
   const { spec, ...record } = decodeJob(row.json);
-  return { ...record, ...commandOf(spec.code), retired: row.retired };
+  return { ...record, ...commandOf(spec.code), ...originOf(spec), retired: row.retired };
 }
 
 export function wholeViewOfRow(row: JobRow): JobView {
@@ -29,6 +29,14 @@ export function wholeViewOfRow(row: JobRow): JobView {
 
 export function specOfRow(row: JobRow): JobSpec {
   return decodeJob(row.json).spec;
+}
+
+function originOf({ childOf, unique, scheduled }: JobSpec): Partial<JobView> {
+  const view: Partial<JobView> = {};
+  if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
+  if (unique !== undefined) view.unique = unique;
+  if (scheduled) view.schedule = scheduled.name;
+  return view;
 }
 
 /** The shortened command line that lists show. */

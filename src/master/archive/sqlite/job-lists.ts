@@ -1,6 +1,6 @@
 // Pages of jobs with exact totals. Only flushed rows are visible here.
 //
-// The common filters (state, one queue, one label) have a tag. A page is then one short scan for each state,
+// The common filters (state, one queue, one label or trait) have a tag. A page is then one short scan for each state,
 // and the total is a sum of the tag's counts. Other filters scan a covering index, plus the tags of any
 // labels that they name. Full rows are read only for the page itself.
 
@@ -8,6 +8,7 @@ import { labelPrefix, type IsTerm, type Term } from "../../../protocol/filter.ts
 import type { EndState } from "../../../protocol/model.ts";
 import { endStates } from "../../../protocol/model.ts";
 import type { JobsQuery } from "../archive.ts";
+import { isTrait } from "../job-traits.ts";
 import type { ArchiveConnection } from "./connection.ts";
 
 export interface NumbersPage {
@@ -16,6 +17,8 @@ export interface NumbersPage {
 }
 
 type Value = string | number;
+/** A row of `tags`: its id and its counts. */
+type Tag = Readonly<Record<string, number>>;
 
 export class JobLists {
   readonly #connection: ArchiveConnection;
@@ -26,25 +29,40 @@ export class JobLists {
 
   page(query: JobsQuery): NumbersPage {
     const asked = { ...query, limit: Math.max(0, Math.min(query.limit, 1_000)) };
-    const tag = tagOf(query.terms);
-    return tag === undefined ? this.#scan(asked) : this.#ofTag(tag, asked);
+    const terms = query.terms.filter((term) => !foldsChildren(term));
+    const tag = tagOf(terms);
+    if (!tag) return this.#scan(asked);
+    // Lists fold children by default, so that filter must not need a scan.
+    const folds = terms.length < query.terms.length;
+    const children = folds ? this.#tag(tagName(tag.queue, traitText("child", "true"))) : undefined;
+    if (children && tag.label !== undefined) return this.#scan(asked);
+    return this.#ofTag(this.#tag(tagName(tag.queue, tag.label)), children, asked);
   }
 
-  #ofTag(name: string, { limit, order, beyond, states }: JobsQuery): NumbersPage {
-    const { db } = this.#connection;
+  #tag(name: string): Tag | undefined {
     const sql = "SELECT id, n0, n1, n2, n3 FROM tags WHERE name = ?";
-    const tag = db.prepare(sql).get(name) as Record<string, number> | undefined;
+    return this.#connection.db.prepare(sql).get(name) as Tag | undefined;
+  }
+
+  /** All jobs of `except` must also have `tag`. */
+  #ofTag(tag: Tag | undefined, except: Tag | undefined, query: JobsQuery): NumbersPage {
+    const { limit, order, beyond, states } = query;
+    const { db } = this.#connection;
     if (!tag) return { numbers: [], total: 0 };
     const [than, direction] = order === "newest" ? ["<", "DESC"] : [">", "ASC"];
+    const others = except
+      ? `AND NOT EXISTS (SELECT 1 FROM tagged WHERE tag = ${except["id"]} ` +
+        "AND state = one.state AND number = one.number) "
+      : "";
     const tagged = db.prepare(
-      `SELECT number FROM tagged WHERE tag = ? AND state = ? AND number ${than} ? ` +
+      `SELECT number FROM tagged AS one WHERE tag = ? AND state = ? AND number ${than} ? ${others}` +
         `ORDER BY number ${direction} LIMIT ?`,
     );
     const from = beyond ?? (order === "newest" ? Number.MAX_SAFE_INTEGER : -1);
     let total = 0;
     const numbers: number[] = [];
     for (const state of stateNumbers(states)) {
-      const count = tag[`n${state}`] ?? 0;
+      const count = (tag[`n${state}`] ?? 0) - (except?.[`n${state}`] ?? 0);
       total += count;
       if (count === 0) continue;
       const rows = tagged.all(tag["id"] ?? 0, state, from, limit) as { number: number }[];
@@ -78,23 +96,34 @@ export class JobLists {
   }
 }
 
-/** The tag that expresses all of the terms, if there is one. */
-function tagOf(terms: readonly Term[]): string | undefined {
+function foldsChildren({ field, not }: Term): boolean {
+  return field === "child" && not;
+}
+
+/** The parts of the tag that expresses all of the terms, if there is one. */
+function tagOf(
+  terms: readonly Term[],
+): { readonly queue: string | undefined; readonly label: string | undefined } | undefined {
   let queue: string | undefined;
   let label: string | undefined;
   for (const term of terms) {
     const [value] = term.kind === "is" ? term.values : [];
     if (term.kind !== "is" || term.not || term.values.length > 1) return undefined;
     if (term.field === "queue" && queue === undefined) queue = value;
-    else if (term.field.startsWith(labelPrefix) && label === undefined)
+    else if ((term.field.startsWith(labelPrefix) || isTrait(term.field)) && label === undefined)
       label = labelText(term, value);
     else return undefined;
   }
-  return tagName(queue, label);
+  return { queue, label };
 }
 
 function labelText({ field }: IsTerm, value = ""): string {
-  return `${field.slice(labelPrefix.length)}=${value}`;
+  return isTrait(field) ? traitText(field, value) : `${field.slice(labelPrefix.length)}=${value}`;
+}
+
+/** The name of a label has no space, not even in a filter, so no label can pose as a trait. */
+export function traitText(field: string, value: string): string {
+  return `${field} ${value}`;
 }
 
 /** The name of the tag for a queue, a label, both, or neither. */

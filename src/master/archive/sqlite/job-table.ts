@@ -9,10 +9,11 @@ import type { StatementSyncInstance } from "@photostructure/sqlite";
 import type { EndState, Labels } from "../../../protocol/model.ts";
 import { endStates } from "../../../protocol/model.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
+import { storedTraits } from "../job-traits.ts";
 import { single, type ArchiveConnection } from "./connection.ts";
 import type { JobAdded, JobRow, JobsPage, JobsQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { JobLists, tagName } from "./job-lists.ts";
+import { JobLists, tagName, traitText } from "./job-lists.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
 import { endStateAt } from "./wire.ts";
 
@@ -194,7 +195,7 @@ export class JobTable implements JobsKnown {
 
   #retag(row: StoredJob, from: number | undefined, counts: Map<string, number[]>): void {
     const { tag, untag } = this.#statements;
-    for (const name of tagsOf(row.queue, JSON.parse(row.labels) as Labels)) {
+    for (const name of tagsOf(row)) {
       const id = this.#tagId(name);
       const n = counts.get(name) ?? [0, 0, 0, 0];
       counts.set(name, n);
@@ -264,7 +265,7 @@ export class JobTable implements JobsKnown {
   hide(number: number): void {
     const row = this.#statements.byNumber.get(number) as StoredJob | undefined;
     if (!row || row.retired === 2) return;
-    for (const name of tagsOf(row.queue, JSON.parse(row.labels) as Labels)) {
+    for (const name of tagsOf(row)) {
       const id = this.#tagId(name);
       this.#statements.untag.run(id, row.state, number);
       this.#count(
@@ -315,9 +316,13 @@ function prepareAll({ db }: ArchiveConnection) {
   };
 }
 
-/** Every combination of queue and one label, so that a query for any of them is one scan of `tagged`. */
-function tagsOf(queue: string, labels: Labels): string[] {
-  const texts = Object.entries(labels).map(([name, value]) => `${name}=${value}`);
+/** Every combination of queue and one label or trait, so that a query for any of them is one scan of `tagged`. */
+function tagsOf({ queue, labels, json }: StoredJob): string[] {
+  const named = Object.entries(JSON.parse(labels) as Labels);
+  const texts = named.map(([name, value]) => `${name}=${value}`);
+  for (const [field, value] of Object.entries(storedTraits(json))) {
+    texts.push(traitText(field, value));
+  }
   return [
     tagName(undefined, undefined),
     tagName(queue, undefined),
