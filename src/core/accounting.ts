@@ -2,7 +2,8 @@
 // or ahead (it holds nothing and runs later, in the order sent; W8). Only the number of attempts per job is
 // tracked, which is enough because the worker promotes them in the same order.
 //
-// - For each worker and amount, `used` is the sum over active attempts and never exceeds `total`.
+// - For each worker and amount, `used` is the sum over active attempts, less what the sleeping ones lend.
+// - No attempt starts unless it fits. Only one that wakes can make `used` exceed `total` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
 
 import { assert, present } from "./invariants.ts";
@@ -43,8 +44,7 @@ export function book(state: State, worker: Worker, job: Job, count: number): voi
 
 /** Frees the amounts of `count` finished attempts and promotes attempts that were sent ahead. */
 export function unbook(state: State, worker: Worker, job: Job, count: number): void {
-  const active = worker.active.get(job.number) ?? 0;
-  const fromActive = Math.min(active, count);
+  const fromActive = Math.min(awakeOn(worker, job), count);
   if (fromActive > 0) deactivate(state, worker, job, fromActive);
   if (fromActive < count) takeAhead(worker, job.number, count - fromActive, "front");
   promote(state, worker);
@@ -55,6 +55,38 @@ export function unbookUnstarted(state: State, worker: Worker, job: Job, count: n
   const taken = takeAhead(worker, job.number, count, "back");
   if (taken < count) deactivate(state, worker, job, count - taken);
   promote(state, worker);
+}
+
+/** The job's active attempts on the worker that do not sleep. */
+export function awakeOn(worker: Worker, job: Job): number {
+  return (worker.active.get(job.number) ?? 0) - (job.flow?.asleepOn.get(worker.number) ?? 0);
+}
+
+export function isLendable(amount: string): boolean {
+  return amount === "cpu" || amount === "memory";
+}
+
+/** One of the job's attempts falls asleep. It stays active, and others may use its cpu and memory. */
+export function lend(state: State, worker: Worker, job: Job): void {
+  // The worker has started it, although the reports that made room for it have not arrived yet.
+  if (awakeOn(worker, job) === 0)
+    activate(state, worker, job, takeAhead(worker, job.number, 1, "front"));
+  useLendable(state, worker, job, -1);
+  promote(state, worker);
+}
+
+/** One of the job's sleeping attempts wakes, whether it fits or not. */
+export function takeBack(state: State, worker: Worker, job: Job): void {
+  useLendable(state, worker, job, 1);
+}
+
+function useLendable(state: State, worker: Worker, job: Job, sign: 1 | -1): void {
+  const queue = present(state.queues.get(job.spec.queue), `queue ${job.spec.queue}`);
+  for (const [name, amount] of job.amounts) {
+    if (!isLendable(name)) continue;
+    worker.used.set(name, (worker.used.get(name) ?? 0) + sign * amount);
+    queue.used.set(name, (queue.used.get(name) ?? 0) + sign * amount);
+  }
 }
 
 export function unbookAll(state: State, worker: Worker): void {

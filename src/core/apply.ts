@@ -30,7 +30,9 @@ import { applyWorkerChanged } from "./commands/worker.ts";
 import type { Effect } from "./effect.ts";
 import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
+import { applyFlow } from "./flows/apply.ts";
 import type { State } from "./state.ts";
+import type { FlowEntry } from "./work/flow-entries.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -100,6 +102,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
 }
 
 type Rest =
+  | FlowEntry
   | ServiceSet
   | ReplicaChanged
   | Renewed
@@ -112,6 +115,15 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
       return applyServiceSet(state, entry, effects);
     case "replicaChanged":
       return applyReplicaChanged(state, entry, effects);
+    case "childAdded":
+    case "claimed":
+    case "lent":
+    case "startedOver":
+    case "childrenLeft":
+    case "asking":
+    case "answered":
+    case "keyNoted":
+      return applyFlow(state, entry, effects);
     case "renewed":
     case "digest":
       return;

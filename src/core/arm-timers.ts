@@ -2,6 +2,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./commands/payloads.ts";
+import { isAsking } from "./marks/asks.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
@@ -28,6 +29,8 @@ export function armTimers(state: State): void {
     if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
       addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
     armTasks(state, job);
+    if (job.flow?.asking)
+      addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
     const { queuedMs } = job.spec.timeouts;
     if (queuedMs === 0) continue;
     for (const { createdTime, first, count } of job.parts) {
@@ -48,7 +51,7 @@ function armTasks(state: State, job: Job): void {
   const { run } = job.tasks;
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
-    if (job.tasks.state[task] !== taskState.backoff) continue;
+    if (job.tasks.state[task] !== taskState.backoff || isAsking(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });
   }

@@ -1,4 +1,4 @@
-// Groups ready tasks into classes of equal needs, queue, and priority (S2). A class lists the jobs that have
+// Groups ready tasks into classes of equal needs, queue, priority, and depth (S2). A class lists the jobs that have
 // ready tasks, oldest first. The tasks themselves are found in each job's state column.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
@@ -23,7 +23,8 @@ export function sortedAmounts(needs: Needs): readonly Amount[] {
 export function classKeyOf(spec: JobSpec): string {
   // Each version of a service is a class of its own, so that it can reserve a worker for itself.
   if (spec.serves) return JSON.stringify([spec.queue, spec.task]);
-  return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec)]);
+  const place = spec.childOf ? [spec.childOf.depth, spec.childOf.keeps] : [];
+  return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
 function needsOf({ needs }: JobSpec) {
@@ -39,6 +40,8 @@ export function makeClass(job: Job): TaskClass {
     key: job.classKey,
     queue: job.spec.queue,
     priority: job.spec.priority,
+    depth: job.spec.childOf?.depth ?? 0,
+    belowKeeper: job.spec.childOf?.keeps ?? false,
     shape: JSON.stringify(needsOf(job.spec)),
     ...makeLine(),
     open: makeLine(),

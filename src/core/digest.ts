@@ -96,7 +96,7 @@ function replace<Key>(
 }
 
 function describeJob(job: Job): string {
-  const { tasks } = job;
+  const { tasks, flow } = job;
   return JSON.stringify([
     "job",
     job.number,
@@ -126,6 +126,7 @@ function describeJob(job: Job): string {
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
     ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
+    ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.asking, flow.askUntil] : []),
   ]);
 }
 

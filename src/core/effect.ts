@@ -36,6 +36,15 @@ export type Effect =
       readonly attempt: number;
       readonly reason: number;
     }
+  /** Tells a worker that an attempt has fallen asleep, or has woken. */
+  | {
+      readonly kind: "lend";
+      readonly worker: WorkerNumber;
+      readonly job: JobNumber;
+      readonly task: number;
+      readonly attempt: number;
+      readonly on: boolean;
+    }
   | { readonly kind: "drain"; readonly worker: WorkerNumber }
   | { readonly kind: "jobCreated"; readonly job: JobNumber }
   | {

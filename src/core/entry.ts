@@ -5,6 +5,10 @@ import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./service.ts";
+import type { FlowEntry } from "./work/flow-entries.ts";
+import type { RequestKey } from "./work/request-key.ts";
+
+export type { RequestKey };
 
 // ── leading ──────────────────────────────────────────────────────────────────────────────
 
@@ -70,8 +74,8 @@ export interface DigestTaken {
 
 export interface JobCreated {
   readonly kind: "jobCreated";
-  /** Version 2 has `spec.scratch`, and version 3 has `spec.serves`. */
-  readonly v: 1 | 2 | 3;
+  /** Version 2 has `spec.scratch`, version 3 has `spec.serves`, and version 4 what `isWorkSpec` names. */
+  readonly v: 1 | 2 | 3 | 4;
   readonly job: JobNumber;
   readonly id: string;
   readonly spec: JobSpec;
@@ -81,15 +85,6 @@ export interface JobCreated {
   readonly pairedWith: readonly JobNumber[];
   readonly key: RequestKey | null;
 }
-export type RequestKey =
-  | {
-      readonly kind: "client";
-      readonly client: string;
-      readonly n: number;
-      readonly fingerprint: string;
-    }
-  | { readonly kind: "user"; readonly key: string; readonly fingerprint: string };
-
 export interface PartAdded {
   readonly kind: "partAdded";
   readonly v: 1 | 2;
@@ -457,6 +452,7 @@ export type Entry =
   | Moved
   | NameSet
   | ResultsFreed
+  | FlowEntry
   | ServiceSet
   | ReplicaChanged
   | QueueSet

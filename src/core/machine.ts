@@ -24,13 +24,17 @@ import { register, type RegisterRequest } from "./commands/register.ts";
 import { report, type ReportRequest } from "./commands/report.ts";
 import { cancelJob, cancelTask } from "./commands/stop.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./commands/stop.ts";
-import { close, part, submit } from "./commands/submit.ts";
+import { close, part } from "./commands/submit.ts";
 import type { CloseRequest, PartRequest, SubmitRequest } from "./commands/submit.ts";
 import { checkToken } from "./commands/token-table.ts";
 import { endTokens, join, makeToken } from "./commands/tokens.ts";
 import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./commands/tokens.ts";
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
+import { answer, type AnswerRequest } from "./commands/asking.ts";
+import { compared } from "./flows/parts.ts";
+import { submit } from "./flows/submit.ts";
+import { wait, type WaitRequest } from "./flows/wait.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
 import { removeService, scaleService, setService } from "./services/change.ts";
@@ -48,6 +52,8 @@ type Command =
   | SubmitRequest
   | PartRequest
   | CloseRequest
+  | WaitRequest
+  | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
   | SetQueueRequest
@@ -99,6 +105,8 @@ export interface Answers {
   readonly submit: ReturnType<typeof submit>;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
+  readonly wait: ReturnType<typeof wait>;
+  readonly answer: ReturnType<typeof answer>;
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
   readonly setQueue: Answer;
@@ -144,9 +152,13 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
     case "submit":
       return submit(turn, request);
     case "part":
-      return part(turn, request);
+      return compared(turn, request, () => part(turn, request));
     case "close":
-      return audited(turn, request, close);
+      return compared(turn, request, () => audited(turn, request, close));
+    case "wait":
+      return wait(turn, request);
+    case "answer":
+      return answer(turn, request);
     case "cancelJob":
       return audited(turn, request, cancelJob);
     case "cancelTask":

@@ -6,9 +6,11 @@ import { armTimers } from "./arm-timers.ts";
 import { bytesOf, copyAs } from "./arrays.ts";
 import { readyChanged, reserve } from "./classes.ts";
 import { noteRetirable } from "./commands/end-job.ts";
+import { isWorkSpec } from "./commands/feature-level.ts";
 import { armNames } from "./commands/names.ts";
 import { isAway } from "./commands/worker.ts";
 import { touchAll } from "./digest.ts";
+import { decodeFlow, deriveFlow, encodeFlow } from "./marks/flow-snapshot.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
@@ -16,9 +18,9 @@ import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
- * services. A state is written in the lowest version that can hold it (L11).
+ * services. Version 5 adds flows, schedules, rates, gangs and saves. A state is written in the lowest version that can hold it (L11).
  */
-const snapshotVersion = 4;
+const snapshotVersion = 5;
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -44,6 +46,9 @@ export function encodeState(state: State): Plain {
     reserved: _reserved,
     passedOver: _passedOver,
     away: _away,
+    asleep: _asleep,
+    orphans: _orphans,
+    unique: _unique,
     touched: _touched,
     tokens,
     pin,
@@ -57,7 +62,10 @@ export function encodeState(state: State): Plain {
     const { ranges: _ranges, ranged: _ranged, ...kept } = worker;
     return [number, kept];
   });
-  const queues = [...state.queues].map(([name, { held: _held, ...kept }]) => [name, kept]);
+  const queues = [...state.queues].map(([name, { held: _held, asleep: _sleeping, ...kept }]) => [
+    name,
+    kept,
+  ]);
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
   const version = versionFor(state);
@@ -75,7 +83,15 @@ export function encodeState(state: State): Plain {
   });
 }
 
+/** Whether the state has something that came with feature level 5. */
+function usesWork(state: State): boolean {
+  for (const { spec } of state.jobs.values()) if (isWorkSpec(spec)) return true;
+  for (const { flow } of state.jobs.values()) if (flow !== null) return true;
+  return false;
+}
+
 function versionFor(state: State): number {
+  if (usesWork(state)) return 5;
   if (state.queues.has(servicesQueue)) return 4;
   if (state.names.size > 0 || state.copiesWanted > 0) return 3;
   for (const { data, spec } of state.jobs.values()) if (data !== null || spec.scratch) return 3;
@@ -83,11 +99,12 @@ function versionFor(state: State): number {
 }
 
 function encodeJob(job: Job): unknown {
-  const { tasks, data, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
+  const { tasks, data, flow, paired: _paired, otherA: _a, otherB: _b, ...rest } = job;
   const { count, run } = tasks;
   return {
     ...rest,
     ...(data && { data }),
+    ...(flow && { flow: encodeFlow(flow) }),
     tasks: {
       count,
       state: tasks.state.subarray(0, count),
@@ -130,7 +147,7 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (![1, 2, 3, snapshotVersion].some((version) => version === loose["version"])) {
+  if (![1, 2, 3, 4, snapshotVersion].some((version) => version === loose["version"])) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
@@ -144,6 +161,7 @@ export function decodeState(data: Plain): State {
   fill(state.queues, loose["queues"], (queue) => ({
     ...queue,
     held: 0,
+    asleep: 0,
     used: new Map(pairs(queue["used"])),
   }));
   fill(state.concurrency, loose["concurrency"]);
@@ -168,6 +186,7 @@ export function decodeState(data: Plain): State {
     sumAnew(job);
     derive(state, job);
     deriveTasksOn(state, job);
+    deriveFlow(state, job);
   }
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.values()) {
@@ -249,6 +268,7 @@ function decodeJob(item: Loose): Job {
     otherB: 0,
     payloads: new Map(pairs(item["payloads"])),
     data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
+    flow: item["flow"] ? decodeFlow(item["flow"]) : null,
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({
       ...part,

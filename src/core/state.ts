@@ -6,6 +6,7 @@ import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/m
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import type { Service } from "./service.ts";
 import { createTimers, type Timers } from "./timers.ts";
+import type { Family, JobFlow } from "./work/flow.ts";
 
 export interface State {
   readonly journalId: string;
@@ -78,6 +79,12 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
+  /** Derived: class key → worker → the number of the class's attempts that sleep there. */
+  readonly asleep: Map<string, Map<WorkerNumber, number>>;
+  /** Derived: the families whose task has ended. */
+  readonly orphans: Set<Family>;
+  /** Derived: the unfinished jobs of each unique name (see marks/unique.ts). */
+  readonly unique: Map<string, Set<Job>>;
   /** Derived: the jobs, workers, tokens and names that must be rehashed for the digest. */
   readonly touched: Touched;
 }
@@ -144,7 +151,7 @@ export interface Job {
   ended: "" | EndState;
   /** Once this is set, no more tasks are assigned, and a sweep ends the unfinished ones from `next` on. */
   stopping: null | (Stopped & { next: number });
-  /** Jobs that must succeed before any task starts (mode `all`). */
+  /** Jobs that must end before any task starts: those in mode `all`, and an earlier one of its unique name. */
   readonly waitsFor: Set<JobNumber>;
   /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
   readonly pairedWith: readonly JobNumber[];
@@ -159,6 +166,7 @@ export interface Job {
   readonly payloads: Map<PayloadHash, number>;
   /** Null unless the job reads or returns blobs. */
   data: JobData | null;
+  flow: JobFlow | null;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -243,6 +251,10 @@ export interface TaskClass extends JobLine {
   readonly key: string;
   readonly queue: string;
   readonly priority: number;
+  /** 0 unless its jobs are children. */
+  readonly depth: number;
+  /** A task above its tasks keeps something, so no reservation holds them back (F8). */
+  readonly belowKeeper: boolean;
   /** The needs as text. It is equal for classes that differ only in queue and priority. */
   readonly shape: string;
   /** The jobs that their concurrency keys allow to run (see open-jobs.ts). */
@@ -273,6 +285,8 @@ export interface Queue {
   assigned: number;
   /** Derived: attempts of ended tasks that still hold their amounts. They count toward `runningMax`. */
   held: number;
+  /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
+  asleep: number;
   waiting: number;
   jobs: number;
 }
@@ -337,12 +351,16 @@ export interface ClientKeys {
   highest: number;
   seenTime: number;
   /** n → job number and fingerprint, for the last `clientWindow` numbers. */
-  readonly recent: Map<number, { readonly job: JobNumber; readonly fingerprint: string }>;
+  readonly recent: Map<number, KeyAnswer>;
 }
 
-export interface UserKey {
+export interface KeyAnswer {
   readonly job: JobNumber;
   readonly fingerprint: string;
+  readonly skipped?: true;
+}
+
+export interface UserKey extends KeyAnswer {
   readonly expires: number;
 }
 
@@ -430,6 +448,9 @@ export function createState(journalId: string): State {
     reserved: new Map(),
     passedOver: new Set(),
     away: new Set(),
+    asleep: new Map(),
+    orphans: new Set(),
+    unique: new Map(),
     touched: { jobs: new Set(), workers: new Set(), tokens: new Set(), names: new Set() },
   };
 }

@@ -26,6 +26,11 @@ export function sumLack(job: Job, task: number, lack: Lack, sign: Sign): void {
   sumPayload(job, `${task} ${lack.attempt} ${lack.worker} ${lack.hash}`, lack.times, sign);
 }
 
+/** A child with the attempt that has it, or with attempt 0 a child that its parent waits for. */
+export function sumKin(job: Job, child: number, attempt: number, sign: Sign): void {
+  add(job, Math.imul(child, 0x2545f491) ^ Math.imul(attempt + 1, 0x9e3779b1), sign);
+}
+
 /** Recomputes the sums from scratch. */
 export function sumAnew(job: Job): void {
   job.otherA = 0;
@@ -34,6 +39,10 @@ export function sumAnew(job: Job): void {
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
+  for (const { children, waits } of job.flow?.families.values() ?? []) {
+    for (const [child, { attempt }] of children) sumKin(job, child, attempt, 1);
+    for (const child of waits) sumKin(job, child, 0, 1);
+  }
 }
 
 function add(job: Job, mixed: number, sign: Sign): void {

@@ -20,6 +20,9 @@ import {
   workerOf,
 } from "./columns.ts";
 import { assert, broken, present } from "./invariants.ts";
+import { isAsking } from "./marks/asks.ts";
+import { flowOf } from "./marks/families.ts";
+import { stopWaiting } from "./marks/sleep.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
@@ -49,6 +52,31 @@ export function wake(state: State, job: Job, first: number, count: number): numb
   }
   becameReady(state, job, first, woken);
   return woken;
+}
+
+/** A task that does not run goes into backoff without a date, and keeps the reason that it failed for (F9). */
+export function startAsking(state: State, job: Job, task: number, reason: number): void {
+  const before = stateOf(job.tasks, task);
+  if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot ask`);
+  if (!isAsking(job, task)) flowOf(job).asking++;
+  setReason(state, job, task, reason);
+  move(job, task, before, taskState.backoff);
+  if (before === taskState.ready)
+    readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
+}
+
+/** A task that asks becomes ready. */
+export function stopAsking(state: State, job: Job, task: number): void {
+  flowOf(job).asking--;
+  setReason(state, job, task, 0);
+  wake(state, job, task, 1);
+}
+
+function setReason(state: State, job: Job, task: number, reason: number): void {
+  const run = runOf(state, job);
+  sumTask(job, task, -1);
+  run.reason[task] = reason;
+  sumTask(job, task, 1);
 }
 
 /** A free task of a version becomes a replica that waits for room. */
@@ -144,6 +172,7 @@ function takeBack(
   for (let task = range.first; task < range.first + range.count; task++) {
     if (job.tasks.state[task] !== taskState.assigned)
       broken(`task ${job.id}/${task} is not assigned`);
+    if (job.flow !== null) stopWaiting(state, job, task);
     sumTask(job, task, -1);
     job.tasks.state[task] = range.to;
     run.worker[task] = 0;
@@ -171,6 +200,7 @@ export function endTask(
 ): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
+  if (job.flow !== null) leaveFlow(state, job, task);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const held = before === taskState.assigned && !end.attemptOver;
   if (before === taskState.assigned) queue.assigned--;
@@ -195,6 +225,15 @@ export function endTask(
   else if (!job.spec.serves) state.totals.cancelled++;
   dropInput(state, job, task);
   state.touched.jobs.add(job.number);
+}
+
+/** Called just before a task ends. It sleeps and asks no more, and its children become orphans (F3). */
+function leaveFlow(state: State, job: Job, task: number): void {
+  const flow = flowOf(job);
+  stopWaiting(state, job, task);
+  if (isAsking(job, task)) flow.asking--;
+  const family = flow.families.get(task);
+  if (family) state.orphans.add(family);
 }
 
 /** Frees the amounts held by the attempt of an ended task. */

@@ -4,12 +4,15 @@
 
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
-import { settle, sweep, sweepSlice } from "./commands/stop.ts";
+import { endUnanswered, giveUp } from "./commands/asking.ts";
+import { settle, sweepSlice } from "./commands/stop.ts";
 import { forgetWorkers } from "./commands/forget-worker.ts";
 import { finishDrains } from "./commands/worker.ts";
 import { expireNames } from "./commands/names.ts";
 import { freePayloads } from "./commands/payloads.ts";
 import { stateOf } from "./columns.ts";
+import { releaseOrphans } from "./flows/orphans.ts";
+import { isAsking } from "./marks/asks.ts";
 import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
@@ -33,13 +36,14 @@ export function expire(turn: Turn): boolean {
     else turn.state.sweeping.delete(number);
   }
   settleSome(turn);
+  if (turn.state.orphans.size > 0) releaseOrphans(turn);
   finishDrains(turn);
   forgetWorkers(turn);
   expireNames(turn);
   forgetSome(turn);
   retireSome(turn);
-  const { timers, sweeping, unsettled } = turn.state;
-  return nextTimerAt(timers) <= turn.time || sweeping.size > 0 || unsettled.size > 0;
+  const { timers, sweeping, unsettled, orphans } = turn.state;
+  return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;
 }
 
 /** This turn's remaining budget for queue timeouts: how many tasks may be checked, and how many may end. */
@@ -53,6 +57,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   if (timer.kind === "backoff") {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
+    if (isAsking(job, timer.task)) return;
     const due = job.createdTime + (job.tasks.run?.since[timer.task] ?? 0);
     if (due <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, first: timer.task, count: 1 });
@@ -60,6 +65,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   } else if (timer.kind === "wake") {
     if (state.jobs.has(timer.job)) state.unsettled.set(timer.job, 0);
   } else if (timer.kind === "queued") endOverdue(turn, timer, slice);
+  else if (timer.kind === "asks") slice.ends -= endUnanswered(turn, timer);
   else if (timer.kind === "payload")
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
@@ -88,7 +94,7 @@ function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
       const most = Math.min(stop, from + slice.ends);
       while (to < most && queueDue(turn, job, part, to) <= turn.time) to++;
       slice.ends -= to - from;
-      sweep(turn, job, from, to - from, endReasons.queueTimeout.code);
+      giveUp(turn, job, from, to - from, endReasons.queueTimeout.code);
     }
     from = to;
   }
@@ -107,7 +113,8 @@ function queueDue(turn: Turn, job: Job, part: Part, task: number): number {
   const { run } = job.tasks;
   if ((run?.attempt[task] ?? 0) > 0) return never;
   const state = stateOf(job.tasks, task);
-  if (state === taskState.waiting) return turn.time + Math.max(queuedMs, 1_000);
+  if (state === taskState.waiting || isAsking(job, task))
+    return turn.time + Math.max(queuedMs, 1_000);
   if (state !== taskState.ready) return never;
   return Math.max(part.createdTime, job.createdTime + (run?.since[task] ?? 0)) + queuedMs;
 }

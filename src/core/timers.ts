@@ -4,6 +4,7 @@
 export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }
   | QueuedTimer
+  | AsksTimer
   | { readonly at: number; readonly kind: "wake"; readonly job: number }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "key"; readonly key: string }
@@ -18,6 +19,14 @@ export interface QueuedTimer {
   readonly job: number;
   readonly first: number;
   readonly count: number;
+}
+
+/** The end of a job's time for answers. The tasks before `first` have been looked at. */
+export interface AsksTimer {
+  readonly at: number;
+  readonly kind: "asks";
+  readonly job: number;
+  readonly first: number;
 }
 
 export interface Timers {

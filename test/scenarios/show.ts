@@ -61,6 +61,19 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "braked":
     case "reserved":
       return workerWords(names, entry, time);
+    case "childAdded":
+    case "claimed":
+    case "lent":
+      return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: ${names.job(entry.child)}`;
+    case "startedOver":
+      return `${names.job(entry.job)}/${entry.task} #${entry.attempt}`;
+    case "childrenLeft":
+      return `${names.job(entry.job)}/${entry.task}: ${entry.children.map(names.job).join(" ")}`;
+    case "asking":
+    case "answered":
+      return showRange(names, entry);
+    case "keyNoted":
+      return names.job(entry.job);
     case "nameSet":
     case "resultsFreed":
       return dataWords(names, entry);

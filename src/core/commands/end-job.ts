@@ -12,6 +12,9 @@ import {
 import type { Effect } from "../effect.ts";
 import type { Retired } from "../entry.ts";
 import { assert, present } from "../invariants.ts";
+import { familyAbove } from "../marks/families.ts";
+import { childEnded } from "../marks/sleep.ts";
+import { dropUnique } from "../marks/unique.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
 import { keepForArchive } from "./payloads.ts";
@@ -41,6 +44,8 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   }
   noteRetirable(state, job);
   dropKey(state, job);
+  if (job.spec.childOf) childEnded(state, job, effects);
+  if (job.spec.unique !== undefined) dropUnique(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobEnded", job: job.number });
 }
@@ -67,21 +72,22 @@ function dropKeyIfUnused(state: State, job: Job): void {
   if (use && use.jobs === 0 && use.active === 0) state.concurrency.delete(key);
 }
 
-/** A finished job can be retired once it holds no amounts and no unfinished job depends on it. */
-function isRetirable(job: Job): boolean {
-  return job.ended !== "" && job.tasks.held === 0 && job.dependents.size === 0;
+/** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */
+function isRetirable(state: State, job: Job): boolean {
+  if (job.ended === "" || job.tasks.held > 0 || job.dependents.size > 0) return false;
+  return !job.flow?.families.size && familyAbove(state, job) === undefined;
 }
 
 /** Call whenever `isRetirable` may have changed. It can turn false again: a new job may depend on this one. */
 export function noteRetirable(state: State, job: Job | undefined): void {
   if (!job) return;
-  if (isRetirable(job)) state.retirable.add(job.number);
+  if (isRetirable(state, job)) state.retirable.add(job.number);
   else state.retirable.delete(job.number);
 }
 
 export function applyRetired(state: State, entry: Retired, effects: Effect[]): void {
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
-  assert(isRetirable(job), `job ${job.id} cannot be retired`);
+  assert(isRetirable(state, job), `job ${job.id} cannot be retired`);
   effects.push({ kind: "retired", job: job.number });
   keepForArchive(state, job);
   state.finished.delete(job.number);

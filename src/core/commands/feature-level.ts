@@ -2,6 +2,7 @@
 // when a master is elected, says hello, or is forgotten, and it never drops.
 
 import { limits } from "../../protocol/limits.ts";
+import type { JobSpec } from "../../protocol/model.ts";
 import type { FeatureLevel } from "../entry.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
@@ -51,6 +52,13 @@ export function checkServicesLevel(state: State, what: string): Refusal | undefi
 
 export function checkWorkLevel(state: State, what: string): Refusal | undefined {
   return checkLevel(state, workLevel, what);
+}
+
+/** Whether the spec has something that came with the work level. */
+export function isWorkSpec(spec: JobSpec): boolean {
+  const { childOf, unique, overlap, gang, scheduled, concurrency } = spec;
+  if ((childOf ?? unique ?? overlap ?? scheduled ?? concurrency?.rate) !== undefined) return true;
+  return gang === true || spec.onFailure === "ask" || spec.after.some(({ on }) => on !== undefined);
 }
 
 function checkLevel(state: State, level: number, what: string): Refusal | undefined {

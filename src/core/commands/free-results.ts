@@ -8,6 +8,7 @@ import { bytesPerUse } from "../columns.ts";
 import { blobUsers, type PayloadUser } from "../data/users.ts";
 import type { Effect } from "../effect.ts";
 import type { ResultsFreed } from "../entry.ts";
+import { familyAbove } from "../marks/families.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { sumPayload } from "../sums.ts";
@@ -95,7 +96,11 @@ function storedBy(
 export function readersOfResults(state: State): Map<string, string> {
   const readers = new Map<string, string>();
   for (const reader of state.jobs.values()) {
-    if (reader.ended !== "") continue;
+    if (reader.ended !== "") {
+      // A parent that runs again reads the results of its children again (F4).
+      if (familyAbove(state, reader)) readers.set(reader.id, reader.spec.childOf?.job ?? "");
+      continue;
+    }
     // A retry reads what its original read, but it does not repeat the task-by-task dependencies.
     for (let job: typeof reader | undefined = reader; job;) {
       for (const { job: id } of job.spec.after) readers.set(id, reader.id);

@@ -4,11 +4,13 @@
 import { limits } from "../../protocol/limits.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
-import type { ClientKeys, State } from "../state.ts";
+import type { ClientKeys, KeyAnswer, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 
+type Found = Answer<{ job: number; skipped?: true }>;
+
 /** Finds the job that was created with this key. Returns null if the key is new. */
-export function findKey(state: State, key: RequestKey): Answer<{ job: number }> | null {
+export function findKey(state: State, key: RequestKey): Found | null {
   if (key.kind === "user") {
     const found = state.userKeys.get(key.key);
     if (found && found.expires > state.time) {
@@ -32,19 +34,18 @@ export function findKey(state: State, key: RequestKey): Answer<{ job: number }> 
   return null;
 }
 
-function sameJob(
-  found: { readonly job: number; readonly fingerprint: string },
-  { fingerprint }: RequestKey,
-): Answer<{ job: number }> {
-  const { job } = found;
-  if (found.fingerprint === fingerprint) return { ok: true, job };
+function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): Found {
+  const { job, skipped } = found;
+  if (found.fingerprint === fingerprint) return { ok: true, job, ...(skipped && { skipped }) };
   return refuse("key_reused", "This idempotency key was used with a different body.", { job });
 }
 
-export function rememberKey(state: State, key: RequestKey, job: number): void {
+export function rememberKey(state: State, key: RequestKey, job: number, skipped = false): void {
+  const { fingerprint } = key;
+  const answer: KeyAnswer = skipped ? { job, fingerprint, skipped } : { job, fingerprint };
   if (key.kind === "user") {
     const expires = state.time + limits.userKeyMs;
-    state.userKeys.set(key.key, { job, fingerprint: key.fingerprint, expires });
+    state.userKeys.set(key.key, { ...answer, expires });
     addTimer(state.timers, { at: expires, kind: "key", key: key.key });
     return;
   }
@@ -56,7 +57,7 @@ export function rememberKey(state: State, key: RequestKey, job: number): void {
     addTimer(state.timers, { at, kind: "keys", client: key.client });
   }
   client.seenTime = state.time;
-  client.recent.set(key.n, { job, fingerprint: key.fingerprint });
+  client.recent.set(key.n, answer);
   if (key.n <= client.highest) return;
   const before = client.highest;
   client.highest = key.n;

@@ -3,11 +3,12 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
-import { unbookAll } from "../accounting.ts";
+import { awakeOn, unbookAll } from "../accounting.ts";
 import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
+import { isAsleep } from "../marks/sleep.ts";
 import type { Note } from "../note.ts";
 import { clearTasksOn, tasksOn } from "../on-worker.ts";
 import { couldEverRun } from "../placement/filters.ts";
@@ -15,9 +16,9 @@ import type { Answer } from "../refusal.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { release, touch, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { giveUp } from "./asking.ts";
 import { holdsBrake, isMassSilence } from "./brake.ts";
 import { dropIfUnused } from "./end-job.ts";
-import { sweep } from "./stop.ts";
 import { keepsOut, type StartedAttempt } from "./worker.ts";
 
 type TaskPair = readonly [job: number, task: number];
@@ -74,7 +75,7 @@ export function loseWorker(
   });
   for (const [number, task] of poisoned) {
     const job = turn.state.jobs.get(number);
-    if (job && job.ended === "") sweep(turn, job, task, 1, endReasons.poison.code);
+    if (job && job.ended === "") giveUp(turn, job, task, 1, endReasons.poison.code);
   }
 }
 
@@ -105,7 +106,7 @@ function chargedDeaths(
   const counted = new Map<number, Set<number>>();
   for (const [number, task, attempt] of started) {
     const job = state.jobs.get(number);
-    if (!job || !isAssignedTo(job, task, worker)) continue;
+    if (!job || !isAssignedTo(job, task, worker) || isAsleep(job, task)) continue;
     // An earlier attempt started, but the current one may still be waiting on the worker.
     if (attemptOf(job.tasks, task) !== attempt) continue;
     charged.push([number, task]);
@@ -113,12 +114,12 @@ function chargedDeaths(
   }
   // Attempts run in the order sent, so the first of the remaining ones may have been running.
   const left = new Map<number, number>();
-  for (const [job, active] of worker.active) left.set(job, active - (counted.get(job)?.size ?? 0));
   for (const { job: number, first, count } of tasksOn(state, worker)) {
     const job = present(state.jobs.get(number), `job ${number}`);
-    let more = left.get(number) ?? 0;
+    let more = left.get(number) ?? awakeOn(worker, job) - (counted.get(number)?.size ?? 0);
     for (let task = first; task < first + count && more > 0; task++) {
-      if (isHeld(job.tasks, task) || counted.get(number)?.has(task)) continue;
+      if (isHeld(job.tasks, task) || isAsleep(job, task) || counted.get(number)?.has(task))
+        continue;
       charged.push([number, task]);
       more--;
     }

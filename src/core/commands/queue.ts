@@ -77,6 +77,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     used: new Map(),
     assigned: 0,
     held: 0,
+    asleep: 0,
     waiting: 0,
     jobs: 0,
   };

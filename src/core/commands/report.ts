@@ -1,6 +1,6 @@
 // Handles a worker's report of finished attempts. Each item is checked against the state:
 //
-//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried (K4)
+//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried or asks (K4)
 //   ended task that still holds amounts     → the amounts are released (K6)
 //   success of an older attempt, unfenced   → the first recorded success wins (K5)
 //   anything else                           → already recorded or superseded, and ignored
@@ -24,6 +24,7 @@ import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
+import { mustStartOver } from "../marks/families.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
 import {
@@ -37,6 +38,7 @@ import {
   unassignRange,
 } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { askTasks, mayAsk } from "./asking.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { dataLevel } from "./feature-level.ts";
@@ -199,8 +201,13 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     taken.add(item.task);
     if (verdict === "release") released.push(item.task);
     else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
+    else if (verdict === "startsOver")
+      tryAgain(turn, worker, job, { ...item, code: endReasons.startsOver.code });
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
-    else {
+    else if (verdict === "ask") {
+      tryAgain(turn, worker, job, item);
+      askTasks(turn, job, item.task, 1, item.code & ~storedBit);
+    } else {
       final.push(item);
       const failed = endReason(item.code & ~storedBit).state === "failed";
       if (failed && job.spec.onFailure === "stop") stop = true;
@@ -221,13 +228,15 @@ function judge(
   job: Job,
   worker: Worker,
   item: OutcomeItem,
-): "final" | "retry" | "release" | "nothing" {
+): "final" | "retry" | "startsOver" | "ask" | "release" | "nothing" {
   const { task, attempt } = item;
   const reason = endReason(item.code & ~storedBit);
   if (isHolding(job, task, attempt, worker.number)) return "release";
   if (isCurrent(job, task, attempt, worker.number)) {
     if (reason.state === "succeeded") return "final";
-    return mayRetry(job, task, reason) ? "retry" : "final";
+    if (job.stopping === null && mustStartOver(job, task, attempt)) return "startsOver";
+    if (mayRetry(job, task, reason)) return "retry";
+    return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
   }
   // This attempt runs on another worker. The state does not say who ran the earlier ones.
   if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";

@@ -5,7 +5,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
-import { endReason, endReasons, taskState } from "../../protocol/model.ts";
+import { endReason, endReasons, taskState, type Dependency } from "../../protocol/model.ts";
 import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
@@ -200,11 +200,16 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
 function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
   let waits = false;
   for (const number of job.waitsFor) {
-    const ended = state.jobs.get(number)?.ended ?? "";
-    if (ended === "") waits = true;
-    else if (ended !== "succeeded") return "failed";
+    const upstream = state.jobs.get(number);
+    if (!upstream || upstream.ended === "") waits = true;
+    else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";
   }
   return waits ? "waits" : "free";
+}
+
+/** Any end will do for a hook, and for a job that only follows another of its unique name. */
+function needsSuccess({ spec }: Job, { id }: Job, mode: Dependency["mode"]): boolean {
+  return spec.after.some((one) => one.job === id && one.mode === mode && one.on !== "ended");
 }
 
 /** The combined status of the task's dependencies in mode `each`: the upstream tasks with the same number. */
@@ -219,7 +224,7 @@ function fateOf(state: State, job: Job, task: number): "starts" | "ends" | "wait
       continue;
     }
     const before = stateOf(upstream.tasks, task);
-    if (before > taskState.succeeded) return "ends";
+    if (before > taskState.succeeded && needsSuccess(job, upstream, "each")) return "ends";
     if (before < taskState.succeeded) fate = "waits";
   }
   return fate;

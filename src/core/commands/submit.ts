@@ -19,6 +19,7 @@ import { dataOf, inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
+import { addUnique } from "../marks/unique.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Part, State } from "../state.ts";
@@ -26,10 +27,11 @@ import { sumDependent, sumPart } from "../sums.ts";
 import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import type { AttemptName, Parent } from "../work/flow.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
-import { checkDataLevel } from "./feature-level.ts";
-import { findKey, rememberKey } from "./keys.ts";
+import { checkDataLevel, checkWorkLevel, isWorkSpec } from "./feature-level.ts";
+import { rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "./payloads.ts";
@@ -45,6 +47,10 @@ export interface SubmitRequest extends NamesBlobs {
   /** The final states of dependencies that are already retired, by job id. */
   readonly archived: ReadonlyMap<string, string>;
   readonly strictQueues: boolean;
+  /** Set if the submit came with a pass. */
+  readonly parent?: Parent | undefined;
+  /** The run of a schedule, which is accepted although its queue is full (C3). */
+  readonly due?: boolean | undefined;
 }
 
 export interface PartInput {
@@ -54,26 +60,28 @@ export interface PartInput {
   readonly payloads: readonly string[];
 }
 
-export function submit(
-  turn: Turn,
-  request: SubmitRequest,
-): Answer<{ job: number; isNew: boolean }> {
+/** Refuses a new job that is not valid, or has no room. */
+export function checkJob(state: State, request: SubmitRequest): Refusal | undefined {
+  const { spec } = request;
+  const tooEarly = spec.scratch ? checkDataLevel(state, "scratch jobs") : undefined;
+  const invalid = tooEarly ?? (isWorkSpec(spec) ? checkWorkSpec(state, spec) : undefined);
+  return invalid ?? checkRoom(state, request) ?? checkDependencies(state, request);
+}
+
+/** Creates a job that has passed `checkJob`. With `follows`, it waits for the end of that job too. */
+export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): number {
   const { state } = turn;
-  const known = request.key === null ? null : findKey(state, request.key);
-  if (known !== null) return known.ok ? { ok: true, job: known.job, isNew: false } : known;
-  const { scratch } = request.spec;
-  const tooEarly = scratch ? checkDataLevel(state, "scratch jobs") : undefined;
-  const refusal = tooEarly ?? checkRoom(state, request) ?? checkDependencies(state, request);
-  if (refusal) return refusal;
-  ensureQueue(turn, request.spec);
+  const { spec } = request;
+  ensureQueue(turn, spec);
   const number = state.nextJob;
   const { waitsFor, pairedWith, failed } = dependencies(state, request);
+  if (follows) waitsFor.push(follows.number);
   emit(turn, {
     kind: "jobCreated",
-    v: scratch ? 2 : 1,
+    v: isWorkSpec(spec) ? 4 : spec.scratch ? 2 : 1,
     job: number,
     id: request.id,
-    spec: request.spec,
+    spec,
     open: true,
     waitsFor,
     pairedWith,
@@ -82,7 +90,20 @@ export function submit(
   for (const [part, input] of request.parts.entries()) addPart(turn, number, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job: number });
   if (failed) stopJob(turn, number, "upstream");
-  return { ok: true, job: number, isNew: true };
+  return number;
+}
+
+function checkWorkSpec(state: State, spec: JobSpec): Refusal | undefined {
+  if (spec.unique !== undefined && spec.onFailure === "ask") {
+    const message =
+      "A unique job cannot ask, because a task that asks would hold the name for days.";
+    return refuse("invalid", message, { hint: "Leave out one of the two options." });
+  }
+  if (spec.overlap !== undefined && spec.unique === undefined) {
+    const hint = "Give the job a unique name.";
+    return refuse("invalid", "`overlap` has no meaning without `unique`.", { hint });
+  }
+  return checkWorkLevel(state, "the options of this job");
 }
 
 function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
@@ -93,20 +114,26 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
     const known = [...state.queues.keys()].join(", ") || "none";
     return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
   }
-  return roomFor(state, request.spec.queue, request.parts);
+  return roomFor(state, request.spec, request.parts, request.due);
 }
 
 /**
  * Refuses a submit that exceeds the memory limit or finds its queue full (P7). A queue that is not full
  * accepts any part, because a part with more tasks than the queue's limit could otherwise never be accepted.
  */
-function roomFor(state: State, name: string, parts: readonly PartInput[]): Refusal | undefined {
+function roomFor(
+  state: State,
+  { queue: name, childOf }: JobSpec,
+  parts: readonly PartInput[],
+  isDue = false,
+): Refusal | undefined {
   const each = bytesPerPart + bytesPerInput;
   const more = parts.reduce((sum, part) => sum + part.bytes.length + part.count * 32 + each, 0);
+  if (childOf) return roomForChild(state, more);
   if (state.bytes + more > limits.stateBytesMax) {
     return refuse("overloaded", "The cluster's memory for queued work is full.", { retryAfter: 5 });
   }
-  const queue = state.queues.get(name);
+  const queue = isDue ? undefined : state.queues.get(name);
   const most = queue?.settings.queuedMax ?? 0;
   if (queue && most > 0 && queue.waiting >= most && parts.some(({ count }) => count > 0)) {
     return refuse(
@@ -118,15 +145,23 @@ function roomFor(state: State, name: string, parts: readonly PartInput[]): Refus
   return undefined;
 }
 
+/** A child is never told to try again, because the room may be taken by the parents that wait for it (F4). */
+function roomForChild(state: State, bytes: number): Refusal | undefined {
+  if (10 * (state.bytes + bytes) <= 11 * limits.stateBytesMax) return undefined;
+  return refuse("too_large", "The cluster's memory for queued work has no room for this child.", {
+    hint: "Run fewer parents at once, or use map: one job of many tasks.",
+  });
+}
+
 function checkDependencies(state: State, request: SubmitRequest): Refusal | undefined {
-  for (const { job, mode } of request.spec.after) {
+  for (const { job, mode, on } of request.spec.after) {
     if (state.jobNumbers.has(job)) continue;
     const ended = request.archived.get(job);
     if (ended === undefined) {
       return refuse("unknown_dependency", `The job it waits for, ${job}, does not exist.`);
     }
     // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
-    if (mode === "each" && ended !== "succeeded") {
+    if (mode === "each" && ended !== "succeeded" && on !== "ended") {
       const hint = "Retry the failed tasks of that job, and depend on the new job instead.";
       return refuse("conflict", `Job ${job} ended as ${ended} and is archived.`, { hint });
     }
@@ -138,12 +173,12 @@ function dependencies(state: State, request: SubmitRequest) {
   const waitsFor: number[] = [];
   const pairedWith: number[] = [];
   let failed = false;
-  for (const { job: id, mode } of request.spec.after) {
+  for (const { job: id, mode, on } of request.spec.after) {
     const upstream = state.jobs.get(state.jobNumbers.get(id) ?? 0);
     const ended = upstream ? upstream.ended : (request.archived.get(id) ?? "");
     if (upstream && mode === "each") pairedWith.push(upstream.number);
     else if (upstream && ended === "") waitsFor.push(upstream.number);
-    else if (ended !== "succeeded") failed = true;
+    else if (ended !== "succeeded" && on !== "ended") failed = true;
   }
   return { waitsFor, pairedWith, failed };
 }
@@ -173,6 +208,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     parts: [],
     payloads: new Map(),
     data: null,
+    flow: null,
     attempts: 0,
     attemptsLost: 0,
     runMicros: 0,
@@ -189,7 +225,8 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
   state.bytes += bytesPerJob;
   if (!spec.serves) state.totals.submitted++;
   present(state.queues.get(spec.queue), `queue ${spec.queue}`).jobs++;
-  if (spec.after.length > 0) followUpstream(state, job);
+  if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
+  if (spec.unique !== undefined) addUnique(state, job);
   if (spec.concurrency !== null) {
     const use = state.concurrency.get(spec.concurrency.key);
     if (use) {
@@ -232,6 +269,8 @@ export interface PartRequest extends NamesBlobs {
   readonly job: number;
   readonly part: number;
   readonly input: PartInput;
+  /** The attempt whose pass came with the request. */
+  readonly from?: AttemptName | undefined;
 }
 
 export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }> {
@@ -259,7 +298,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
     return refuse("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
   }
-  const full = roomFor(state, job.spec.queue, [request.input]);
+  const full = roomFor(state, job.spec, [request.input]);
   if (full) return full;
   addPart(turn, job.number, request.part, request.input, request);
   return { ok: true, tasks: job.tasks.count };
@@ -339,6 +378,7 @@ export interface CloseRequest {
   readonly job: number;
   /** The number of parts that the client sent, if given. A mismatch is refused. */
   readonly parts: number | null;
+  readonly from?: AttemptName | undefined;
 }
 
 export function close(turn: Turn, request: CloseRequest): Answer {

@@ -1,13 +1,21 @@
 // Explains the state of a task. Every task that is not running gets at least one reason, taken from the same
 // filter or rule that holds it back (P6, S5). For forecasts, see outlook.ts.
 
-import { endReason, taskState, taskStates, type TaskState } from "../../protocol/model.ts";
+import {
+  endReason,
+  endReasons,
+  taskState,
+  taskStates,
+  type TaskState,
+} from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
+import { isAsking } from "../marks/asks.ts";
 import { isPassedBy, isSuitable, keyRoom, queueRoom, workerFilters } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
+import { askText, sleepText } from "./flows.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 
@@ -68,6 +76,7 @@ function reasonsFor(
   if (job.stopping !== null) {
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
+  if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
   if (byte === taskState.backoff) return [backoff(job, task, time, absent)];
   if (byte === taskState.waiting) return waiting(state, job, task, time);
   return ready(state, job, ailing);
@@ -79,6 +88,8 @@ function reason(rule: string, text: string, workers: readonly string[] = []): Re
 
 function ended(job: Job, task: number): Reason {
   const code = job.tasks.run?.reason[task] ?? 0;
+  const isReplaced = code === endReasons.replaced.code && job.stopping?.said !== undefined;
+  if (isReplaced) return reason("ended", `Job ${job.stopping?.said} took its place.`);
   return reason("ended", `It has ended: ${endReason(code).text}.`);
 }
 
@@ -100,6 +111,8 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
   if (braked !== undefined) {
     return [reason("assigned", `It is with worker ${id}, which is silent. ${braked}`, [id])];
   }
+  const sleeps = silent ? undefined : sleepText(state, job, task);
+  if (sleeps !== undefined) return [reason("asleep", sleeps, [id])];
   const where = silent
     ? `It is with worker ${id}, which has been silent for a few seconds.`
     : started === undefined
@@ -172,15 +185,15 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
   const reasons: Reason[] = [];
   for (const number of job.waitsFor) {
     const upstream = state.jobs.get(number);
-    if (upstream && upstream.ended === "") {
-      reasons.push(
-        reason("dependency", `It waits for job ${upstream.id} (${upstream.spec.task}) to end.`),
-      );
-    }
+    if (upstream?.ended !== "") continue;
+    const text = `It waits for job ${upstream.id} (${upstream.spec.task}) to end`;
+    const isNamed = job.spec.after.some((one) => one.job === upstream.id);
+    if (isNamed) reasons.push(reason("dependency", `${text}.`));
+    else reasons.push(reason("unique", `${text}, which has the same unique name.`));
   }
   for (const number of job.pairedWith) {
     const upstream = state.jobs.get(number);
-    const done = upstream && stateOf(upstream.tasks, task) === taskState.succeeded;
+    const done = upstream && stateOf(upstream.tasks, task) >= taskState.succeeded;
     if (upstream && !(done && task < upstream.tasks.count)) {
       reasons.push(
         reason("dependency", `It waits for task ${upstream.id}/${task} (${upstream.spec.task}).`),

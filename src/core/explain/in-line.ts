@@ -1,4 +1,4 @@
-// Counts the tasks that go before a ready task: higher-priority and older tasks in its queue that compete for
+// Counts the tasks that go before a ready task: higher-priority, deeper, and older tasks in its queue that compete for
 // the same workers. Placement itself never uses this count.
 
 import { taskState } from "../../protocol/model.ts";
@@ -26,14 +26,15 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
   const before: Before[] = [];
   let looks = looksMax;
   for (const own of state.classes.values()) {
-    if (own.queue !== job.spec.queue || own.priority < job.spec.priority) continue;
+    const lead = own.priority - job.spec.priority || own.depth - (job.spec.childOf?.depth ?? 0);
+    if (own.queue !== job.spec.queue || lead < 0) continue;
     if (own.key !== job.classKey && looks > 0) {
       looks -= takers.length;
       if (!wantsOneOf(state, own, takers)) continue;
     }
     for (const number of own.jobs.slice(own.head)) {
       const other = state.jobs.get(number);
-      if (!other || (own.priority === job.spec.priority && number >= job.number)) continue;
+      if (!other || (lead === 0 && number >= job.number)) continue;
       if (isPassedBy(state, other, job)) continue;
       before.push({ job: other, tasks: other.tasks.counts[taskState.ready] ?? 0 });
     }

@@ -4,6 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { isAsking } from "../marks/asks.ts";
 import { isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
@@ -24,7 +25,7 @@ const nothing: Outlook = { line: null, forecast: null, change: [] };
 
 export function outlook(state: State, job: Job, task: number, time: number): Outlook {
   const byte = stateOf(job.tasks, task);
-  if (job.stopping !== null) return nothing;
+  if (job.stopping !== null || isAsking(job, task)) return nothing;
   if (byte === taskState.backoff) {
     return { ...nothing, forecast: forecastAt(dueOf(job, task), time) };
   }

@@ -1,10 +1,12 @@
 // Describes why a job was stopped before all its tasks had ended.
 
-import { endReason } from "../../protocol/model.ts";
+import { endReason, endReasons } from "../../protocol/model.ts";
 import type { Stopped } from "../state.ts";
 
 /** Returns a clause that can follow "is stopped:". */
 export function stoppedText({ reason, said }: Stopped): string {
+  if (reason === endReasons.replaced.code && said !== undefined)
+    return `job ${said} took its place`;
   const text = textOf(reason);
   return said === undefined ? text : `${text}: ${said}`;
 }

@@ -5,6 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
+import { needsWhatSleepersKeep } from "../marks/sleep.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { partOf } from "../tasks.ts";
 import { isEligible, queueRoom } from "./filters.ts";
@@ -14,7 +15,8 @@ export const stuckClassesMax = 8;
 
 /**
  * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
- * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key or a group.
+ * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key or a group,
+ * and for those whose tasks sleep.
  */
 export function aheadDepth(job: Job): number {
   if (job.runCount === 0 || !mayGoAhead(job)) return 0;
@@ -22,8 +24,8 @@ export function aheadDepth(job: Job): number {
   return Math.min(byTime, limits.aheadPerWorker, job.runCount);
 }
 
-export function mayGoAhead({ spec }: Job): boolean {
-  return spec.concurrency === null && spec.group === null;
+export function mayGoAhead({ spec, flow }: Job): boolean {
+  return spec.concurrency === null && spec.group === null && flow?.hasSlept !== true;
 }
 
 /** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */
@@ -33,7 +35,8 @@ export function getsOneAhead(job: Job): boolean {
 
 /** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
 export function roomForOneAhead(state: State, job: Job, worker: Worker): number {
-  if (worker.aheadCount >= worker.activeCount) return 0;
+  if (worker.aheadCount >= worker.activeCount || needsWhatSleepersKeep(state, job, worker))
+    return 0;
   if (worker.ahead.some((run) => state.jobs.get(run.job)?.classKey !== job.classKey)) return 0;
   let count = -worker.aheadCount;
   for (const [number, active] of worker.active) {
@@ -115,6 +118,8 @@ export function givesWay(
   worker: Worker,
   stuck: readonly TaskClass[],
 ): boolean {
+  // Such an attempt would stand in the way of the children that the sleeper waits for.
+  if (needsWhatSleepersKeep(state, job, worker)) return true;
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
     if (!first) return false;
@@ -129,6 +134,7 @@ export function isRecalled(
   worker: Worker,
   stuck: readonly TaskClass[],
 ): boolean {
+  if (job.flow?.hasSlept || needsWhatSleepersKeep(state, job, worker)) return true;
   if (getsOneAhead(job)) {
     return (
       state.queues.get(job.spec.queue)?.paused === true || isWantedByOthers(state, job, worker)

@@ -7,6 +7,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { fitCount, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
+import { hasEnoughAsleep } from "../marks/sleep.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { aheadDepth, givesWay, inputsAheadMax, isTiny, orderDepth } from "./ahead.ts";
 import { isKept, isOpen, isSuitable } from "./filters.ts";
@@ -124,22 +125,29 @@ export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
   const isAlone = own.open.jobs.length === own.open.head + 1;
   if (!isAlone && (job.spec.concurrency !== null || job.deaths.size > 0)) return true;
   if (!mayFit(room, job)) return false;
-  const shape = room.shapes.get(own.shape);
+  const shape = room.shapes.get(shapeKey(room, own));
   if (!shape || shape.free.size > 0) return true;
   return shape.keptFree.some((worker) => !isKept(room.state, own, worker));
 }
 
 /** False if it is certain that no worker is left for the class to reserve. */
 export function mayReserve(room: Room, own: TaskClass): boolean {
-  return room.shapes.get(own.shape)?.allKept !== true;
+  return room.shapes.get(shapeKey(room, own))?.allKept !== true;
+}
+
+/** A class with sleeping tasks may have fewer workers than others with its needs (F8). */
+function shapeKey({ state }: Room, own: TaskClass): string {
+  return state.asleep.has(own.key) ? own.key : own.shape;
 }
 
 export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
-  const known = room.shapes.get(own.shape);
+  const known = room.shapes.get(shapeKey(room, own));
   if (known) return known;
   const { state } = room;
   room.looks -= room.workers.length;
-  const suitable = room.workers.filter((worker) => isSuitable(state, job, worker));
+  const suitable = room.workers.filter(
+    (worker) => isSuitable(state, job, worker) && !hasEnoughAsleep(state, job, worker),
+  );
   const seats: Seat[] = [];
   for (const worker of suitable) {
     if (state.reserved.has(worker.number) || !hasRoom(worker, job)) continue;
@@ -155,7 +163,7 @@ export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
     ahead: new Map(),
     allKept: false,
   };
-  room.shapes.set(own.shape, shape);
+  room.shapes.set(shapeKey(room, own), shape);
   return shape;
 }
 

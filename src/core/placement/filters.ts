@@ -5,6 +5,7 @@ import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
 import { isHiddenLabel, replicasProtocol, servicesQueue } from "../../protocol/model.ts";
+import { asleepOn, hasEnoughAsleep } from "../marks/sleep.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -57,6 +58,17 @@ export const workerFilters: readonly WorkerFilter[] = [
     },
   },
   {
+    name: "asleep",
+    passing: true,
+    refuses(state, job, _own, worker) {
+      if (!hasEnoughAsleep(state, job, worker)) return undefined;
+      const count = asleepOn(state, job.classKey, worker.number);
+      return count === 1
+        ? "a task like it sleeps there until its children have ended"
+        : `${count} tasks like it sleep there until their children have ended`;
+    },
+  },
+  {
     name: "reserved",
     passing: true,
     refuses(state, _job, own, worker) {
@@ -72,7 +84,7 @@ export const workerFilters: readonly WorkerFilter[] = [
         const total = worker.total.get(name) ?? 0;
         const used = worker.used.get(name) ?? 0;
         if (total - used < amount) {
-          const free = `${quantity(name, total - used)} of ${words(name, total)} free`;
+          const free = `${quantity(name, Math.max(0, total - used))} of ${words(name, total)} free`;
           return `${free} (${quantity(name, amount)} needed)`;
         }
       }
@@ -83,7 +95,8 @@ export const workerFilters: readonly WorkerFilter[] = [
 
 /** Whether the worker passes every filter except "free". */
 export function isEligible(state: State, job: Job, own: TaskClass, worker: Worker): boolean {
-  return isSuitable(state, job, worker) && !isKept(state, own, worker);
+  if (!isSuitable(state, job, worker) || hasEnoughAsleep(state, job, worker)) return false;
+  return !isKept(state, own, worker);
 }
 
 /** Checks state, labels, and size. The result is the same for all classes with equal needs. */
@@ -116,7 +129,14 @@ export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   if (!other || other === own || other.priority < own.priority) return false;
   // A replica that has crashed must not wait until another service has found room.
   if (own.queue === servicesQueue) return false;
+  // The other class may wait for what a task above this one keeps, or for its own sleepers to wake (F8).
+  if (own.belowKeeper || (own.depth > 0 && waitsForSleepers(state, other, worker))) return false;
   return keeps(state, other);
+}
+
+function waitsForSleepers(state: State, own: TaskClass, worker: Worker): boolean {
+  const job = state.jobs.get(firstOf(own));
+  return job !== undefined && hasEnoughAsleep(state, job, worker);
 }
 
 /** Whether a reservation is in force. It is not while the queue is paused or full, or all keys are full. */
@@ -142,7 +162,7 @@ export function queueRoom(queue: Queue): number {
 
 /** The attempts that count toward the queue's limit, including cancelled ones that are still stopping. */
 export function runningOf(queue: Queue): number {
-  return queue.assigned + queue.held;
+  return queue.assigned + queue.held - queue.asleep;
 }
 
 /** How many more attempts the job's concurrency key allows now. */

@@ -1,5 +1,5 @@
 // Decides whose turn it is (S3). Queues are ordered by their current share of the cluster, and the classes in
-// a queue by priority and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
+// a queue by priority, depth, and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
 
 import { servicesQueue } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
@@ -64,6 +64,8 @@ export function standAgain(
 
 function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
   if (a.priority !== b.priority) return a.priority > b.priority;
+  // Children go first, because their parents keep processes and memory until they have ended (F8).
+  if (a.depth !== b.depth) return a.depth > b.depth;
   const headA = a.jobs[a.head] ?? 0;
   const headB = b.jobs[b.head] ?? 0;
   return headA === headB ? byText(a.key, b.key) < 0 : headA < headB;

@@ -83,7 +83,7 @@ function makeWay(
   busy: readonly Worker[],
   recalls: Recall[],
 ): void {
-  if (stuck.length === 0 && state.copiesWanted === 0 && state.reserved.size === 0) return;
+  if (stuck.length + state.copiesWanted + state.reserved.size + state.asleep.size === 0) return;
   for (const worker of busy) {
     const replicaWaits = state.reserved.get(worker.number)?.queue === servicesQueue;
     for (const { job: number, count } of worker.ahead) {

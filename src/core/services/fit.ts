@@ -1,6 +1,6 @@
 // Says whether a replica would fit on a worker soon, or once others have made room.
 
-import { fitCount } from "../accounting.ts";
+import { awakeOn, fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -30,9 +30,9 @@ export function fitsWithout(
     for (const [name, amount] of amounts) used.set(name, (used.get(name) ?? 0) - amount * count);
   };
   for (const replica of replicas) free(replica.job, 1);
-  for (const [number, count] of worker.active) {
+  for (const number of worker.active.keys()) {
     const other = present(state.jobs.get(number), `job ${number}`);
-    if (goes(other)) free(other, count);
+    if (goes(other)) free(other, awakeOn(worker, other));
   }
   return fitCount({ ...worker, used }, job.amounts, 1) > 0;
 }

@@ -1,0 +1,32 @@
+// The sentences about tasks that sleep or ask.
+
+import { endReason } from "../../protocol/model.ts";
+import { isLendable } from "../accounting.ts";
+import { words } from "../placement/filters.ts";
+import type { Job, State } from "../state.ts";
+
+/** Says what a sleeping task waits for. Returns undefined if it is awake. */
+export function sleepText(state: State, job: Job, task: number): string | undefined {
+  const waits = job.flow?.families.get(task)?.waits;
+  const [first = 0] = waits ?? [];
+  const child = state.jobs.get(first);
+  if (!waits || !child) return undefined;
+  const lent = job.amounts.filter(([name]) => isLendable(name)).map((one) => words(...one));
+  const lends = lent.length > 0 ? ` and lends ${lent.join(" and ")} meanwhile` : "";
+  const [whom, which] =
+    waits.size === 1 ? ["a child", "The child"] : [`${waits.size} children`, "The first"];
+  return `It waits for ${whom}${lends}. ${which} is a job of ${child.spec.task}: skein why ${child.id}`;
+}
+
+export function askText({ id, tasks, flow }: Job, task: number, time: number): string {
+  const failures = tasks.run?.failures[task] ?? 0;
+  const how = endReason(tasks.run?.reason[task] ?? 0).text;
+  const failed = failures > 1 ? `It failed ${failures} times, last because` : "It failed because";
+  const left = timeText((flow?.askUntil ?? 0) - time);
+  return `${failed} ${how}, and asks what to do: skein task retry ${id}/${task}. In ${left} it ends as failed.`;
+}
+
+function timeText(ms: number): string {
+  const hours = Math.max(1, Math.ceil(ms / 3_600_000));
+  return hours > 48 ? `${Math.ceil(hours / 24)} days` : `${hours} h`;
+}

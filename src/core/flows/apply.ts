@@ -1,0 +1,94 @@
+// Applies the entries of flows.
+
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { bytesPerChild, isEnded, workerOf } from "../columns.ts";
+import { noteRetirable } from "../commands/end-job.ts";
+import { rememberKey } from "../commands/keys.ts";
+import type { Effect } from "../effect.ts";
+import { present } from "../invariants.ts";
+import { isAsking } from "../marks/asks.ts";
+import { flowOf, setChild } from "../marks/families.ts";
+import { startWaiting } from "../marks/sleep.ts";
+import type { Job, State } from "../state.ts";
+import { noteReady, startAsking, stopAsking } from "../tasks.ts";
+import { addTimer } from "../timers.ts";
+import type { Answered, Asking, ChildAdded, ChildrenLeft } from "../work/flow-entries.ts";
+import type { FlowEntry } from "../work/flow-entries.ts";
+import type { Family } from "../work/flow.ts";
+
+export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): void {
+  if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  state.touched.jobs.add(job.number);
+  if (entry.kind === "asking") return applyAsking(state, job, entry);
+  if (entry.kind === "answered") return applyAnswered(state, job, entry);
+  const family = familyOf(job, entry.task);
+  switch (entry.kind) {
+    case "childAdded":
+      return applyChildAdded(state, job, family, entry);
+    case "claimed": {
+      const before = present(family.children.get(entry.child), `child ${entry.child}`);
+      return setChild(job, family, entry.child, { ...before, attempt: entry.attempt });
+    }
+    case "lent":
+      return startWaiting(state, job, { family, child: entry.child }, effects);
+    case "startedOver": {
+      const { task: first, attempt } = entry;
+      const [worker, reason] = [workerOf(job.tasks, first), endReasons.startsOver.code];
+      family.startedOver = attempt;
+      effects.push({ kind: "cancel", worker, job: job.number, first, count: 1, attempt, reason });
+      return;
+    }
+    case "childrenLeft":
+      return applyChildrenLeft(state, job, family, entry);
+  }
+}
+
+function familyOf(job: Job, task: number): Family {
+  const { families } = flowOf(job);
+  let family = families.get(task);
+  if (family) return family;
+  family = { job: job.number, task, children: new Map(), waits: new Set(), startedOver: 0 };
+  families.set(task, family);
+  return family;
+}
+
+function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdded): void {
+  const { child, body, inParts, attempt } = entry;
+  setChild(job, family, child, { body, inParts, born: attempt, attempt });
+  flowOf(job).children++;
+  state.bytes += bytesPerChild;
+  // A child without tasks has ended already.
+  noteRetirable(state, state.jobs.get(child));
+}
+
+function applyChildrenLeft(state: State, job: Job, family: Family, entry: ChildrenLeft): void {
+  for (const child of entry.children) {
+    setChild(job, family, child);
+    noteRetirable(state, state.jobs.get(child));
+  }
+  state.bytes -= entry.children.length * bytesPerChild;
+  if (family.children.size > 0 || !isEnded(job.tasks, family.task)) return;
+  flowOf(job).families.delete(family.task);
+  state.orphans.delete(family);
+  noteRetirable(state, job);
+}
+
+function applyAsking(state: State, job: Job, { first, count, reason }: Asking): void {
+  const flow = flowOf(job);
+  if (flow.asking === 0) {
+    flow.askUntil = state.time + limits.askMs;
+    flow.askUntilWall = state.wall + limits.askMs;
+    addTimer(state.timers, { at: flow.askUntil, kind: "asks", job: job.number, first: 0 });
+  }
+  for (let task = first; task < first + count; task++) startAsking(state, job, task, reason);
+}
+
+function applyAnswered(state: State, job: Job, { first, count }: Answered): void {
+  for (let task = first; task < first + count; task++) {
+    if (!isAsking(job, task)) continue;
+    stopAsking(state, job, task);
+    if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, task, 1);
+  }
+}

@@ -1,0 +1,123 @@
+// The rules for what a running task may submit and wait for (F1, F4, F6, F7), and how it finds the children of
+// its earlier attempts (F2).
+
+import { limits } from "../../protocol/limits.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { isLendable } from "../accounting.ts";
+import { sortedAmounts } from "../classes.ts";
+import { isEnded, workerOf } from "../columns.ts";
+import { parentOf } from "../marks/families.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Job, State } from "../state.ts";
+import { isCurrent } from "../tasks.ts";
+import type { AttemptName, Family, Parent } from "../work/flow.ts";
+
+/** The job of an attempt that is assigned now (F1). */
+export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {
+  const job = state.jobs.get(number);
+  const runs = job?.stopping === null && isCurrent(job, task, attempt, workerOf(job.tasks, task));
+  return runs ? job : undefined;
+}
+
+export function attemptOver({ task, attempt }: AttemptName): Refusal {
+  return refuse("attempt_over", `Attempt ${attempt} of task ${task} is over.`);
+}
+
+/** The spec of a child, with what it takes from its parent. */
+export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent): JobSpec {
+  const { task, inherits } = parent;
+  const depth = (job.spec.childOf?.depth ?? 0) + 1;
+  return {
+    ...spec,
+    queue: inherits.queue ? job.spec.queue : spec.queue,
+    priority: inherits.priority ? job.spec.priority : spec.priority,
+    labels: { flow: job.spec.labels["flow"] ?? job.id, ...spec.labels },
+    childOf: { job: job.id, task, depth, keeps: keeperOf(state, job, task) !== undefined },
+  };
+}
+
+/** Refuses a child that could hang its parent, or that breaks a limit. */
+export function checkChild(
+  state: State,
+  spec: JobSpec,
+  job: Job,
+  { task, waits }: Parent,
+): Refusal | undefined {
+  const family = job.flow?.families.get(task);
+  if (spec.unique !== undefined) {
+    const hint = "Submit it with `outlive`, or use a concurrency key.";
+    return refuse("invalid", "A child cannot have a unique name.", { hint });
+  }
+  if ((spec.childOf?.depth ?? 0) > limits.childDepthMax) {
+    return refuse("too_deep", `Children may be nested ${limits.childDepthMax} levels deep.`);
+  }
+  if ((family?.children.size ?? 0) >= limits.childrenMax) {
+    const hint = "Use map: one job of many tasks.";
+    return refuse("too_large", `A task may have ${limits.childrenMax} children.`, { hint });
+  }
+  if (waits && job.spec.gang) return gangCannotWait(job);
+  return checkKept(state, spec, job, task) ?? checkAfter(state, spec, family);
+}
+
+export function gangCannotWait({ id }: Job): Refusal {
+  return refuse("cannot_wait", `The tasks of ${id} are a gang, whose members may not wait.`, {
+    hint: "Let a parent task run the gang, and wait for other jobs there.",
+  });
+}
+
+/** Two tasks that each keep what the other's child needs would wait forever (F6). */
+function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal | undefined {
+  const needed = spec.childOf?.keeps ? unlendable(spec) : undefined;
+  if (needed === undefined) return undefined;
+  const keeper = keeperOf(state, job, task) ?? "";
+  return refuse("cannot_wait", `${keeper} while it waits, and this child needs ${needed}.`, {
+    hint: "Let only the child need it, or submit the job with `outlive` and do not wait for it.",
+  });
+}
+
+/** Says which task at or above this one keeps something, such as `4f2a/3 keeps key "db"`. */
+function keeperOf(state: State, job: Job, task: number): string | undefined {
+  const kept = unlendable(job.spec);
+  if (kept !== undefined) return `Task ${job.id}/${task} keeps ${kept}`;
+  const { childOf } = job.spec;
+  const above = childOf?.keeps ? parentOf(state, job) : undefined;
+  // A task that has ended waits for nothing, and neither do those above it through this task.
+  if (!childOf || !above || isEnded(above.tasks, childOf.task)) return undefined;
+  return keeperOf(state, above, childOf.task);
+}
+
+function unlendable({ concurrency, needs }: JobSpec): string | undefined {
+  if (concurrency !== null) return `the key "${concurrency.key}"`;
+  const [name] = sortedAmounts(needs).find(([one]) => !isLendable(one)) ?? [];
+  return name === undefined ? undefined : `the amount "${name}"`;
+}
+
+/** A job outside the family might itself wait for the parent (F7). */
+function checkAfter(state: State, { after }: JobSpec, family?: Family): Refusal | undefined {
+  for (const { job: id } of after) {
+    const other = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+    if (other?.ended !== "" || family?.children.has(other.number)) continue;
+    const message = `A child may come after its siblings or after ended jobs, and job ${id} is neither.`;
+    return refuse("cannot_wait", message);
+  }
+  return undefined;
+}
+
+/** The oldest child of an earlier attempt that has the same body, and has succeeded or still goes on (F2). */
+export function claimable(state: State, job: Job, parent: Parent): Job | undefined {
+  const family = parent.attempt > 1 ? job.flow?.families.get(parent.task) : undefined;
+  if (!family) return undefined;
+  for (const [number, { body, attempt, inParts }] of family.children) {
+    if (attempt >= parent.attempt || body !== parent.body) continue;
+    // Each child with changing parts would cost a new start, and would be stale again after it.
+    if (inParts && family.startedOver > 0) continue;
+    const child = state.jobs.get(number);
+    if (child && !isInVain(child)) return child;
+  }
+  return undefined;
+}
+
+/** Whether the job has ended without success, or is about to. */
+export function isInVain({ ended, stopping }: Job): boolean {
+  return stopping !== null || (ended !== "" && ended !== "succeeded");
+}

@@ -1,0 +1,40 @@
+// Parts and closes that a task sends to a child. If it has claimed the child, they show whether the inputs are
+// really the same. The client cannot send its earlier parts again, so on a difference the attempt starts over (F2).
+
+import { endReasons } from "../../protocol/model.ts";
+import { stopJob } from "../commands/stop.ts";
+import type { CloseRequest, PartRequest } from "../commands/submit.ts";
+import type { Answer } from "../refusal.ts";
+import { emit, type Turn } from "../turn.ts";
+import { attemptOver, runningJob } from "./children.ts";
+
+/** The refusals that mean other inputs: a different part, more parts, or fewer. */
+const differences: readonly string[] = ["part_differs", "job_closed", "conflict"];
+
+export function compared<T extends object>(
+  turn: Turn,
+  { job: number, from }: PartRequest | CloseRequest,
+  decide: () => Answer<T>,
+): Answer<T> {
+  if (!from) return decide();
+  const job = runningJob(turn.state, from);
+  if (!job) return attemptOver(from);
+  const answer = decide();
+  const family = job.flow?.families.get(from.task);
+  const record = family?.children.get(number);
+  const isClaimed = record?.attempt === from.attempt && record.born < from.attempt;
+  if (answer.ok || !isClaimed || !differences.includes(answer.code)) return answer;
+  // A child that a person has cancelled is closed for that reason, and its parent must learn of it.
+  if (turn.state.jobs.get(number)?.stopping?.reason === endReasons.cancelled.code) return answer;
+  stopJob(turn, number, "replaced");
+  if (family?.startedOver !== from.attempt) {
+    emit(turn, {
+      kind: "startedOver",
+      v: 1,
+      job: job.number,
+      task: from.task,
+      attempt: from.attempt,
+    });
+  }
+  return answer;
+}

@@ -1,0 +1,14 @@
+// Tells which tasks ask (F9). Such a task is in backoff, and its column `reason` says how it failed.
+
+import { taskState } from "../../protocol/model.ts";
+import { stateOf } from "../columns.ts";
+import type { Job } from "../state.ts";
+
+export function isAsking({ tasks }: Job, task: number): boolean {
+  return stateOf(tasks, task) === taskState.backoff && (tasks.run?.reason[task] ?? 0) !== 0;
+}
+
+/** How many of the job's tasks ask, and when they end as failed. */
+export function asksOf({ flow }: Job): { tasks: number; untilWall: number } | undefined {
+  return flow && flow.asking > 0 ? { tasks: flow.asking, untilWall: flow.askUntilWall } : undefined;
+}

@@ -1,0 +1,25 @@
+// Indexes the unfinished jobs that have a unique name (F10). Each submitter has names of its own.
+
+import type { JobSpec } from "../../protocol/model.ts";
+import type { Job, State } from "../state.ts";
+
+function keyOf({ by, unique }: JobSpec): string {
+  return JSON.stringify([by, unique]);
+}
+
+/** The jobs with the spec's unique name that have not ended and are not being stopped, oldest first. */
+export function namesakesOf(state: State, spec: JobSpec): Job[] {
+  return [...(state.unique.get(keyOf(spec)) ?? [])].filter(({ stopping }) => stopping === null);
+}
+
+export function addUnique(state: State, job: Job): void {
+  const key = keyOf(job.spec);
+  state.unique.set(key, (state.unique.get(key) ?? new Set<Job>()).add(job));
+}
+
+export function dropUnique(state: State, job: Job): void {
+  const key = keyOf(job.spec);
+  const jobs = state.unique.get(key);
+  jobs?.delete(job);
+  if (jobs?.size === 0) state.unique.delete(key);
+}

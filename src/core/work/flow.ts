@@ -1,0 +1,57 @@
+// What the state knows about children, sleeping tasks, and tasks that ask.
+
+import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
+
+/** A job gets this when one of its tasks first submits a child or asks. */
+export interface JobFlow {
+  /** The number of children that its tasks have ever submitted. */
+  children: number;
+  readonly families: Map<number, Family>;
+  /** One of its tasks has slept, so none is sent ahead anymore (F8). */
+  hasSlept: boolean;
+  /** The number of tasks that ask, and when they end as failed, in cluster time and on the wall clock (F9). */
+  asking: number;
+  askUntil: number;
+  askUntilWall: number;
+  /** Derived: worker → the number of the job's attempts that sleep there. */
+  readonly asleepOn: Map<WorkerNumber, number>;
+}
+
+/** A task and its children. It lasts through all attempts of the task. */
+export interface Family {
+  readonly job: JobNumber;
+  readonly task: number;
+  /** Oldest first. */
+  readonly children: Map<JobNumber, Child>;
+  /** The unfinished children that the current attempt waits for. The task sleeps while there are any. */
+  readonly waits: Set<JobNumber>;
+  /** The attempt that had to start over, or 0 (F2). */
+  startedOver: number;
+}
+
+export interface Child {
+  /** The hash of the submit's body. */
+  readonly body: string;
+  /** The submit left the job open, so its body does not cover all inputs. */
+  readonly inParts: boolean;
+  /** The attempt that submitted the child, and the latest one that submitted or claimed it. */
+  readonly born: number;
+  readonly attempt: number;
+}
+
+/** One attempt of one task. */
+export interface AttemptName {
+  readonly job: JobNumber;
+  readonly task: number;
+  readonly attempt: number;
+}
+
+/** What the core must know about a submit that came with a pass. */
+export interface Parent extends AttemptName {
+  readonly body: string;
+  /** The submit names no queue, or no priority. */
+  readonly inherits: { readonly queue: boolean; readonly priority: boolean };
+  readonly outlive: boolean;
+  /** The request waits for the job's end. */
+  readonly waits: boolean;
+}
