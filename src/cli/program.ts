@@ -113,7 +113,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "task",
-      summary: "list, get, cancel tasks of a job",
+      summary: "list, get, cancel, retry tasks of a job",
       load: async () => (await import("./commands/task.ts")).defineTaskCommand,
     },
     {

@@ -72,6 +72,10 @@ export function defineMap(map: Command, cli: Cli): void {
     jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
   );
   all.action(async (first: string | undefined, more: readonly string[], options: MapOptions) => {
+    if (options.stop && (options.onFailure ?? "stop") !== "stop") {
+      const message = `--stop cannot be combined with --on-failure ${options.onFailure}.`;
+      throw usageError(message, "Leave out one of them: --stop means --on-failure stop.");
+    }
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
     const skein = new Skein(await cli.client(options), async () => {});

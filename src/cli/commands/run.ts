@@ -16,6 +16,13 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
 import { duration, plural, shortId } from "../text/format.ts";
 import { onInterrupts } from "../process/interrupts.ts";
+import {
+  isInsideTask,
+  outliveOption,
+  replacedText,
+  skippedText,
+  wasSkipped,
+} from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
@@ -78,12 +85,14 @@ async function runCommand(
   options: RunOptions,
   cli: Cli,
 ): Promise<Succeeded | undefined> {
+  const wanted = { ...toSubmitOptions(options), ...outliveOption(options, cli) };
   const files = await commandFiles(cli, skein.client, options, { shared: false });
   const stop = new AbortController();
   const leave = new AbortController();
+  let isSkipped = false;
   using _interrupts = onInterrupts(
     cli.io,
-    () => stop.abort(new Quit(exitCodes.interrupted)),
+    () => (isSkipped ? leave : stop).abort(new Quit(exitCodes.interrupted)),
     () => leave.abort(new Quit(exitCodes.interrupted)),
   );
   const [program = "", ...args] = argv;
@@ -91,22 +100,32 @@ async function runCommand(
   const { stdin } = options;
   const pieces = await sendStdin(cli, skein.client, { stdin, signal: starting });
   const task = commandTask([program, ...args], options, { pieces, files });
-  const submitted = { ...toSubmitOptions(options), signal: starting };
+  const submitted = { ...wanted, signal: starting };
   const handle = await skein.submit(task, undefined, submitted).catch(olderMaster);
+  isSkipped = wasSkipped(handle, options);
+  if (isSkipped) cli.say(skippedText(handle.id, options));
   if (options.detach) {
-    detached(handle.id, options, cli);
+    printDetached(handle.id, isSkipped, options, cli);
     await warnIfStuck(skein.client, handle.id, cli);
     return undefined;
   }
   stop.signal.addEventListener("abort", () => {
     cli.say(`\nCancelling job ${shortId(handle.id)}. Press Ctrl-C again to exit without waiting.`);
   });
+  if (isSkipped) cli.say("Its output follows. Ctrl-C leaves it running.");
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
   try {
-    await followTask(skein.client, { job: handle.id, task: 0 }, cli, signal);
-    const outcome = await handle.outcome({ signal });
+    // A task lends its processor while it waits for an outcome, and the child may need it to start.
+    const [, early] = await Promise.all([
+      followTask(skein.client, { job: handle.id, task: 0 }, cli, signal),
+      isInsideTask(options, cli) ? handle.outcome({ signal }) : undefined,
+    ]);
+    const outcome = early ?? (await handle.outcome({ signal }));
     await conclude(skein.client, { handle, outcome }, cli, signal, stop.signal.aborted);
-    return outcome.state === "succeeded" ? { ...outcome.value, job: handle.id } : undefined;
+    if (outcome.state !== "succeeded") return undefined;
+    // An earlier job with the same name may be a function, whose result has no files.
+    const isCommand = !isSkipped || (await handle.job.view({ signal })).kind === "command";
+    return { job: handle.id, outputs: isCommand ? outcome.value.outputs : {} };
   } finally {
     // Let a pending cancellation reach the cluster before this process exits.
     if (!leave.signal.aborted) await skein.close();
@@ -120,8 +139,8 @@ function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
   cli.sayNext(`It left ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);
 }
 
-function detached(id: string, options: RunOptions, cli: Cli): void {
-  if (options.json) return cli.json({ job: id });
+function printDetached(id: string, skipped: boolean, options: RunOptions, cli: Cli): void {
+  if (options.json) return cli.json({ job: id, ...(skipped && { skipped }) });
   cli.print(`${id}\n`);
   const steps: readonly Step[] = [
     ["output", `skein logs ${shortId(id)} -f`],
@@ -160,6 +179,7 @@ async function conclude(
   const head = `${symbols.fail} job ${id} ${outcome.state}`;
   const why = whyText(outcome);
   if (interrupted) return cli.say(`${head}${why}.`);
+  if (outcome.reason === "replaced") return cli.say(`${symbols.fail} ${replacedText(id)}`);
   if (attempt === 0) return cli.sayNext(head + why, ["why", `skein why ${id}`]);
   const after = ` after ${took} (attempt ${attempt}/${Math.max(attempt, view.attempts)})`;
   // Other reasons are full sentences, which read better at the end.

@@ -1,4 +1,4 @@
-// skein task list|get|cancel
+// skein task list|get|cancel|retry
 
 import type { Command } from "commander";
 import type { TaskDetailView, TaskView } from "../../client/index.ts";
@@ -28,13 +28,14 @@ import { stepsText, type Step } from "../text/wrap.ts";
 const valueCharsMax = 2_000;
 
 export function defineTaskCommand(task: Command, cli: Cli): void {
-  described(task, "Inspect and cancel tasks. A job has one task per input.", [
+  described(task, "Inspect, cancel and retry tasks. A job has one task per input.", [
     "skein task list 4f2a --state failed",
     "skein task get 4f2a/17",
   ]);
   defineList(task.command("list"), cli);
   defineGet(task.command("get"), cli);
   defineCancel(task.command("cancel"), cli);
+  defineRetry(task.command("retry"), cli);
 }
 
 interface ListOptions extends ClusterOptions, FilterOptions {
@@ -146,6 +147,28 @@ function defineCancel(cancel: Command, cli: Cli): void {
     if (hasEnded(before)) cli.say(`Task ${name} has already ended: ${before.state}.`);
     else if (dryRun) cli.say(`Would cancel task ${name}, which is ${shownState(before)}.`);
     else cli.say(`${cli.err.symbols.ok} Task ${name} cancelled.`);
+  });
+}
+
+function defineRetry(retry: Command, cli: Cli): void {
+  const about =
+    "Give a task that asks another attempt, in its own job.\n" +
+    "A task asks if it has failed for good, and its job has --on-failure ask.";
+  described(retry, about, ["skein task retry 4f2a/17"]);
+  clusterOptions(
+    jsonOption(retry).argument(
+      "<job/task>",
+      "such as 4f2a/17, or just the id of a job with one task",
+    ),
+  ).action(async (text: string, options: ClusterOptions) => {
+    const client = await cli.client(options);
+    const { signal } = cli.io;
+    const { job, task } = await oneTask(client, text, { signal });
+    const view = await client.retryTask(job, task, { signal });
+    if (options.json) return cli.json(view);
+    const name = `${shortId(view.job)}/${task}`;
+    const said = `${cli.err.symbols.ok} Task ${name} gets another attempt.`;
+    cli.sayNext(said, ["watch", `skein watch ${shortId(view.job)}`]);
   });
 }
 

@@ -143,6 +143,7 @@ const kinds: ReadonlyMap<string, Kind> = new Map([
 
 const optionKinds: ReadonlyMap<string, Kind> = new Map([
   ["--after", "jobs"],
+  ["--after-end", "jobs"],
   ["--job", "jobs"],
   ["--queue", "queues"],
   ["--url", "clusters"],

@@ -24,11 +24,15 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("run --dir square.ts -- ls"),
     line("run --dir . --cwd . -- ls"),
     line("run --out . --detach -- ls"),
+    line("run --overlap skip -- ls"),
+    line("run --on-failure retry -- ls"),
+    line("run --unique ci/main --overlap skip --detach -- make"),
     line("run --concurrency 4 -- ls"),
   ],
   map: [
     line("map square.ts --input 1..3"),
     line("map square.ts --input 1..3 --detach", { json: true }),
+    line("map square.ts --input 1..3 --stop --on-failure ask"),
     line("map none.ts --input 1..3"),
   ],
   gateway: [
@@ -118,6 +122,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("task get 4f2a"),
   ],
   "task cancel": [line("task cancel 77aa/17"), line("task cancel 77aa")],
+  "task retry": [line("task retry a5c5/1"), line("task retry a5c5")],
   logs: [
     line("logs 9b03"),
     line("logs 77aa/17 --stderr"),

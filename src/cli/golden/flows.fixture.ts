@@ -76,6 +76,11 @@ export function withFlows(world: FakeRoutes): FakeRoutes {
     ]),
     "GET /v1/jobs": (request) =>
       lists[request.query.get("filter") ?? ""] ?? world["GET /v1/jobs"]?.(request) ?? {},
+    "POST /v1/jobs": (request) =>
+      request.body.includes('"overlap":"skip"')
+        ? { ...build, isNew: false, skipped: true }
+        : (world["POST /v1/jobs"]?.(request) ?? {}),
+    "POST /v1/jobs/a5c5/tasks/1/retry": () => ({ ...asking, state: "ready", asks: undefined }),
     [`POST /v1/jobs/${upload.id}/retry`]: () => answered,
   };
 }

@@ -67,13 +67,17 @@ export function commandTask(
 /** Replaces an older master's schema error about a newer field with a clear message. Rethrows other errors. */
 export function olderMaster(error: unknown): never {
   const [, key = ""] =
-    /Unrecognized key: "(fill|cwd|pieces|files|scratch)"/.exec(String(error)) ?? [];
+    /Unrecognized keys?: "(fill|cwd|pieces|files|scratch|unique|overlap|on)"/.exec(String(error)) ??
+    [];
   const what = {
     fill: "placeholders such as {.}",
     cwd: "--cwd",
     pieces: "a command's stdin",
     files: "--in and --dir",
     scratch: "--scratch",
+    unique: "--unique",
+    overlap: "--unique",
+    on: "--after-end",
   }[key];
   if (what === undefined) throw error;
   throw new SkeinError(

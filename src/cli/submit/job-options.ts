@@ -1,11 +1,11 @@
 // The scheduling, retry and timeout options that `run` and `map` share.
 
 import { InvalidArgumentError, Option, type Command } from "commander";
-import type { Concurrency } from "../../protocol/model.ts";
+import { failureModes, overlaps, type Concurrency, type Overlap } from "../../protocol/model.ts";
 import type { TaskNeeds } from "../../sdk/define-task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { usageError } from "../text/errors.ts";
-import { collected, jobArgument, pairs, wholeNumber } from "../invocation/options.ts";
+import { collected, jobArgument, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
 
 export interface JobOptions {
   readonly queue?: string;
@@ -24,6 +24,10 @@ export interface JobOptions {
   readonly delay?: string;
   readonly scratch?: boolean;
   readonly after?: readonly string[];
+  readonly afterEnd?: readonly string[];
+  readonly onFailure?: (typeof failureModes)[number];
+  readonly unique?: string;
+  readonly overlap?: Overlap;
 }
 
 const group = "Job options:";
@@ -56,6 +60,22 @@ export function jobOptions(command: Command): Command {
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
     .addOption(option("--delay <time>", "start no sooner than this"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
+    .addOption(
+      option("--after-end <job>", "start after that job, however it ends").argParser(collected),
+    )
+    .addOption(
+      option(
+        "--on-failure <what>",
+        "continue (default), stop the job, or ask for a retry",
+      ).argParser(oneOf(...failureModes)),
+    )
+    .addOption(option("--unique <name>", "run only one of your jobs with this name at a time"))
+    .addOption(
+      option(
+        "--overlap <what>",
+        "if one has not ended: follow (default) or replace it, or skip this one",
+      ).argParser(oneOf(...overlaps)),
+    )
     .addOption(option("--scratch", "store one copy of large results instead of two"))
     .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
     .addOption(
@@ -70,7 +90,15 @@ function keyAndLimit(text: string): Concurrency {
 }
 
 export function toSubmitOptions(options: JobOptions): SubmitOptions {
-  const { queue, priority, key, delay } = options;
+  const { queue, priority, key, delay, onFailure, unique, overlap } = options;
+  if (overlap !== undefined && unique === undefined) {
+    const hint = `Name the jobs that must not overlap: --unique NAME --overlap ${overlap}`;
+    throw usageError("--overlap requires --unique.", hint);
+  }
+  const after = [
+    ...(options.after ?? []).map(jobArgument),
+    ...(options.afterEnd ?? []).map((text) => ({ id: jobArgument(text), on: "ended" as const })),
+  ];
   return {
     queue,
     priority,
@@ -79,7 +107,10 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     concurrency: options.concurrency,
     scratch: options.scratch,
     labels: options.label,
-    after: options.after?.map(jobArgument),
+    after: after.length > 0 ? after : undefined,
+    onFailure,
+    unique,
+    overlap,
     needs: needsOf(options),
     timeouts: set({
       run: options.timeout,

@@ -14,16 +14,17 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import { outliveOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
-export interface MapRunOptions extends JobOptions {
+export interface MapRunOptions extends JobOptions, ClusterOptions {
   readonly detach?: boolean;
   readonly stop?: boolean;
-  readonly json?: boolean | undefined;
 }
 
 /** How long to wait for a second Ctrl-C. */
@@ -43,6 +44,7 @@ export class MapRun {
   readonly #failures = new Set<number | undefined>();
   #job: JobHandle<unknown> | undefined;
   #fed = false;
+  #isSkipped = false;
 
   /** `shows` selects what to print: a line of JSON per result, or the commands' output. */
   constructor(cli: Cli, skein: Skein, options: MapRunOptions, shows: "results" | "output") {
@@ -61,18 +63,24 @@ export class MapRun {
       () => this.#second.abort(new Quit(exitCodes.interrupted)),
     );
     const signal = AbortSignal.any([this.#watching.signal, this.#feeding.signal, cli.io.signal]);
+    // An earlier job may have another number of tasks.
+    const size = this.#options.overlap === "skip" ? undefined : inputs.size;
     const watch =
       task.kind === "command" && this.#shows === "output"
-        ? new MapWatch(cli, inputs.size, (outcome) => this.#output(outcome, signal))
-        : new MapWatch(cli, inputs.size);
+        ? new MapWatch(cli, size, (outcome) => this.#output(outcome, signal))
+        : new MapWatch(cli, size);
     const watched = defer<void>();
     // The promise can reject while inputs are still being sent, before it is awaited.
     watched.promise.catch(() => {});
     let started = false;
     const onJob = (handle: JobHandle<unknown>) => {
       started = true;
+      this.#isSkipped = wasSkipped(handle, this.#options);
+      if (this.#isSkipped) cli.say(skippedText(handle.id, this.#options));
       if (this.#options.detach) return watched.resolve();
-      watch.follow(handle, signal).then(watched.resolve, watched.reject);
+      if (this.#isSkipped) cli.say("Its results follow. Ctrl-C leaves it running.");
+      const mayAsk = (this.#options.onFailure ?? task.policy.onFailure) === "ask";
+      watch.follow(handle, signal, mayAsk).then(watched.resolve, watched.reject);
     };
     try {
       const job = await this.#submit(task, inputs, onJob);
@@ -98,6 +106,7 @@ export class MapRun {
     const { stop } = this.#options;
     const job = await this.#skein.map(task, inputs.items, {
       ...toSubmitOptions(this.#options),
+      ...outliveOption(this.#options, this.#cli),
       ...(stop ? { onFailure: "stop" } : {}),
       signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
       onJob: (handle) => {
@@ -114,7 +123,8 @@ export class MapRun {
     const { task, attempt, logBytes } = outcome;
     if (attempt === 0 || logBytes === 0) return "";
     // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
-    const { stdout } = outcome.state === "succeeded" ? (outcome.value as CommandResult) : {};
+    const isOwnResult = outcome.state === "succeeded" && !this.#isSkipped;
+    const { stdout } = isOwnResult ? (outcome.value as CommandResult) : {};
     const isWhole =
       stdout !== undefined && Buffer.byteLength(stdout) === logBytes && !stdout.includes("\ufffd");
     if (isWhole)
@@ -130,7 +140,7 @@ export class MapRun {
   }
 
   #interrupted(): void {
-    if (this.#fed) return this.#watching.abort(new Quit(exitCodes.interrupted));
+    if (this.#fed || this.#isSkipped) return this.#watching.abort(new Quit(exitCodes.interrupted));
     this.#cli.say("\nNot all inputs were sent: the job is cancelled.");
     this.#feeding.abort(new Quit(exitCodes.interrupted));
   }
@@ -142,7 +152,7 @@ export class MapRun {
     if (!job) return;
     const id = shortId(job.id);
     const soon = `Ctrl-C again within ${secondMs / 1_000} s cancels it.`;
-    const asks = cli.io.stderr.isTTY;
+    const asks = cli.io.stderr.isTTY && !this.#isSkipped;
     const state = `${count(watch.done)} of ${count(watch.total)} done`;
     cli.say(
       `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
@@ -161,7 +171,7 @@ export class MapRun {
 
   #detached(id: string): void {
     const cli = this.#cli;
-    if (this.#options.json) return cli.json({ job: id });
+    if (this.#options.json) return cli.json({ job: id, ...(this.#isSkipped && { skipped: true }) });
     cli.print(`${id}\n`);
     const short = shortId(id);
     const steps: readonly Step[] = [
@@ -183,6 +193,7 @@ export class MapRun {
       return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
     }
     cli.exitCode = this.#exitCode();
+    if (watch.isReplaced) return cli.say(`${symbols.fail} ${replacedText(id)}`);
     const parts = [
       failed && `${count(failed)} failed`,
       cancelled && `${count(cancelled)} cancelled`,

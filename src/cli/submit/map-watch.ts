@@ -6,6 +6,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { noticeAsking } from "../task-output/say-asking.ts";
 import { count, duration, shortId } from "../text/format.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
@@ -28,6 +29,8 @@ const rateWindowMs = 4_000;
 
 export class MapWatch {
   readonly tally: OutcomeCounts = { succeeded: 0, failed: 0, cancelled: 0 };
+  /** Whether a newer job with the same unique name cancelled this one. */
+  isReplaced = false;
   readonly #cli: Cli;
   /** The total number of tasks, as far as it is known. */
   #total: number | undefined;
@@ -58,11 +61,13 @@ export class MapWatch {
   }
 
   /** Prints outcomes until the job ends or the signal aborts. */
-  async follow(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+  async follow(job: JobHandle<unknown>, signal: AbortSignal, mayAsk = false): Promise<void> {
     const drawing = new AbortController();
-    const drawn = this.#cli.canShowProgress
-      ? this.#draw(job, AbortSignal.any([signal, drawing.signal]))
-      : Promise.resolve();
+    const meanwhile = AbortSignal.any([signal, drawing.signal]);
+    const drawn = Promise.all([
+      this.#cli.canShowProgress ? this.#draw(job, meanwhile) : undefined,
+      mayAsk ? noticeAsking(job, this.#cli, meanwhile) : undefined,
+    ]);
     try {
       for await (const outcome of job.outcomes({ signal })) {
         this.#take(outcome, job.id);
@@ -80,6 +85,7 @@ export class MapWatch {
   #take(outcome: Outcome<unknown>, job: string): void {
     this.tally[outcome.state]++;
     if (outcome.state === "failed") this.#tellFailure(outcome, job);
+    if (outcome.state === "cancelled" && outcome.reason === "replaced") this.isReplaced = true;
     const shown = this.#show(outcome);
     if (outcome.task === this.#next) {
       this.#next++;

@@ -1,10 +1,14 @@
 // Tells a person who waits for a job that the job now waits for them.
 
 import type { JobView, TaskDetailView } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { answerSteps, askingSteps, askingText } from "../text/flow-text.ts";
 import { shortId } from "../text/format.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
+
+const lookMs = 1_000;
 
 export function sayTaskAsks(task: TaskDetailView, cli: Cli): void {
   const last = task.attempts.at(-1);
@@ -25,4 +29,21 @@ export function askingNotice(cli: Cli): (job: JobView) => void {
     }
     told = job.asks !== undefined;
   };
+}
+
+/** Polls a job until the signal aborts, because no outcome arrives for a task that asks. */
+export async function noticeAsking(
+  job: JobHandle<unknown>,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  const notice = askingNotice(cli);
+  try {
+    for (;;) {
+      await delay(lookMs, signal);
+      notice(await job.view({ signal }));
+    }
+  } catch {
+    // Only the notice is lost. The caller, which follows the outcomes, reports any lasting error.
+  }
 }
