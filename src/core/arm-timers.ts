@@ -3,6 +3,7 @@
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./commands/payloads.ts";
 import { isAsking } from "./marks/asks.ts";
+import { armRates } from "./marks/rates.ts";
 import type { Job, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
@@ -38,6 +39,7 @@ export function armTimers(state: State): void {
       addTimer(timers, { at, kind: "queued", job: job.number, first, count });
     }
   }
+  armRates(state);
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });
   for (const client of state.clients.keys())

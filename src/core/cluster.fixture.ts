@@ -2,7 +2,8 @@
 // placed as in the master's loop.
 
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
-import type { JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
+import type { JobSpec, WorkerInfo } from "../protocol/model.ts";
+import type { QueueChange } from "./commands/queue.ts";
 import type { StartedAttempt } from "./commands/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
@@ -128,7 +129,7 @@ export class Cluster {
     return this.job(answer.job);
   }
 
-  setQueue(settings: Partial<QueueSettings>, paused: boolean | null = null, name = "q"): void {
+  setQueue(settings: QueueChange, paused: boolean | null = null, name = "q"): void {
     const more = { namespace: "default", by: "test", pausedReason: "" };
     this.ask({ kind: "setQueue", name, settings, paused, ...more });
   }

@@ -2,6 +2,7 @@
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
 import { byText } from "./classes.ts";
+import { storedPaces } from "./marks/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
@@ -195,6 +196,7 @@ function describeRest(state: State): string {
     // Without these, the digest is the one that version 0.1.0 computes.
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
+    ...storedPaces(state),
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
   ]);

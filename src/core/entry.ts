@@ -385,7 +385,8 @@ export interface ReplicaChanged {
 
 export interface QueueSet {
   readonly kind: "queueSet";
-  readonly v: 1;
+  /** Version 2 has a rate. */
+  readonly v: 1 | 2;
   readonly name: string;
   readonly namespace: string;
   readonly by: string;
@@ -395,9 +396,11 @@ export interface QueueSet {
 }
 export interface KeysForgotten {
   readonly kind: "keysForgotten";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly clients: readonly string[];
   readonly userKeys: readonly string[];
+  /** Version 2: concurrency keys whose rate no job names anymore. */
+  readonly rateKeys?: readonly string[];
 }
 export interface PayloadsFreed {
   readonly kind: "payloadsFreed";

@@ -11,10 +11,12 @@ import { armNames } from "./commands/names.ts";
 import { isAway } from "./commands/worker.ts";
 import { touchAll } from "./digest.ts";
 import { decodeFlow, deriveFlow, encodeFlow } from "./marks/flow-snapshot.ts";
+import { restorePaces, storedPaces } from "./marks/rates.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
+import type { StoredPace } from "./work/pace.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -43,6 +45,7 @@ export function encodeState(state: State): Plain {
     retirable: _retirable,
     classesOf: _classesOf,
     keyLines: _keyLines,
+    keyPaces: _keyPaces,
     reserved: _reserved,
     passedOver: _passedOver,
     away: _away,
@@ -62,19 +65,20 @@ export function encodeState(state: State): Plain {
     const { ranges: _ranges, ranged: _ranged, ...kept } = worker;
     return [number, kept];
   });
-  const queues = [...state.queues].map(([name, { held: _held, asleep: _sleeping, ...kept }]) => [
-    name,
-    kept,
-  ]);
+  const queues = [...state.queues].map(
+    ([name, { held: _held, pace: _pace, asleep: _sleeping, ...kept }]) => [name, kept],
+  );
   const classes = [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]);
   const services = [...state.services].map(([name, { due: _due, ...kept }]) => [name, kept]);
   const version = versionFor(state);
+  const paces = storedPaces(state);
   return plain({
     ...rest,
     version,
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
     ...(version >= 4 && { services }),
+    ...(paces.length > 0 && { paces }),
     jobs,
     jobNumbers: [],
     workers,
@@ -87,7 +91,7 @@ export function encodeState(state: State): Plain {
 function usesWork(state: State): boolean {
   for (const { spec } of state.jobs.values()) if (isWorkSpec(spec)) return true;
   for (const { flow } of state.jobs.values()) if (flow !== null) return true;
-  return false;
+  return storedPaces(state).length > 0;
 }
 
 function versionFor(state: State): number {
@@ -162,9 +166,11 @@ export function decodeState(data: Plain): State {
     ...queue,
     held: 0,
     asleep: 0,
+    pace: null,
     used: new Map(pairs(queue["used"])),
   }));
   fill(state.concurrency, loose["concurrency"]);
+  restorePaces(state, (loose["paces"] ?? []) as StoredPace[]);
   fill(state.clients, loose["clients"], (client) => ({
     ...client,
     recent: new Map(pairs(client["recent"])),

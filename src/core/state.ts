@@ -7,6 +7,7 @@ import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.
 import type { Service } from "./service.ts";
 import { createTimers, type Timers } from "./timers.ts";
 import type { Family, JobFlow } from "./work/flow.ts";
+import type { KeyPace, Pace } from "./work/pace.ts";
 
 export interface State {
   readonly journalId: string;
@@ -42,6 +43,8 @@ export interface State {
   readonly queues: Map<string, Queue>;
   readonly classes: Map<string, TaskClass>;
   readonly concurrency: Map<string, KeyUse>;
+  /** The rates of concurrency keys (S7). */
+  readonly keyPaces: Map<string, KeyPace>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
@@ -278,6 +281,8 @@ export interface Queue {
   readonly namespace: string;
   readonly by: string;
   settings: QueueSettings;
+  /** Null unless the settings have a rate. */
+  pace: Pace | null;
   paused: boolean;
   pausedReason: string;
   /** Amounts assigned now, in thousandths. */
@@ -426,6 +431,7 @@ export function createState(journalId: string): State {
     queues: new Map(),
     classes: new Map(),
     concurrency: new Map(),
+    keyPaces: new Map(),
     clients: new Map(),
     userKeys: new Map(),
     payloads: new Map(),

@@ -23,6 +23,7 @@ import { assert, broken, present } from "./invariants.ts";
 import { isAsking } from "./marks/asks.ts";
 import { flowOf } from "./marks/families.ts";
 import { stopWaiting } from "./marks/sleep.ts";
+import { countStarts } from "./marks/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
@@ -133,6 +134,7 @@ export function assign(
   queue.assigned += range.count;
   queue.waiting -= range.count;
   useKey(state, job, range.count);
+  countStarts(state, queue, job, range.count);
   book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
   job.attempts += range.count;

@@ -13,6 +13,7 @@ import { freePayloads } from "./commands/payloads.ts";
 import { stateOf } from "./columns.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./marks/asks.ts";
+import { fireRate } from "./marks/rates.ts";
 import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
@@ -70,6 +71,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
+  else if (timer.kind === "rate") fireRate(turn, timer);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
 }
 

@@ -1,10 +1,13 @@
 // A binary heap of deadlines, derived from the state. A timer may be stale, for example because its task has
 // moved on, so the caller must check the state before acting on it.
 
+import type { RateTimer } from "./work/pace.ts";
+
 export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }
   | QueuedTimer
   | AsksTimer
+  | RateTimer
   | { readonly at: number; readonly kind: "wake"; readonly job: number }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "key"; readonly key: string }

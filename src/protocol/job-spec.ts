@@ -7,8 +7,8 @@ import { limits } from "./limits.ts";
 import { failureModes, overlaps } from "./model.ts";
 
 export const rateSchema = z.strictObject({
-  count: z.int().min(1).max(1_000_000),
-  perMs: milliseconds.min(1),
+  count: z.int().min(1).max(limits.rateCountMax),
+  perMs: z.int().min(1).max(limits.ratePeriodMaxMs),
 });
 
 export const needsSchema = z.strictObject({

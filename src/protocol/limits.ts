@@ -431,6 +431,15 @@ export const limits = {
   // Schedules.
   schedulesMax: 10_000,
 
+  // Rates.
+  /** A start may come this much later than its rate allowed, without delaying the next ones. */
+  rateStepMs: 100,
+  /** The most starts in a rate's period, and the longest period. */
+  rateCountMax: 1_000_000,
+  ratePeriodMaxMs: 365 * 86_400_000,
+  /** Concurrency keys that have a rate. */
+  rateKeysMax: 100_000,
+
   // Gangs.
   gangMax: 1_024,
 } as const;

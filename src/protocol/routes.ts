@@ -7,6 +7,7 @@ import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
+import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
@@ -441,12 +442,14 @@ export const routes = {
     method: "PATCH",
     path: "/v1/queues/:queue",
     may: may.operate,
-    summary: "Change a queue: weight, limits, pause",
+    summary: "Change a queue: weight, limits, rate, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
       weight: z.int().min(1).max(1_000_000).optional(),
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
+      /** Null removes the rate. */
+      rate: rateSchema.nullable().optional(),
       paused: z.boolean().optional(),
       pausedReason: z.string().max(200).optional(),
     }),

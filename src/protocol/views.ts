@@ -226,6 +226,8 @@ export const queueSchema = z.object({
   weight: z.int(),
   runningMax: z.int(),
   queuedMax: z.int(),
+  /** At most `count` attempts start in `perMs`. Absent without a rate. */
+  rate: z.object({ count: z.int(), perMs: z.int() }).optional(),
   /** Tasks that are not assigned: ready, in back-off, or waiting for something. */
   waiting: z.int(),
   assigned: z.int(),

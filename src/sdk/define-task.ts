@@ -53,13 +53,21 @@ export interface TaskRetry {
   readonly finalErrors?: readonly string[] | undefined;
 }
 
+export interface TaskConcurrency {
+  readonly key: string;
+  /** At most this many attempts run at once. It may be left out if there is a rate. */
+  readonly limit?: number | undefined;
+  /** At most this many attempts start in a period, evenly spread: "500/1m". Retries count. */
+  readonly rate?: string | undefined;
+}
+
 /** The settings for running a task. A submit can override each of them. */
 export interface TaskPolicy {
   readonly needs?: TaskNeeds | undefined;
   readonly timeouts?: TaskTimeouts | undefined;
   readonly retry?: TaskRetry | undefined;
-  /** At most `limit` attempts with this key run at once, over all jobs that use it. */
-  readonly concurrency?: { readonly key: string; readonly limit: number } | undefined;
+  /** Limits the attempts of all jobs that use the same key. */
+  readonly concurrency?: TaskConcurrency | undefined;
   /**
    * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
    * cancels them. With "ask", the task waits up to 7 days for somebody to retry or cancel it.

@@ -21,6 +21,7 @@ export { defineCommand, defineTask, isTask } from "./define-task.ts";
 export type {
   CommandOptions,
   Task,
+  TaskConcurrency,
   TaskNeeds,
   TaskOptions,
   TaskPolicy,

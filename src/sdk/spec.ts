@@ -1,9 +1,10 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
+import { parseRate } from "../protocol/data/rate.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
-import type { Dependency, Overlap } from "../protocol/model.ts";
-import type { Task, TaskNeeds, TaskPolicy } from "./define-task.ts";
+import type { Concurrency, Dependency, Overlap } from "../protocol/model.ts";
+import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./define-task.ts";
 import { parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
@@ -82,7 +83,7 @@ export function toSpec(
       finalErrors: retry.finalErrors && [...retry.finalErrors],
     });
   }
-  if (concurrency !== undefined) spec.concurrency = concurrency;
+  if (concurrency !== undefined) spec.concurrency = toConcurrency(concurrency);
   if (onFailure !== undefined) spec.onFailure = onFailure;
   if (fenced !== undefined) spec.fenced = fenced;
   // Older masters would reject the field.
@@ -139,6 +140,22 @@ export function checkNames(where: string, given: object, names: readonly string[
   const known = names.map((name) => `${where}${name}`).join(", ");
   throw new SkeinError("invalid", `There is no ${where || "option "}${wrong}.`, {
     hint: `Use one of ${known}.`,
+  });
+}
+
+/** The highest limit that masters accept. */
+const anyNumber = 1_000_000;
+
+function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null {
+  if (concurrency === null) return null;
+  checkNames("concurrency.", concurrency, ["key", "limit", "rate"]);
+  const { key, limit, rate } = concurrency;
+  if (rate !== undefined) {
+    return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate") };
+  }
+  if (limit !== undefined) return { key, limit };
+  throw new SkeinError("invalid", `The concurrency key "${key}" has neither a limit nor a rate.`, {
+    hint: 'Add one, as in limit: 20 or rate: "500/1m".',
   });
 }
 

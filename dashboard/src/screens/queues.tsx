@@ -4,6 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { QueueView } from "../../../src/client/index.ts";
+import { rateText } from "../../../src/protocol/data/rate.ts";
 import { isTerm } from "../../../src/protocol/filter.ts";
 import { servicesQueue } from "../../../src/protocol/model.ts";
 import { client } from "../api/client.ts";
@@ -21,6 +22,7 @@ export function Queues() {
     { does: "This list", command: "skein queue list" },
     { does: "Pause one", command: "skein queue pause NAME" },
     { does: "Its share of the cluster", command: "skein queue set NAME --weight 2" },
+    { does: "Limit its starts", command: "skein queue set NAME --rate 100/1m" },
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
@@ -95,6 +97,7 @@ function QueueCard(props: {
       <p className="note">
         weight {queue.weight / 1_000}
         {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
+        {queue.rate ? `, starts at most ${rateText(queue.rate)}` : ""}
       </p>
     </li>
   );

@@ -2,6 +2,8 @@
 
 import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
+import { parseRate, rateText } from "../../protocol/data/rate.ts";
+import type { Rate } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
@@ -62,6 +64,7 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
   const limit = (n: number) => (n === 0 ? "none" : count(n));
   const paused = ({ paused: is, pausedReason }: QueueView) =>
     is ? style.yellow(`paused${pausedReason === null ? "" : `: ${pausedReason}`}`) : "open";
+  const rates = { title: "RATE", cell: ({ rate }: QueueView) => (rate ? rateText(rate) : "none") };
   return table<QueueView>(
     [
       { title: "QUEUE", cell: (queue) => queue.name, shrinks: true },
@@ -72,6 +75,7 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
       { title: "WEIGHT", cell: (queue) => thousandths(queue.weight), align: "right" },
       { title: "MAX RUN", cell: (queue) => limit(queue.runningMax), align: "right" },
       { title: "MAX WAIT", cell: (queue) => limit(queue.queuedMax), align: "right" },
+      ...(queues.some(({ rate }) => rate) ? [rates] : []),
     ],
     queues,
     style,
@@ -82,6 +86,7 @@ interface SetOptions extends ClusterOptions {
   readonly weight?: string;
   readonly runningMax?: number;
   readonly queuedMax?: number;
+  readonly rate?: string;
   readonly dryRun?: boolean;
 }
 
@@ -89,6 +94,7 @@ function defineSet(set: Command, cli: Cli): void {
   described(set, "Change a queue's share and limits.", [
     "skein queue set film --weight 2",
     "skein queue set night --running-max 4 --queued-max 0",
+    "skein queue set api --rate 100/1m",
   ]);
   clusterOptions(
     jsonOption(
@@ -101,26 +107,34 @@ function defineSet(set: Command, cli: Cli): void {
             "--queued-max <n>",
             "maximum waiting tasks; further submits get HTTP 429",
             wholeNumber(0),
-          ),
+          )
+          .option("--rate <n/time>", "maximum starts, evenly spread: 100/1m, or none"),
       ),
     ),
   ).action(async (name: string, options: SetOptions) => {
     const { runningMax, queuedMax } = options;
+    const rate = options.rate === undefined ? undefined : rateOf(options.rate);
     const body = {
       ...(options.weight === undefined ? {} : { weight: weightOf(options.weight) }),
       ...(runningMax === undefined ? {} : { runningMax }),
       ...(queuedMax === undefined ? {} : { queuedMax }),
+      ...(rate === undefined ? {} : { rate }),
     };
     if (Object.keys(body).length === 0) {
-      throw usageError("Nothing to set.", "Give --weight, --running-max or --queued-max.");
+      throw usageError("Nothing to set.", "Give --weight, --running-max, --queued-max or --rate.");
     }
     const said = [
       options.weight === undefined ? [] : `weight ${options.weight}`,
       runningMax === undefined ? [] : `at most ${runningMax || "any number"} running`,
       queuedMax === undefined ? [] : `at most ${queuedMax || "any number"} waiting`,
+      rate === undefined ? [] : rate === null ? "no rate" : `rate ${rateText(rate)}`,
     ].flat();
     await change(name, body, said.join(", "), options, cli);
   });
+}
+
+function rateOf(text: string): Rate | null {
+  return text === "none" ? null : parseRate(text, "--rate");
 }
 
 function weightOf(text: string): number {

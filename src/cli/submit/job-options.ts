@@ -1,8 +1,9 @@
 // The scheduling, retry and timeout options that `run` and `map` share.
 
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { failureModes, overlaps, type Concurrency, type Overlap } from "../../protocol/model.ts";
-import type { TaskNeeds } from "../../sdk/define-task.ts";
+import { parseRate } from "../../protocol/data/rate.ts";
+import { failureModes, overlaps, type Overlap } from "../../protocol/model.ts";
+import type { TaskConcurrency, TaskNeeds } from "../../sdk/define-task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, jobArgument, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
@@ -15,7 +16,8 @@ export interface JobOptions {
   readonly needs?: Readonly<Record<string, string>>;
   readonly require?: Readonly<Record<string, string>>;
   readonly prefer?: Readonly<Record<string, string>>;
-  readonly concurrency?: Concurrency;
+  readonly concurrency?: KeyLimit;
+  readonly rate?: KeyRate;
   readonly attempts?: number;
   readonly backoff?: string;
   readonly timeout?: string;
@@ -47,6 +49,11 @@ export function jobOptions(command: Command): Command {
     .addOption(
       option("--concurrency <key=n>", "run at most n tasks with this key at once").argParser(
         keyAndLimit,
+      ),
+    )
+    .addOption(
+      option("--rate <key=n/time>", "limit the starts with this key: api=100/1m").argParser(
+        keyAndRate,
       ),
     )
     .addOption(
@@ -83,7 +90,7 @@ export function jobOptions(command: Command): Command {
     );
 }
 
-function keyAndLimit(text: string): Concurrency {
+function keyAndLimit(text: string): KeyLimit {
   const [, key, limit] = /^([^=]+)=(\d+)$/.exec(text) ?? [];
   if (key !== undefined && limit !== undefined) return { key, limit: wholeNumber(1, 1e6)(limit) };
   throw new InvalidArgumentError("Write a key of your choice and a limit, such as db=4.");
@@ -104,7 +111,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     priority,
     key,
     delay,
-    concurrency: options.concurrency,
+    concurrency: concurrencyOf(options),
     scratch: options.scratch,
     labels: options.label,
     after: after.length > 0 ? after : undefined,
@@ -119,6 +126,32 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
     }),
     retry: set({ attempts: options.attempts, backoff: options.backoff }),
   };
+}
+
+interface KeyLimit {
+  readonly key: string;
+  readonly limit: number;
+}
+
+interface KeyRate {
+  readonly key: string;
+  readonly rate: string;
+}
+
+function keyAndRate(text: string): KeyRate {
+  const [, key, rate] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+  if (key !== undefined && rate !== undefined) return { key, rate };
+  throw new InvalidArgumentError("Write a key and a rate, such as api=100/1m.");
+}
+
+function concurrencyOf({ concurrency, rate }: JobOptions): TaskConcurrency | undefined {
+  if (!rate) return concurrency;
+  parseRate(rate.rate, "--rate");
+  if (!concurrency || concurrency.key === rate.key) return { ...concurrency, ...rate };
+  throw usageError(
+    `--concurrency names the key "${concurrency.key}", and --rate names "${rate.key}".`,
+    "A job has one key. Use the same in both, or give its queue the rate: skein queue set --rate",
+  );
 }
 
 export function needsOf({

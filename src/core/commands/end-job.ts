@@ -15,6 +15,7 @@ import { assert, present } from "../invariants.ts";
 import { familyAbove } from "../marks/families.ts";
 import { childEnded } from "../marks/sleep.ts";
 import { dropUnique } from "../marks/unique.ts";
+import { releaseKeyRate } from "../marks/rates.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
 import { keepForArchive } from "./payloads.ts";
@@ -54,6 +55,7 @@ function dropKey(state: State, job: Job): void {
   if (job.spec.concurrency === null) return;
   const use = present(state.concurrency.get(job.spec.concurrency.key), "concurrency key");
   use.jobs--;
+  if (job.spec.concurrency.rate) releaseKeyRate(state, job.spec.concurrency.key);
   dropKeyIfUnused(state, job);
 }
 

@@ -3,6 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
+import { forgetKeyRate } from "../marks/rates.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { ClientKeys, KeyAnswer, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
@@ -76,4 +77,5 @@ function forgetOld(client: ClientKeys, from: number, to: number): void {
 export function applyKeysForgotten(state: State, entry: KeysForgotten): void {
   for (const client of entry.clients) state.clients.delete(client);
   for (const key of entry.userKeys) state.userKeys.delete(key);
+  for (const key of entry.rateKeys ?? []) forgetKeyRate(state, key);
 }

@@ -13,6 +13,7 @@ import type {
 } from "../entry.ts";
 import { noteElection } from "../elections.ts";
 import { unreachable } from "../invariants.ts";
+import { armRates } from "../marks/rates.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -64,6 +65,7 @@ function applyElected(state: State, entry: Elected, effects: Effect[]): void {
   };
   const { term, incarnation } = entry;
   noteElection(state.elections, { term, index: state.index, incarnation });
+  armRates(state);
   effects.push({ kind: "elected" });
   const note = { about: "master.elected", master: entry.id, term: entry.term } as const;
   effects.push({ kind: "note", note });

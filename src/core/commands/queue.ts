@@ -1,21 +1,26 @@
 // Creates and configures queues. A queue is created automatically by its first job (K9).
 
-import type { JobSpec, QueueSettings } from "../../protocol/model.ts";
+import type { JobSpec, QueueSettings, Rate } from "../../protocol/model.ts";
 import type { Effect } from "../effect.ts";
 import type { QueueSet } from "../entry.ts";
+import { setQueueRate } from "../marks/rates.ts";
 import type { QueueFacts } from "../note.ts";
 import type { Answer } from "../refusal.ts";
 import type { Queue, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { checkWorkLevel } from "./feature-level.ts";
 
 const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
+
+/** The settings to change. A rate of null removes the rate. */
+export type QueueChange = Partial<Omit<QueueSettings, "rate">> & { readonly rate?: Rate | null };
 
 export interface SetQueueRequest {
   readonly kind: "setQueue";
   readonly name: string;
   readonly namespace: string;
   readonly by: string;
-  readonly settings: Partial<QueueSettings>;
+  readonly settings: QueueChange;
   readonly paused: boolean | null;
   readonly pausedReason: string;
 }
@@ -23,13 +28,16 @@ export interface SetQueueRequest {
 export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
   const before = turn.state.queues.get(request.name);
   const paused = request.paused ?? before?.paused ?? false;
+  const { rate, ...others } = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
+  const tooEarly = rate ? checkWorkLevel(turn.state, "rates") : undefined;
+  if (tooEarly) return tooEarly;
   emit(turn, {
     kind: "queueSet",
-    v: 1,
+    v: rate ? 2 : 1,
     name: request.name,
     namespace: before?.namespace ?? request.namespace,
     by: before?.by ?? request.by,
-    settings: { ...defaultQueueSettings, ...before?.settings, ...request.settings },
+    settings: rate ? { ...others, rate } : others,
     paused,
     pausedReason: paused ? request.pausedReason || (before?.pausedReason ?? "") : "",
   });
@@ -65,6 +73,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     queue.settings = entry.settings;
     queue.paused = entry.paused;
     queue.pausedReason = entry.pausedReason;
+    setQueueRate(state, queue);
     return;
   }
   const made: Queue = {
@@ -72,6 +81,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     namespace: entry.namespace,
     by: entry.by,
     settings: entry.settings,
+    pace: null,
     paused: entry.paused,
     pausedReason: entry.pausedReason,
     used: new Map(),
@@ -82,6 +92,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     jobs: 0,
   };
   state.queues.set(entry.name, made);
+  setQueueRate(state, made);
 }
 
 function factsOf({ settings, paused, pausedReason }: Queue | QueueSet): QueueFacts {

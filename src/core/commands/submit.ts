@@ -20,6 +20,7 @@ import type { Effect } from "../effect.ts";
 import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { addUnique } from "../marks/unique.ts";
+import { checkKeyRate, holdKeyRate } from "../marks/rates.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Part, State } from "../state.ts";
@@ -114,7 +115,9 @@ function checkRoom(state: State, request: SubmitRequest): Refusal | undefined {
     const known = [...state.queues.keys()].join(", ") || "none";
     return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
   }
-  return roomFor(state, request.spec, request.parts, request.due);
+  return (
+    checkKeyRate(state, request.spec) ?? roomFor(state, request.spec, request.parts, request.due)
+  );
 }
 
 /**
@@ -240,6 +243,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
         jobs: 1,
       });
     }
+    if (spec.concurrency.rate) holdKeyRate(state, spec.concurrency.key, spec.concurrency.rate);
   }
   if (spec.code.kind === "function") useStored(state, job, spec.code.bundle, true);
   if (entry.key !== null) rememberKey(state, entry.key, job.number);

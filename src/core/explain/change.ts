@@ -4,7 +4,7 @@
 import type { Amounts, Labels } from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
 import { present } from "../invariants.ts";
-import { keyRoom, runningOf, workerFilters } from "../placement/filters.ts";
+import { keyLimitRoom, keyRoom, runningOf, workerFilters } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
@@ -20,7 +20,7 @@ export type Change =
 
 export function smallestChange(state: State, job: Job, line: InLine): readonly Change[] {
   // No change helps until other attempts with the same concurrency key have ended.
-  if (keyRoom(state, job) === 0) return [];
+  if (keyLimitRoom(state, job) === 0) return [];
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const steps: Change[] = [];
   if (queue.paused) steps.push({ kind: "resume", queue: queue.name });
@@ -31,7 +31,8 @@ export function smallestChange(state: State, job: Job, line: InLine): readonly C
   const where = whereItRuns(state, job);
   if (where === "later") {
     // Other tasks are in the way. An extra worker helps immediately only if this task is next.
-    return steps.length > 0 || line.tasks > 0 ? steps : [anotherWorker(job)];
+    const waitsForRate = queue.pace?.waits === true || keyRoom(state, job) === 0;
+    return steps.length > 0 || line.tasks > 0 || waitsForRate ? steps : [anotherWorker(job)];
   }
   return where === "now" ? steps : [...steps, where];
 }

@@ -13,9 +13,11 @@ import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
 import { isAsking } from "../marks/asks.ts";
-import { isPassedBy, isSuitable, keyRoom, queueRoom, workerFilters } from "../placement/filters.ts";
+import { isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
+import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { askText, sleepText } from "./flows.ts";
+import { rateSentences } from "./rates.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 
@@ -79,7 +81,7 @@ function reasonsFor(
   if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
   if (byte === taskState.backoff) return [backoff(job, task, time, absent)];
   if (byte === taskState.waiting) return waiting(state, job, task, time);
-  return ready(state, job, ailing);
+  return ready(state, job, time, ailing);
 }
 
 function reason(rule: string, text: string, workers: readonly string[] = []): Reason {
@@ -209,20 +211,20 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
   return reasons;
 }
 
-function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] {
+function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing"]): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const reasons: Reason[] = [];
   if (queue.paused) {
     const why = queue.pausedReason === "" ? "" : `: ${queue.pausedReason}`;
     reasons.push(reason("queue", `Queue "${queue.name}" is paused${why}.`));
-  } else if (queueRoom(queue) === 0) {
+  } else if (queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
     const text = `Queue "${queue.name}" is running its limit of ${runningMax} tasks${held}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
-  if (concurrency !== null && keyRoom(state, job) === 0) {
+  if (concurrency !== null && keyLimitRoom(state, job) === 0) {
     reasons.push(
       reason(
         "concurrency",
@@ -230,6 +232,7 @@ function ready(state: State, job: Job, ailing: WorkerFacts["ailing"]): Reason[] 
       ),
     );
   }
+  for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
   return [...reasons, ...byWorkers(state, job, ailing)];
 }
 

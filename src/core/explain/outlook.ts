@@ -11,6 +11,7 @@ import { smallestChange, type Change } from "./change.ts";
 import { dueOf } from "./explain.ts";
 import { forecast, forecastAt, type Forecast } from "./forecast.ts";
 import { inLine, type InLine } from "./in-line.ts";
+import { rateForecast } from "./rates.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -38,5 +39,7 @@ export function outlook(state: State, job: Job, task: number, time: number): Out
   const change = smallestChange(state, job, line);
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
-  return { line, change, forecast: held ? null : forecast(state, job, line, takers) };
+  if (held) return { line, change, forecast: null };
+  const bySlots = forecast(state, job, line, takers);
+  return { line, change, forecast: rateForecast(state, job, { line, time, bySlots }) };
 }

@@ -15,22 +15,24 @@ export const stuckClassesMax = 8;
 
 /**
  * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
- * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key or a group,
- * and for those whose tasks sleep.
+ * number of finished attempts, so it grows by doubling. It is 0 for jobs with a concurrency key, a rate or
+ * a group, and for those whose tasks sleep.
  */
-export function aheadDepth(job: Job): number {
-  if (job.runCount === 0 || !mayGoAhead(job)) return 0;
+export function aheadDepth(state: State, job: Job): number {
+  if (job.runCount === 0 || !mayGoAhead(state, job)) return 0;
   const byTime = Math.floor((limits.aheadMs * 1000) / averageMicros(job));
   return Math.min(byTime, limits.aheadPerWorker, job.runCount);
 }
 
-export function mayGoAhead({ spec, flow }: Job): boolean {
+export function mayGoAhead(state: State, { spec, flow }: Job): boolean {
+  // An attempt that waits on its worker would start later than its rate has counted it.
+  if (state.queues.get(spec.queue)?.pace) return false;
   return spec.concurrency === null && spec.group === null && flow?.hasSlept !== true;
 }
 
 /** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */
-export function getsOneAhead(job: Job): boolean {
-  return job.data !== null && aheadDepth(job) === 0;
+export function getsOneAhead(state: State, job: Job): boolean {
+  return job.data !== null && aheadDepth(state, job) === 0;
 }
 
 /** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
@@ -88,8 +90,8 @@ export function isTiny(job: Job): boolean {
 }
 
 /** The number of tiny tasks per slot that go along with an order for a free worker. */
-export function orderDepth(job: Job): number {
-  return Math.min(aheadDepth(job), Math.floor(orderMicros / averageMicros(job)));
+export function orderDepth(state: State, job: Job): number {
+  return Math.min(aheadDepth(state, job), Math.floor(orderMicros / averageMicros(job)));
 }
 
 /** The number of parts from which the size of a job's next inputs is estimated. */
@@ -123,7 +125,9 @@ export function givesWay(
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
     if (!first) return false;
-    return isMoreUrgent(other, job) || (aheadDepth(first) === 0 && wouldFit(job, first, worker));
+    return (
+      isMoreUrgent(other, job) || (aheadDepth(state, first) === 0 && wouldFit(job, first, worker))
+    );
   });
 }
 
@@ -135,7 +139,7 @@ export function isRecalled(
   stuck: readonly TaskClass[],
 ): boolean {
   if (job.flow?.hasSlept || needsWhatSleepersKeep(state, job, worker)) return true;
-  if (getsOneAhead(job)) {
+  if (getsOneAhead(state, job)) {
     return (
       state.queues.get(job.spec.queue)?.paused === true || isWantedByOthers(state, job, worker)
     );

@@ -82,7 +82,7 @@ export function chooseWorker(
   const fits = mayFit(room, job);
   // A task that may have killed a worker is never sent ahead. It would be recalled immediately in favor of an
   // idle worker, which is the very worker that it avoids.
-  const depth = job.deaths.has(task) ? 0 : aheadDepth(job);
+  const depth = job.deaths.has(task) ? 0 : aheadDepth(room.state, job);
   if (!fits && depth === 0) return undefined;
   const shape = shapeOf(room, job, own);
   const avoided = avoidedFor(room, shape, job, own, task);
@@ -90,7 +90,7 @@ export function chooseWorker(
   if (free && depth > 0 && goesInBulk(room.state, job, task)) {
     const slots = fitCount(free, job.amounts, 1_000_000);
     const more = Math.min(
-      slots * orderDepth(job),
+      slots * orderDepth(room.state, job),
       limits.aheadPerWorker,
       inputsAheadMax(job, task),
     );
@@ -120,7 +120,7 @@ function mayFit(room: Room, job: Job): boolean {
 
 /** False if no worker can take a task of the class in this call. `job` is the first job that may run. */
 export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
-  if (aheadDepth(job) > 0) return true;
+  if (aheadDepth(room.state, job) > 0) return true;
   // If this job has a key or avoids a worker, the jobs behind it may still be placed.
   const isAlone = own.open.jobs.length === own.open.head + 1;
   if (!isAlone && (job.spec.concurrency !== null || job.deaths.size > 0)) return true;

@@ -6,6 +6,7 @@ import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
 import { isHiddenLabel, replicasProtocol, servicesQueue } from "../../protocol/model.ts";
 import { asleepOn, hasEnoughAsleep } from "../marks/sleep.ts";
+import { keyPaceOf } from "../marks/rates.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 
 export interface WorkerFilter {
@@ -153,8 +154,13 @@ export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
   );
 }
 
-/** How many more of the queue's tasks may be assigned now. */
+/** How many more of the queue's tasks may run. It is 0 while the queue waits for its rate. */
 export function queueRoom(queue: Queue): number {
+  return queue.pace?.waits ? 0 : queueLimitRoom(queue);
+}
+
+/** The same, without regard to the rate. */
+export function queueLimitRoom(queue: Queue): number {
   if (queue.paused) return 0;
   const { runningMax } = queue.settings;
   return runningMax === 0 ? Number.MAX_SAFE_INTEGER : Math.max(0, runningMax - runningOf(queue));
@@ -165,8 +171,13 @@ export function runningOf(queue: Queue): number {
   return queue.assigned + queue.held - queue.asleep;
 }
 
-/** How many more attempts the job's concurrency key allows now. */
+/** How many more attempts the job's concurrency key allows. It is 0 while the key waits for its rate. */
 export function keyRoom(state: State, job: Job): number {
+  return keyPaceOf(state, job)?.waits ? 0 : keyLimitRoom(state, job);
+}
+
+/** The same, without regard to the rate. */
+export function keyLimitRoom(state: State, job: Job): number {
   if (job.spec.concurrency === null) return Number.MAX_SAFE_INTEGER;
   const use = state.concurrency.get(job.spec.concurrency.key);
   return use ? Math.max(0, use.limit - use.active) : job.spec.concurrency.limit;

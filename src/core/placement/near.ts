@@ -55,8 +55,8 @@ export function chooseNear(head: Head): (Choice & Task) | undefined {
   const { room, job, own, task, stuck } = head;
   const plain = chooseWorker(room, job, own, task, stuck);
   const isFree = plain !== undefined && hasRoom(plain.worker, job);
-  if (!isFree && (!mayGoAhead(job) || hasHistory(job, task))) return undefined;
-  if (!plain && aheadDepth(job) > 0) return undefined;
+  if (!isFree && (!mayGoAhead(room.state, job) || hasHistory(job, task))) return undefined;
+  if (!plain && aheadDepth(room.state, job) > 0) return undefined;
   const near = nearTaker(head, isFree ? plain.worker : undefined);
   return near
     ? { ...near, job, task, count: runFrom(head, head, near.count) }
@@ -89,7 +89,7 @@ function search(head: Head, isFree: boolean): (Choice & Task) | undefined {
   const takers = new Map(choices.map((choice) => [choice.worker.number, choice]));
   const eligible = new Set(workers.map(({ number }) => number));
   // How many short tasks may go ahead depends on their own job's run time.
-  const tasks = firstTasks(head, isFree || aheadDepth(job) === 0);
+  const tasks = firstTasks(head, isFree || aheadDepth(room.state, job) === 0);
   const { pair, nearer } = bestPair(head, tasks, takers, eligible);
   let { count } = pair.taker;
   if (!isFree && pair.extra > 0) {
@@ -132,7 +132,7 @@ function freeTakers({ room, job, task, own }: Head, workers: readonly Worker[]):
 
 /** The workers that can take attempts ahead, those with the most room first. */
 function busyTakers({ room, job, task, stuck }: Head, workers: readonly Worker[]): Choice[] {
-  const window = { perSlot: aheadDepth(job), perWorker: inputsAheadMax(job, task) };
+  const window = { perSlot: aheadDepth(room.state, job), perWorker: inputsAheadMax(job, task) };
   const countOf = (worker: Worker) => {
     if (window.perSlot === 0) return roomForOneAhead(room.state, job, worker);
     const count = roomAhead(worker, job, window);
@@ -167,7 +167,7 @@ function* firstJobs(state: State, { job, own }: Head): Generator<Job> {
   for (const number of jobs.slice(head, head + limits.headTasksMax)) {
     if (number <= job.number || number >= job.number + passedMax) continue;
     const other = present(state.jobs.get(number), "job of a class");
-    if (other.data !== null && other.stopping === null && mayGoAhead(other)) yield other;
+    if (other.data !== null && other.stopping === null && mayGoAhead(state, other)) yield other;
   }
 }
 

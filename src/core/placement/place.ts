@@ -17,6 +17,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
+import { rateRoom } from "../marks/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -151,7 +152,8 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
     room.looks--;
     const job = present(state.jobs.get(jobs[i] ?? 0), "job of a class");
     if (job.stopping !== null) continue;
-    const most = Math.min(step.most, queueRoom(queue), keyRoom(state, job));
+    const byRate = rateRoom(state, queue, job, turn.time);
+    const most = Math.min(step.most, queueRoom(queue), keyRoom(state, job), byRate);
     if (most === 0) return 0;
     const first = firstReady(job.tasks);
     if (first < 0) continue;

@@ -116,7 +116,8 @@ function balance(
     if (!worker || !run) return;
     const job = present(state.jobs.get(run.job), `job ${run.job}`);
     if (!couldHelp(state, job, helper)) {
-      if (getsOneAhead(job)) looks -= helpAnother(state, helper, { from, next, looks }, recalls);
+      if (getsOneAhead(state, job))
+        looks -= helpAnother(state, helper, { from, next, looks }, recalls);
       continue;
     }
     recalls.push({ worker: worker.number, job: run.job, count: Math.ceil(run.count / 2) });

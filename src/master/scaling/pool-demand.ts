@@ -1,13 +1,16 @@
 // Measures the work that a pool's machines could do, in machines. It counts only what another machine would
-// start: nothing of a paused queue, nothing beyond the limit of a queue or key, and nothing that does not fit.
+// start: nothing of a paused queue, nothing beyond the limit or rate of a queue or key, and nothing that does not fit.
 
 import type { Demand } from "../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
+import { nextStartAt } from "../../core/marks/pace.ts";
+import { keyPaceOf } from "../../core/marks/rates.ts";
 import { averageMicros } from "../../core/placement/ahead.ts";
-import { isOpen, keyRoom, queueRoom } from "../../core/placement/filters.ts";
+import { isOpen, keyLimitRoom, queueLimitRoom, runningOf } from "../../core/placement/filters.ts";
 import { replicasOf } from "../../core/services/replicas.ts";
 import { mayStart } from "../../core/services/stop-first.ts";
 import type { Job, State, TaskClass, Worker } from "../../core/state.ts";
+import type { Pace } from "../../core/work/pace.ts";
 import { isHiddenLabel, replicasProtocol, taskState, type Labels } from "../../protocol/model.ts";
 
 /** What one machine offers. */
@@ -102,13 +105,15 @@ function slotsOf(byClass: Map<string, Slots>, job: Job, shape: Shape): Slots {
 }
 
 /** The part of the horizon that one task runs. A longer task is no faster on a second slot. */
-function weightOf(state: State, job: Job, { time, times }: DemandQuery): number {
+function weightOf(state: State, job: Job, query: DemandQuery): number {
   if (job.spec.serves) return 1;
+  return Math.min(1, runMsOf(state, job, query) / query.times.poolHorizonMs);
+}
+
+function runMsOf(state: State, job: Job, { time, times }: DemandQuery): number {
   const wall = state.wall + time - state.time;
   const ranMs = job.startedWall === 0 ? 0 : wall - job.startedWall;
-  const runMs =
-    job.runCount > 0 ? averageMicros(job) / 1_000 : Math.max(times.poolRunUnknownMs, ranMs);
-  return Math.min(1, runMs / times.poolHorizonMs);
+  return job.runCount > 0 ? averageMicros(job) / 1_000 : Math.max(times.poolRunUnknownMs, ranMs);
 }
 
 /** What the classes before this one have left of each limit. */
@@ -120,8 +125,7 @@ interface Rooms {
 
 /** The waiting work of a class, and how many more of its tasks may run at once. */
 function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQuery) {
-  const queue = state.queues.get(own.queue);
-  const inQueue = rooms.queues.get(own.queue) ?? (queue ? queueRoom(queue) : 0);
+  const inQueue = rooms.queues.get(own.queue) ?? roomInQueue(state, own, query);
   if (inQueue === 0) return { work: 0, room: 0 };
   const keys = new Set<string>();
   let work = 0;
@@ -131,7 +135,7 @@ function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQ
     if (!job || job.stopping) continue;
     const ready = readyOf(state, job);
     const key = job.spec.concurrency?.key;
-    const inKey = key === undefined ? ready : (rooms.keys.get(key) ?? keyRoom(state, job));
+    const inKey = key === undefined ? ready : (rooms.keys.get(key) ?? roomInKey(state, job, query));
     if (key !== undefined) {
       if (inKey === 0 && !keys.has(key)) continue;
       keys.add(key);
@@ -143,6 +147,35 @@ function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQ
   room = Math.min(room, inQueue);
   rooms.queues.set(own.queue, inQueue - room);
   return { work, room };
+}
+
+function roomInQueue(state: State, own: TaskClass, query: DemandQuery): number {
+  const queue = state.queues.get(own.queue);
+  const job = state.jobs.get(own.jobs[own.head] ?? 0);
+  if (!queue || !job) return 0;
+  if (!queue.pace) return queueLimitRoom(queue);
+  const byRate = roomInRate(queue.pace, runningOf(queue), runMsOf(state, job, query), query);
+  return Math.min(queueLimitRoom(queue), byRate);
+}
+
+function roomInKey(state: State, job: Job, query: DemandQuery): number {
+  const pace = keyPaceOf(state, job);
+  if (!pace) return keyLimitRoom(state, job);
+  const running = state.concurrency.get(job.spec.concurrency?.key ?? "")?.active ?? 0;
+  const byRate = roomInRate(pace, running, runMsOf(state, job, query), query);
+  return Math.min(keyLimitRoom(state, job), byRate);
+}
+
+/**
+ * How many more slots a rate will fill within the horizon. It keeps as many busy as it starts during one run.
+ * Whether it allows a start right now changes many times a second, so machines must not follow that.
+ */
+function roomInRate(pace: Pace, running: number, runMs: number, query: DemandQuery): number {
+  const startsIn = (ms: number) => Math.ceil((ms * pace.rate.count) / pace.rate.perMs);
+  const waitMs = Math.max(0, nextStartAt(pace) - query.time);
+  const room = Math.min(startsIn(runMs) - running, startsIn(query.times.poolHorizonMs - waitMs));
+  // A start that is free and has not been used lacks a slot, whatever was measured.
+  return Math.max(room, waitMs === 0 ? 1 : 0);
 }
 
 /** With --stop-first, a replica may be waiting for the old ones to end, and not for room. */

@@ -5,7 +5,7 @@ import { SkeinError } from "../errors.ts";
 /** Milliseconds, or text: "500ms", "10s", "1h30m", "1.5h", "2d". */
 export type Duration = number | string;
 
-const durationUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
+export const durationUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 
 /**
  * Milliseconds of a duration, as a whole number.

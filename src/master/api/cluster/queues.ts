@@ -1,9 +1,9 @@
 // The routes under /v1/queues: list queues, show one, and change its settings.
 
+import type { QueueChange } from "../../../core/commands/queue.ts";
 import type { Queue } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
-import type { QueueSettings } from "../../../protocol/model.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
 import { ask, look } from "../../loop/ask.ts";
 import { jobQueues } from "../../metrics/series.ts";
@@ -80,8 +80,8 @@ export async function handleSetQueue(
 
 /** Omits the settings that were not sent, so that they keep their values. */
 function given(settings: {
-  readonly [Key in keyof QueueSettings]?: number | undefined;
-}): Partial<QueueSettings> {
+  readonly [Key in keyof QueueChange]?: QueueChange[Key] | undefined;
+}): QueueChange {
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
 

@@ -1,5 +1,6 @@
 // The texts of timeline rows. The functions are pure, so every master writes the same text.
 
+import { rateWords } from "../../../core/explain/rates.ts";
 import type { Note, QueueFacts } from "../../../core/note.ts";
 import { silenceText } from "../../../core/explain/silence.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
@@ -133,7 +134,12 @@ function changesOf(before: QueueFacts, after: QueueFacts): string[] {
   if (after.weight !== before.weight) changes.push(`has weight ${after.weight}`);
   if (after.runningMax !== before.runningMax) changes.push(`runs ${atMost(after.runningMax)}`);
   if (after.queuedMax !== before.queuedMax) changes.push(`holds ${atMost(after.queuedMax)}`);
+  if (starts(after) !== starts(before)) changes.push(starts(after));
   return changes;
+}
+
+function starts({ rate }: QueueFacts): string {
+  return rate ? `starts ${rateWords(rate)}` : "has no rate";
 }
 
 function atMost(limit: number): string {

@@ -1,0 +1,76 @@
+// Says how the rates of a job's queue and key hold its ready tasks back.
+
+import type { Rate } from "../../protocol/model.ts";
+import { present } from "../invariants.ts";
+import { nextStartAt } from "../marks/pace.ts";
+import { keyPaceOf } from "../marks/rates.ts";
+import type { Job, State } from "../state.ts";
+import type { Pace } from "../work/pace.ts";
+import { counted, lasting, type Forecast } from "./forecast.ts";
+import type { InLine } from "./in-line.ts";
+
+interface Limit {
+  /** Such as `Queue "api" starts 100 tasks a minute`. */
+  readonly text: string;
+  readonly pace: Pace;
+  /** Whether the starts of another job in the same queue count, too. */
+  readonly counts: (other: Job) => boolean;
+}
+
+/** One sentence for each rate that allows no start at `time`. */
+export function rateSentences(state: State, job: Job, time: number): string[] {
+  return limitsOf(state, job).flatMap(({ text, pace }) => {
+    const ms = nextStartAt(pace) - time;
+    return ms > 0 ? [`${text}; the next one may start in ${shortly(ms)}.`] : [];
+  });
+}
+
+/** The forecast by the slowest rate, unless the one by run times is later. */
+export function rateForecast(
+  state: State,
+  job: Job,
+  { line, time, bySlots }: { line: InLine; time: number; bySlots: Forecast },
+): Forecast {
+  let latest = bySlots;
+  for (const { text, pace, counts } of limitsOf(state, job)) {
+    const before = line.before.reduce((sum, one) => sum + (counts(one.job) ? one.tasks : 0), 0);
+    const { count, perMs } = pace.rate;
+    const ms = Math.max(0, nextStartAt(pace) - time) + Math.ceil((before * perMs) / count);
+    if (ms <= (latest.ms ?? 0)) continue;
+    const first = before === 0 ? "it is next" : `${counted(before, "task")} must start before it`;
+    latest = { ms, text: `It starts in ${shortly(ms)} at the earliest. ${text}, and ${first}.` };
+  }
+  return latest;
+}
+
+function limitsOf(state: State, job: Job): Limit[] {
+  const limits: Limit[] = [];
+  const add = (who: string, pace: Pace | null | undefined, counts: Limit["counts"]) => {
+    if (pace) limits.push({ text: `${who} starts ${rateWords(pace.rate)}`, pace, counts });
+  };
+  const { queue, concurrency } = job.spec;
+  add(`Queue "${queue}"`, present(state.queues.get(queue), "queue").pace, () => true);
+  const sharesKey = ({ spec }: Job) => spec.concurrency?.key === concurrency?.key;
+  if (concurrency) add(`Key "${concurrency.key}"`, keyPaceOf(state, job), sharesKey);
+  return limits;
+}
+
+const periods = [
+  [86_400_000, "a day", "day"],
+  [3_600_000, "an hour", "hour"],
+  [60_000, "a minute", "minute"],
+  [1_000, "a second", "second"],
+  [1, "a millisecond", "millisecond"],
+] as const;
+
+/** "100 tasks a minute", "1 task in 90 seconds". */
+export function rateWords({ count, perMs }: Rate): string {
+  const fitting = periods.find(([length]) => perMs % length === 0);
+  const [ms, one, unit] = present(fitting, "unit of a rate");
+  return `${counted(count, "task")} ${perMs === ms ? one : `in ${counted(perMs / ms, unit)}`}`;
+}
+
+/** The wait for a rate is often below a second, so short waits get a decimal. */
+function shortly(ms: number): string {
+  return ms < 10_000 ? `${Math.ceil(ms / 100) / 10} s` : lasting(ms);
+}

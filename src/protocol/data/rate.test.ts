@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { parseRate, rateText } from "./rate.ts";
+
+it.each([
+  ["100/1m", 100, 60_000, "100/1m"],
+  ["100/m", 100, 60_000, "100/1m"],
+  [" 7/1s ", 7, 1_000, "7/1s"],
+  ["1/1m30s", 1, 90_000, "1/90s"],
+  ["5/0.5s", 5, 500, "5/500ms"],
+  ["1000000/24h", 1_000_000, 86_400_000, "1000000/1d"],
+])("%j is a rate", (text, count, perMs, written) => {
+  expect(parseRate(text)).toEqual({ count, perMs });
+  expect(rateText({ count, perMs })).toBe(written);
+});
+
+it.each([
+  "",
+  "100",
+  "100/",
+  "100/60",
+  "100/min",
+  "1.5/s",
+  "-1/s",
+  "0/s",
+  "1/0s",
+  "1000001/s",
+  "1/366d",
+])("%j is refused with the name of its field", (text) => {
+  expect(() => parseRate(text, "--rate")).toThrow(`--rate: "${text}" is not a rate.`);
+});
