@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { WorkerLoad } from "../../../protocol/messages.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { overviewSchema } from "../../../protocol/picture-views.ts";
 import { whySchema, workerSchema } from "../../../protocol/views.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
@@ -103,6 +104,21 @@ test("a task that ran and whose result cannot be stored says so", async () => {
   await world.report(worker, job, [{ task: 0 }]);
   says(worker);
   expect(await verdict()).toMatch(/^Healthy/);
+});
+
+test("tasks that ask are named, with the command that goes on", async () => {
+  const worker = await world.register("w1");
+  const job = await world.submit([1, 2], {}, { ...needs({ cpu: 1 }), onFailure: "ask" });
+  await expect.poll(() => world.assigned(worker, job).length).toBe(2);
+  const id = job.slice(0, 8);
+  const failed = { code: endReasons.error.code };
+  await world.report(worker, job, [{ task: 1, ...failed }]);
+  expect(await verdict()).toBe(`Task ${id}/1 (echo) failed and asks what to do.`);
+  expect((await overview()).attention).toMatchObject([{ hint: `skein task retry ${id}/1` }]);
+  await world.report(worker, job, [{ task: 0, ...failed }]);
+  expect(await verdict()).toBe(`2 tasks of job ${id} (echo) failed and ask what to do.`);
+  await world.post(`/v1/jobs/${job}/cancel`);
+  await expect.poll(verdict).toMatch(/^Healthy/);
 });
 
 test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {

@@ -14,6 +14,7 @@ import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 import { serviceProblems } from "../services/problems.ts";
+import { askingProblems } from "./asking.ts";
 
 export interface ClusterProblem {
   readonly level: "warn" | "bad";
@@ -54,6 +55,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...ofStuck(state, ailing, time),
     ...ofFaults(master, state, ailing),
     ...ofQueues(state),
+    ...askingProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link)),
   ];
 }
 

@@ -1,0 +1,35 @@
+// Names the tasks that ask what to do, for `skein status` and the overview.
+
+import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { taskState } from "../../../protocol/model.ts";
+
+/** Reports the oldest `max` jobs whose tasks ask, and counts the others. */
+export function askingProblems(state: State, max: number) {
+  const jobs: Job[] = [];
+  for (const job of state.jobs.values()) if (asksOf(job)) jobs.push(job);
+  const problems = jobs.slice(0, max).map(problemOf);
+  const more = jobs.length - max;
+  if (more <= 0) return problems;
+  const text = `Tasks of ${more === 1 ? "1 more job" : `${more} more jobs`} ask, too.`;
+  return [...problems, { text, hint: "skein job list --filter asks:true", link: "/jobs" }];
+}
+
+function problemOf(job: Job): { text: string; hint: string; link: string } {
+  const id = job.id.slice(0, 8);
+  const tasks = asksOf(job)?.tasks ?? 0;
+  if (tasks > 1) {
+    const text = `${tasks} tasks of job ${id} (${job.spec.task}) failed and ask what to do.`;
+    return { text, hint: `skein job retry ${id}`, link: `/jobs/${job.id}` };
+  }
+  const task = firstAsking(job);
+  const text = `Task ${id}/${task} (${job.spec.task}) failed and asks what to do.`;
+  return { text, hint: `skein task retry ${id}/${task}`, link: `/jobs/${job.id}/${task}` };
+}
+
+function firstAsking(job: Job): number {
+  const { state } = job.tasks;
+  let task = state.indexOf(taskState.backoff);
+  while (task >= 0 && !isAsking(job, task)) task = state.indexOf(taskState.backoff, task + 1);
+  return task;
+}
