@@ -42,7 +42,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import { askingNotice } from "../task-output/say-asking.ts";
+import { askingIn, askingNotice } from "../task-output/say-asking.ts";
 import { askingSteps, askingText } from "../text/flow-text.ts";
 import { doneTasks, failedSteps, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
@@ -186,7 +186,7 @@ async function getJob(
   while (!hasEnded(job)) {
     const leftMs = Math.ceil(end - performance.now());
     if (leftMs <= 0) break;
-    notice(job);
+    notice(await askingIn(client, job, signal));
     cli.progress(`waiting: job ${shortId(job.id)} is ${job.state}, ${doneTasks(job)}/${job.tasks}`);
     job = await client.job(job.id, { signal, waitMs: Math.min(waitMsMax, leftMs) });
   }

@@ -7,7 +7,7 @@ import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import { ago, bytes, count, plural } from "../text/format.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
-import { countsText } from "../text/job-text.ts";
+import { jobCountsText } from "../text/job-text.ts";
 import { stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 export function defineStatus(status: Command, cli: Cli): void {
@@ -36,7 +36,7 @@ function statusPage(view: StatusView, cli: Cli): string {
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
       ["cpu", `${slots.used} of ${slots.cpu} in use`],
       ["jobs", `${count(jobs.unfinished)} unfinished, ${count(jobs.finished)} finished`],
-      ["tasks", countsText(view.tasks, style)],
+      ["tasks", jobCountsText({ counts: view.tasks, asks: view.asks }, style)],
       ["services", servicesText(view)],
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
@@ -50,6 +50,7 @@ function statusPage(view: StatusView, cli: Cli): string {
   const steps: readonly Step[] = [
     ["workers", "skein worker list"],
     ["jobs", "skein job list"],
+    ...(view.asks ? [["asking", "skein job list --filter asks:true"] as const] : []),
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
   const verdict = wrapped(view.verdict, style.width).join("\n");

@@ -9,7 +9,7 @@ import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../text/format.ts";
 import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
-import { askingNotice } from "../task-output/say-asking.ts";
+import { askingIn, askingNotice } from "../task-output/say-asking.ts";
 import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
@@ -63,7 +63,7 @@ interface Seen {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
-  readonly job?: JobView;
+  readonly asking?: JobView | undefined;
   readonly frame: (size: ScreenSize) => string[];
   /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
@@ -92,11 +92,11 @@ async function follow(
     const at = new Date(io.now()).toISOString();
     if (json) cli.jsonLine({ at, ...seen.document });
     else cli.print(`${at}  ${seen.line}\n`);
-    if (seen.job) notice(seen.job);
   };
   try {
     await poll(source, signal, hint, (seen, trouble, changed) => {
       if (live || changed) show(seen, trouble);
+      if (!live) notice(seen.asking);
       cli.exitCode = seen.end ?? exitCodes.ok;
     });
   } catch (error) {
@@ -188,7 +188,8 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
       const turn = asks++;
       const over = hasEnded(job);
       const cells = sizeOf(cli.io.stdout).columns * gridRowsMax;
-      const [grid, errors] = await Promise.all([
+      const [asking, grid, errors] = await Promise.all([
+        over ? undefined : askingIn(client, job, signal),
         over || turn % pictureEvery === 0 ? client.grid(job.id, { cells }, { signal }) : last?.grid,
         job.counts.failed > 0 && (over || turn % errorsEvery === 0)
           ? client.errors(job.id, { signal })
@@ -201,13 +202,13 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
         : undefined;
       before = { done, at };
       const ended = [...(last?.ended ?? []), ...(rate === undefined ? [] : [rate])];
-      const seen: JobSeen = { job, grid, errors, ended: ended.slice(-secondsKept) };
+      const seen: JobSeen = { job, asking, grid, errors, ended: ended.slice(-secondsKept) };
       last = seen;
       const code = job.state === "succeeded" ? exitCodes.ok : exitCodes.failed;
       return {
         line: jobLine(job),
         document: { job },
-        job,
+        asking,
         frame: (size) => jobFrame(seen, size, cli.io.now(), cli.out),
         end: over ? code : undefined,
       };

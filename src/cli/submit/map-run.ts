@@ -9,6 +9,7 @@ import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
+import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
@@ -79,8 +80,7 @@ export class MapRun {
       if (this.#isSkipped) cli.say(skippedText(handle.id, this.#options));
       if (this.#options.detach) return watched.resolve();
       if (this.#isSkipped) cli.say("Its results follow. Ctrl-C leaves it running.");
-      const mayAsk = (this.#options.onFailure ?? task.policy.onFailure) === "ask";
-      watch.follow(handle, signal, mayAsk).then(watched.resolve, watched.reject);
+      this.#follow(handle, watch, signal).then(watched.resolve, watched.reject);
     };
     try {
       const job = await this.#submit(task, inputs, onJob);
@@ -115,6 +115,17 @@ export class MapRun {
       },
     });
     return job;
+  }
+
+  async #follow(job: JobHandle<unknown>, watch: MapWatch, signal: AbortSignal): Promise<void> {
+    const over = new AbortController();
+    const noticing = noticeAsking(this.#skein.client, job.id, this.#cli, over.signal);
+    try {
+      await watch.follow(job, signal);
+    } finally {
+      over.abort();
+      await noticing;
+    }
   }
 
   /** Shows a command's output in one piece, like `parallel -k`. */

@@ -6,7 +6,6 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { noticeAsking } from "../task-output/say-asking.ts";
 import { count, duration, shortId } from "../text/format.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
@@ -61,13 +60,11 @@ export class MapWatch {
   }
 
   /** Prints outcomes until the job ends or the signal aborts. */
-  async follow(job: JobHandle<unknown>, signal: AbortSignal, mayAsk = false): Promise<void> {
+  async follow(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
     const drawing = new AbortController();
-    const meanwhile = AbortSignal.any([signal, drawing.signal]);
-    const drawn = Promise.all([
-      this.#cli.canShowProgress ? this.#draw(job, meanwhile) : undefined,
-      mayAsk ? noticeAsking(job, this.#cli, meanwhile) : undefined,
-    ]);
+    const drawn = this.#cli.canShowProgress
+      ? this.#draw(job, AbortSignal.any([signal, drawing.signal]))
+      : Promise.resolve();
     try {
       for await (const outcome of job.outcomes({ signal })) {
         this.#take(outcome, job.id);

@@ -1,8 +1,8 @@
 // Tells a person who waits for a job that the job now waits for them.
 
-import type { JobView, TaskDetailView } from "../../client/index.ts";
+import type { Client, JobView, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
-import type { JobHandle } from "../../sdk/job-handle.ts";
+import { isTerm } from "../../protocol/filter.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { answerSteps, askingSteps, askingText } from "../text/flow-text.ts";
 import { shortId } from "../text/format.ts";
@@ -19,21 +19,38 @@ export function sayTaskAsks(task: TaskDetailView, cli: Cli): void {
   cli.sayNext(text, ...answerSteps(task));
 }
 
-/** Returns a function to call with each view of a job. It speaks once until all tasks have been answered. */
-export function askingNotice(cli: Cli): (job: JobView) => void {
-  let told = false;
+/** Returns the job if its tasks ask, or else the oldest such job of its flow. */
+export async function askingIn(
+  client: Client,
+  job: JobView,
+  signal: AbortSignal,
+): Promise<JobView | undefined> {
+  if (job.asks) return job;
+  if (!job.children) return undefined;
+  const below = job.childOf
+    ? isTerm("parent", job.id)
+    : isTerm("label.flow", job.labels["flow"] ?? job.id);
+  const query = { filter: `${below} asks:true`, sort: "created", limit: 1 } as const;
+  return (await client.jobs(query, { signal })).items[0];
+}
+
+/** Returns a function to call with each result of `askingIn`. It speaks once until that job is answered. */
+export function askingNotice(cli: Cli): (job: JobView | undefined) => void {
+  let told: string | undefined;
   return (job) => {
-    if (job.asks && !told) {
-      const text = `Job ${shortId(job.id)} waits for you: ${askingText(job.asks.tasks)} what to do.`;
+    if (job?.asks && job.id !== told) {
+      const name = `${shortId(job.id)} (${job.task})`;
+      const text = `Job ${name} waits for you: ${askingText(job.asks.tasks)} what to do.`;
       cli.sayNext(`${cli.err.symbols.warn} ${text}`, ...askingSteps(job));
     }
-    told = job.asks !== undefined;
+    told = job?.id;
   };
 }
 
 /** Polls a job until the signal aborts, because no outcome arrives for a task that asks. */
 export async function noticeAsking(
-  job: JobHandle<unknown>,
+  client: Client,
+  id: string,
   cli: Cli,
   signal: AbortSignal,
 ): Promise<void> {
@@ -41,9 +58,9 @@ export async function noticeAsking(
   try {
     for (;;) {
       await delay(lookMs, signal);
-      notice(await job.view({ signal }));
+      notice(await askingIn(client, await client.job(id, { signal }), signal));
     }
   } catch {
-    // Only the notice is lost. The caller, which follows the outcomes, reports any lasting error.
+    // Only the notice is lost. The caller, which follows the job, reports any lasting error.
   }
 }

@@ -29,7 +29,13 @@ export function countsText(counts: JobView["counts"], style: Style): string {
 }
 
 /** Like `countsText`, but counts the tasks that ask apart from those in backoff. */
-export function jobCountsText({ counts, asks }: JobView, style: Style): string {
+export function jobCountsText(
+  {
+    counts,
+    asks,
+  }: Pick<JobView, "counts"> & { readonly asks?: { readonly tasks: number } | undefined },
+  style: Style,
+): string {
   if (!asks) return countsText(counts, style);
   const asking = `${count(asks.tasks)} ${state("asking", style)}`;
   const others = countsText({ ...counts, backoff: counts.backoff - asks.tasks }, style);

@@ -237,6 +237,8 @@ export function clusterLine(
 
 export interface JobSeen {
   readonly job: JobView;
+  /** This job, or one below it, whose tasks ask. */
+  readonly asking?: JobView | undefined;
   readonly grid?: GridView | undefined;
   readonly errors?: ErrorGroupsView | undefined;
   /** Tasks that ended in each second that was watched. */
@@ -247,7 +249,7 @@ const rateSeconds = 5;
 const groupsMax = 3;
 
 export function jobFrame(
-  { job, grid, errors, ended }: JobSeen,
+  { job, asking, grid, errors, ended }: JobSeen,
   { columns, rows }: ScreenSize,
   now: number,
   style: Style,
@@ -268,7 +270,7 @@ export function jobFrame(
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
     `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${rateText(rate)}`,
     ...errorLines(job, errors, style),
-    ...askingLines(job, style),
+    ...(asking ? askingLines(asking, style) : []),
   ];
   const steps = ["", style.dim(stepsOf(job))];
   const room = rows - 1 - lines.length - steps.length - 2;
@@ -290,9 +292,9 @@ function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: St
   });
 }
 
-function askingLines({ id, asks }: JobView, style: Style): string[] {
+function askingLines({ id, task, asks }: JobView, style: Style): string[] {
   if (!asks) return [];
-  const text = `${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
+  const text = `${visible(task)}: ${askingText(asks.tasks)} what to do.   retry: skein job retry ${shortId(id)}`;
   return ["", `${style.symbols.warn} ${text}`];
 }
 

@@ -15,6 +15,12 @@ export function askingProblems(state: State, max: number) {
   return [...problems, { text, hint: "skein job list --filter asks:true", link: "/jobs" }];
 }
 
+export function countAsking(state: State): number {
+  let tasks = 0;
+  for (const job of state.jobs.values()) tasks += asksOf(job)?.tasks ?? 0;
+  return tasks;
+}
+
 function problemOf(job: Job): { text: string; hint: string; link: string } {
   const id = job.id.slice(0, 8);
   const tasks = asksOf(job)?.tasks ?? 0;

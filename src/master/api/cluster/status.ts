@@ -12,6 +12,7 @@ import { freshLeader } from "../http/not-leading.ts";
 import { cpus, inQueues, oldestWait, openVersions } from "../../metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { serviceCounts } from "../services/problems.ts";
+import { countAsking } from "./asking.ts";
 import { problemsOf } from "./attention.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
@@ -28,6 +29,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
   const { identity, journal, loop, archive } = master;
   const workers = [...state.workers.values()];
   const tasks = countTasks(state);
+  const asking = tasks.backoff > 0 ? countAsking(state) : 0;
   return {
     verdict: healthVerdict(master, state, time),
     journal: {
@@ -60,6 +62,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
     jobs: jobCounts(state),
     tasks,
+    ...(asking > 0 && { asks: { tasks: asking } }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
