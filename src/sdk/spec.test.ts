@@ -65,3 +65,23 @@ describe("connect with retryMs 0", () => {
     });
   });
 });
+
+describe("a concurrency key", () => {
+  const task = defineCommand({ name: "ask", argv: ["true"] });
+  const sent = (concurrency: SubmitOptions["concurrency"]) =>
+    toSpec(task, { kind: "command", argv: ["true"] }, { concurrency }).concurrency;
+
+  it("may have a limit, a rate, or both", () => {
+    const rate = { count: 500, perMs: 60_000 };
+    expect(sent({ key: "ai", limit: 2, rate: undefined })).toStrictEqual({ key: "ai", limit: 2 });
+    expect(sent({ key: "ai", limit: 2, rate: "500/1m" })).toEqual({ key: "ai", limit: 2, rate });
+    expect(sent({ key: "ai", rate: "500/1m" })).toEqual({ key: "ai", limit: 1_000_000, rate });
+  });
+
+  it("is refused without either, or with a rate that has no period", () => {
+    expect(() => sent({ key: "ai" })).toThrow("neither a limit nor a rate");
+    expect(() => sent({ key: "ai", rate: "500" })).toThrow(
+      'concurrency.rate: "500" is not a rate.',
+    );
+  });
+});

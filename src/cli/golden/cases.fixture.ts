@@ -28,6 +28,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("run --on-failure retry -- ls"),
     line("run --unique ci/main --overlap skip --detach -- make"),
     line("run --concurrency 4 -- ls"),
+    line("run --rate 100/1m -- ls"),
+    line("run --concurrency db=4 --rate api=100/1m -- ls"),
   ],
   map: [
     line("map square.ts --input 1..3"),
@@ -163,7 +165,13 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   queue: [line("queue")],
   "queue list": [line("queue list")],
-  "queue set": [line("queue set film --weight 2 --running-max 8"), line("queue set film")],
+  "queue set": [
+    line("queue set film --weight 2 --running-max 8"),
+    line("queue set film --rate 100/m"),
+    line("queue set film --rate none"),
+    line("queue set film --rate 100"),
+    line("queue set film"),
+  ],
   "queue pause": [
     line("queue pause film --reason 'the disk is full'"),
     line("queue pause film -n"),

@@ -229,7 +229,15 @@ const queue: QueueView = {
   assigned: 0,
   jobs: 1,
 };
-const film = { ...queue, name: "film", weight: 2_000, runningMax: 8, waiting: 30, assigned: 2 };
+const film = {
+  ...queue,
+  name: "film",
+  weight: 2_000,
+  runningMax: 8,
+  rate: { count: 100, perMs: 60_000 },
+  waiting: 30,
+  assigned: 2,
+};
 const night = { ...queue, name: "night", paused: true, pausedReason: "the disk is full", jobs: 0 };
 
 const survives = "Can lose 1 of 2 masters, and no machine: all masters share one disk.";

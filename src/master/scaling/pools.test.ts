@@ -1,10 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { scalingTimes } from "../../autoscaler/times.ts";
 import type { Submitted } from "../../core/cluster.fixture.ts";
+import { workLevel } from "../../core/commands/feature-level.ts";
 import { command, ServiceCluster } from "../../core/services/services.fixture.ts";
 import type { Job } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { WorkerInfo } from "../../protocol/model.ts";
+import type { Rate, WorkerInfo } from "../../protocol/model.ts";
 import type { PoolBeat } from "../../protocol/services/pool-routes.ts";
 import { beatOf, elect, poolsOf } from "./pools.fixture.ts";
 
@@ -40,7 +41,22 @@ const needs = (amounts: Record<string, number>, required = {}) => ({
   needs: { amounts, required, preferred: {} },
 });
 
+function submitWithRate(cluster: ServiceCluster, of: string, rate: Rate): Job {
+  cluster.state.featureLevel = workLevel;
+  if (of === "queue") cluster.setQueue({ rate });
+  const concurrency = of === "key" ? { key: "api", limit: 1_000, rate } : null;
+  return cluster.submit({ tasks: 10_000, spec: { concurrency } });
+}
+
 describe("a pool grows", () => {
+  test.each(["queue", "key"])("only to the slots that the rate of a %s keeps busy", (of) => {
+    const { cluster, pass } = pool();
+    const other = cluster.worker("other");
+    const job = submitWithRate(cluster, of, { count: 1, perMs: 1_000 });
+    cluster.report(other, job, [{ task: 0, micros: 6e6 }]);
+    expect(pass(300).at(-1)).toBe(3);
+  });
+
   test("after 5 s, and doubles every 30 s until the work would end within a minute", () => {
     const { cluster, pass } = pool();
     cluster.submit({ tasks: 60 });
@@ -108,6 +124,13 @@ describe("no machine is added for", () => {
     const job = cluster.submit({ tasks: 1_000, spec });
     expect(pass(200)).toEqual([0]);
     if (!spec.delayMs) expect(news(job)).toEqual([]);
+  });
+
+  test.each(["queue", "key"])("tasks that wait an hour for the rate of their %s", (of) => {
+    const { cluster, pass } = pool();
+    cluster.worker("other");
+    submitWithRate(cluster, of, { count: 1, perMs: 3_600_000 });
+    expect(pass(200)).toEqual([0]);
   });
 
   test("work that the other workers finish within a minute", () => {

@@ -155,6 +155,16 @@ describe("the timeline in pages", () => {
       `job.ended: Job ${job} is cancelled: 1 task, 1 cancelled`,
     ]);
   });
+
+  test("tells when a queue gets a rate and loses it", async () => {
+    for (const rate of ['{"count":100,"perMs":90000}', '{"count":0,"perMs":1}', "null"]) {
+      await world.call("PATCH", "/v1/queues/api", { body: `{"rate":${rate}}` });
+    }
+    expect((await allRows()).slice(1).map(({ text }) => text)).toEqual([
+      "Queue api was created, starts 100 tasks in 90 seconds",
+      "Queue api has no rate",
+    ]);
+  });
 });
 
 describe("the stream of the timeline", () => {

@@ -118,7 +118,7 @@ function held(tasks: number): string {
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
     before === null
-      ? ["was created", ...changesOf({ ...after, paused: false }, after)]
+      ? ["was created", ...changesOf({ ...after, paused: false, rate: undefined }, after)]
       : changesOf(before, after);
   const text = `Queue ${queue} ${changes.length === 0 ? "is unchanged" : changes.join(", ")}`;
   const pausedNow = after.paused && !before?.paused;
