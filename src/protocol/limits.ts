@@ -442,4 +442,13 @@ export const limits = {
 
   // Gangs.
   gangMax: 1_024,
+  /** How long a member tries to reach another, and how long two members may both wait to send. */
+  gangContactMs: 60_000,
+  /** How long after a broken connection the waits for that rank reject. */
+  gangBrokenMs: 1_000,
+  gangMessageBytesMax: 256 * mib,
+  /** A member starts no further message to a rank that has this much of it unread. */
+  gangUnreadBytesMax: 32 * mib,
+  /** The connections to a member's port beyond one for each rank. */
+  gangStrangersMax: 64,
 } as const;

@@ -276,6 +276,8 @@ export interface Round {
   readonly hosts: readonly string[];
   /** Rank r listens on `port + r`. */
   readonly port: number;
+  /** For each rank, the number of its worker. */
+  readonly workers?: readonly number[];
 }
 
 export interface MasterStart {

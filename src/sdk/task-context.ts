@@ -32,6 +32,8 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
    * The file outlasts the attempt only if the result contains it.
    */
   readonly put: (source: PutSource, options?: SourceOptions) => Promise<StoredFile>;
+  /** The other tasks of a job with `gang: true`. Any other task is rank 0 of a gang of one. */
+  readonly gang: Gang;
   /** The job's id. */
   readonly job: string;
   /** Labels of the job. */
@@ -49,4 +51,33 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
   readonly traceparent: string | undefined;
   /** The value that `setup` returned. */
   readonly setup: Setup;
+}
+
+/**
+ * Messages between the tasks of a gang. A call rejects with a `GangError` if the other rank has returned, has
+ * failed or cannot be reached, and with an `AbortError` if this attempt is cancelled.
+ */
+export interface Gang {
+  /** This task's number, from 0. */
+  readonly rank: number;
+  readonly size: number;
+  /** For each rank, the host at which the others reach its machine. */
+  readonly hosts: readonly string[];
+  /**
+   * Sends a Buffer or a typed array of up to 256 MiB. Do not change it until the promise has resolved. The call
+   * waits while the other rank has 32 MiB from this one that it has not received.
+   *
+   * @example
+   * await gang.send((gang.rank + 1) % gang.size, Float64Array.of(sum));
+   */
+  readonly send: (rank: number, bytes: ArrayBufferView) => Promise<void>;
+  /**
+   * Returns the next message from a rank. The message fills its `buffer`.
+   *
+   * @example
+   * const numbers = new Float64Array((await gang.receive(0)).buffer);
+   */
+  readonly receive: (rank: number) => Promise<Uint8Array<ArrayBuffer>>;
+  /** Resolves when every rank has called it as often as this one. */
+  readonly barrier: () => Promise<void>;
 }

@@ -91,7 +91,7 @@ export class LanePool {
   }
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
-  startLane(job: WorkerJob): Lane | undefined {
+  startLane(job: WorkerJob, { isMember = false } = {}): Lane | undefined {
     const { room, clock, executor, slotsMax } = this.#o;
     if (clock.now() < this.#startAfter) {
       this.#tryLater();
@@ -101,7 +101,7 @@ export class LanePool {
       if (room.fitsBesideWarm(job.needs) && this.#awakeCount < slotsMax) break;
       this.#stopLongestIdle();
     }
-    if (this.#awakeCount >= slotsMax) return undefined;
+    if (this.#awakeCount >= slotsMax && !isMember) return undefined;
     const lane = new Lane(this.newSlotId(), job);
     this.#lanes.set(lane.id, lane);
     lane.slot = executor.start(job.descriptor, lane.id, this.#o.handlersOf(lane));

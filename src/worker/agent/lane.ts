@@ -4,6 +4,7 @@
 // attempts are with the slot, and the first of them is probably running.
 
 import type { AttemptRange } from "../../protocol/messages.ts";
+import type { Round } from "../../protocol/messages.ts";
 import { endReason, type TaskError } from "../../protocol/model.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt } from "../slots/executor.ts";
@@ -141,8 +142,18 @@ export function assigned(
   attempt: number,
   fence: number,
   input: Uint8Array,
+  round: Round | undefined,
 ): AssignedAttempt {
-  return { task, attempt, fence, input, started: false, recalled: false, cancelCode: undefined };
+  return {
+    task,
+    attempt,
+    fence,
+    input,
+    round,
+    started: false,
+    recalled: false,
+    cancelCode: undefined,
+  };
 }
 
 export interface AttemptKey {

@@ -137,6 +137,7 @@ export class SlotLanes {
   #place(job: WorkerJob): boolean {
     const { orders, room } = this.#o;
     const reference = isReferenceLine(orders.nextInput ?? new Uint8Array());
+    if (orders.isMemberNext) return this.#placeMember(job, reference);
     if (room.fits(job.needs)) {
       const idle = this.#pool.idleLane(job);
       const lane = idle ?? this.#pool.startLane(job);
@@ -151,6 +152,28 @@ export class SlotLanes {
     if (!fed) return false;
     this.#assign(fed, job, job.profile.depth - fed.givenCount, false);
     return true;
+  }
+
+  /**
+   * Members wait for each other, so each gets a slot of its own, even while other tasks fill all slots. A gang
+   * that exceeds the limit by itself can never run here.
+   */
+  #placeMember(job: WorkerJob, reference: boolean): boolean {
+    const { orders, room, slotsMax, events } = this.#o;
+    if (!room.fits(job.needs)) return false;
+    const members = [...this.#pool.all].filter((lane) => lane.job === job && lane.busy);
+    if (members.length >= slotsMax) {
+      const text = `its worker runs at most ${slotsMax} members of a gang. Give each member more cpu, so that they spread over more workers`;
+      const refused = orders.take(1, isReferenceLine);
+      events.ended(
+        job,
+        refused.map((member) => endItem(member, endReasons.finalError.code, text)),
+      );
+      return true;
+    }
+    const lane = this.#pool.idleLane(job) ?? this.#pool.startLane(job, { isMember: true });
+    if (lane) this.#assign(lane, job, 1, reference);
+    return lane !== undefined;
   }
 
   #assign(lane: Lane, job: WorkerJob, count: number, reference: boolean): void {
@@ -176,8 +199,8 @@ export class SlotLanes {
       lane.cancelInput = undefined;
       if (lane.waiting[0] !== attempt) return;
       if (resolved.kind === "input") {
-        const { task, attempt: number, fence } = attempt;
-        lane.waiting = [assigned(task, number, fence, resolved.input)];
+        const { task, attempt: number, fence, round } = attempt;
+        lane.waiting = [assigned(task, number, fence, resolved.input, round)];
         this.#pass(lane);
         return;
       }

@@ -1,8 +1,11 @@
 // The queue of attempts that wait for a slot, in the order sent. It stores whole ranges. An attempt becomes
 // an object only when it is assigned to a slot.
+//
+// The members of gangs go first. The leader has booked room for them, which attempts that were sent ahead would
+// otherwise take, while the rest of the gang waits.
 
 import { splitLines } from "../../protocol/lines.ts";
-import type { AttemptRange, StartRange } from "../../protocol/messages.ts";
+import type { AttemptRange, Round, StartRange } from "../../protocol/messages.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
@@ -17,6 +20,7 @@ interface Order {
   readonly job: WorkerJob;
   readonly attempt: number;
   readonly fence: number;
+  readonly round: Round | undefined;
   readonly base: number;
   readonly inputs: Uint8Array;
   readonly offsets: Uint32Array;
@@ -43,8 +47,10 @@ export class OrderQueue {
     for (let i = 0; i <= range.count; i++) {
       if (i < range.count && isNew(range.first + i)) continue;
       if (i > from) {
-        const { attempt, fence, inputs, first: base } = range;
-        this.#orders.push({ job, attempt, fence, inputs, offsets, base, next: from, end: i });
+        const { attempt, fence, inputs, round, first: base } = range;
+        const order = { job, attempt, fence, round, inputs, offsets, base, next: from, end: i };
+        if (round) this.#putFirst(order);
+        else this.#orders.push(order);
         added += i - from;
       }
       from = i + 1;
@@ -55,13 +61,24 @@ export class OrderQueue {
 
   /** Puts attempts that a slot dropped back at the front, in their original order. */
   pushFront(job: WorkerJob, attempts: readonly SlotAttempt[]): void {
-    for (const { task, attempt, fence, input } of attempts.toReversed()) {
-      const offsets = Uint32Array.of(0, input.length + 1);
-      const order = { job, attempt, fence, inputs: input, offsets, base: task, next: 0, end: 1 };
-      if (this.#head > 0) this.#orders[--this.#head] = order;
-      else this.#orders.unshift(order);
+    for (const { task: base, attempt, fence, round, input: inputs } of attempts.toReversed()) {
+      const offsets = Uint32Array.of(0, inputs.length + 1);
+      this.#putFirst({ job, attempt, fence, round, inputs, offsets, base, next: 0, end: 1 });
     }
     this.#count(job, attempts.length);
+  }
+
+  /** Puts an order before all others, except those of gangs. */
+  #putFirst(order: Order): void {
+    let at = this.#head;
+    while (this.#orders[at]?.round) at++;
+    if (at === this.#head && at > 0) this.#orders[--this.#head] = order;
+    else this.#orders.splice(at, 0, order);
+  }
+
+  /** Whether the next attempt is a member of a gang. */
+  get isMemberNext(): boolean {
+    return this.#first()?.round !== undefined;
   }
 
   get nextJob(): WorkerJob | undefined {
@@ -102,7 +119,8 @@ export class OrderQueue {
       while (order.next < order.end && taken.length < count) {
         const input = lineOf(order, order.next);
         if (taken.length > 0 && stop(input)) break;
-        taken.push(assigned(order.base + order.next++, order.attempt, order.fence, input));
+        const { attempt, fence, round } = order;
+        taken.push(assigned(order.base + order.next++, attempt, fence, input, round));
       }
       if (order.next < order.end) break;
     }

@@ -122,9 +122,18 @@ const task: Check = (value) => isCount(value) && value <= limits.tasksPerJobMax;
 
 const rangeChecks = { job: isCount, first: task, count: task, attempt: isCount };
 const range = fields(rangeChecks) satisfies Check as (value: unknown) => value is AttemptRange;
-const startRange = fields({ ...rangeChecks, fence: isCount, inputs: isBytes }) as (
-  value: unknown,
-) => value is StartRange;
+const round = fields({
+  secret: isString,
+  hosts: listOf(isString),
+  port: isCount,
+  workers: maybe(listOf(isCount)),
+});
+const startRange = fields({
+  ...rangeChecks,
+  fence: isCount,
+  inputs: isBytes,
+  round: maybe(round),
+}) as (value: unknown) => value is StartRange;
 
 // A hash becomes a path, and so does a job's id.
 const hash: Check = (value) => typeof value === "string" && hashPattern.test(value);

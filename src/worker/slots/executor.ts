@@ -12,7 +12,7 @@
 //   fails.
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
-import type { JobDescriptor, ServingReplica } from "../../protocol/messages.ts";
+import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */
 export interface SlotAttempt {
@@ -20,6 +20,8 @@ export interface SlotAttempt {
   readonly attempt: number;
   readonly fence: number;
   readonly input: Uint8Array;
+  /** Set for a member of a gang. Its slot has no other attempt. */
+  readonly round?: Round | undefined;
 }
 
 export interface SlotHandlers {

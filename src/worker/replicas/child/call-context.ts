@@ -3,6 +3,7 @@
 import type { Labels } from "../../../protocol/model.ts";
 import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
+import { SlotGang } from "../../slots/gang/gang.ts";
 import type { ReplicaOrder } from "../shared/wire.ts";
 
 export class CallContext {
@@ -18,6 +19,7 @@ export class CallContext {
   readonly #files: SlotFiles;
   /** Most calls never look at their signal, so it is made late. */
   #controller: AbortController | undefined;
+  #gang: SlotGang | undefined;
 
   constructor(order: ReplicaOrder, files: SlotFiles, setup: unknown, traceparent: unknown) {
     this.job = order.job;
@@ -34,6 +36,11 @@ export class CallContext {
   /** Aborted when the caller leaves, or `timeouts.run` is over. */
   get signal(): AbortSignal {
     return (this.#controller ??= new AbortController()).signal;
+  }
+
+  /** A call runs alone. */
+  get gang(): SlotGang {
+    return (this.#gang ??= new SlotGang());
   }
 
   get isAborted(): boolean {

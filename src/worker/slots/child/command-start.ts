@@ -20,11 +20,13 @@ const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
  *   SKEIN_OUT     a folder whose files become outputs
  *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
  *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
+ *   RANK, …       for a member of a gang (../gang/environment.ts; the job's `env` overrides them)
  */
 export function commandEnvironment(
   job: string,
   env: Labels,
-  attempt: Pick<RunnerAttempt, "task" | "attempt" | "fence" | "trace">,
+  attempt: Pick<RunnerAttempt, "task" | "attempt" | "fence" | "trace"> &
+    Partial<Pick<RunnerAttempt, "member">>,
   folder: string,
 ): Record<string, string> {
   return {
@@ -33,6 +35,7 @@ export function commandEnvironment(
     ...keptEnvironment(process.env),
     TMPDIR: join(folder, "tmp"),
     ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
+    ...attempt.member?.environment,
     ...env,
     SKEIN_JOB: job,
     SKEIN_TASK: String(attempt.task),

@@ -5,8 +5,9 @@ import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import type { RunnerAttempt, Runner } from "./slot-runner.ts";
-import type { SlotAbort, SlotJob } from "../shared/wire.ts";
+import { SlotGang } from "../gang/gang.ts";
+import { abortError, type RunnerAttempt, type Runner } from "./slot-runner.ts";
+import type { SlotJob } from "../shared/wire.ts";
 
 const progressMs = 50;
 
@@ -30,6 +31,7 @@ export class SlotTaskContext {
   readonly #attempt: RunnerAttempt;
   readonly #runner: Runner;
   #controller: AbortController | undefined;
+  #alone: SlotGang | undefined;
 
   constructor(job: SlotJob, attempt: RunnerAttempt, runner: Runner, setup: unknown) {
     this.job = job.job;
@@ -55,6 +57,11 @@ export class SlotTaskContext {
 
   get log(): SlotTaskLog {
     return taskLog;
+  }
+
+  /** Outside a gang, this is a gang of one. */
+  get gang(): SlotGang {
+    return this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
   }
 
   /** Reports progress from 0 to 100 and resets the silence timeout. */
@@ -94,12 +101,6 @@ export class SlotSetupContext {
 
 /** Aborted when the slot stops. */
 export const slotEnd = new AbortController();
-
-function abortError({ reason }: SlotAbort): Error {
-  const error = new Error(reason);
-  error.name = "AbortError";
-  return error;
-}
 
 // ── progress: at most one message every 50 ms, and the last one always ─────────────────────
 

@@ -134,7 +134,12 @@ export class FunctionPerformer implements AttemptPerformer {
     } catch (error) {
       return this.#refuseResult(attempt, error);
     }
-    endWithText(runner, attempt, text);
+    const leaving = attempt.member?.leave?.();
+    if (!leaving) return endWithText(runner, attempt, text);
+    leaving.then(
+      () => endWithText(runner, attempt, text),
+      (error: unknown) => this.#fail(attempt, error),
+    );
   }
 
   #fail(attempt: RunnerAttempt, error: unknown): void {

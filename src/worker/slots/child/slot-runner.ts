@@ -8,12 +8,20 @@
 // The global `performance` is a getter, which would be called for every attempt.
 import { performance } from "node:perf_hooks";
 import { endReasons } from "../../../protocol/model.ts";
+import type { Member } from "../gang/member.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
-import type { SlotAbort, SlotGive, SlotJob, SlotOutputs, SlotValue } from "../shared/wire.ts";
+import type {
+  SlotAbort,
+  SlotGive,
+  SlotJob,
+  SlotOutputs,
+  SlotRound,
+  SlotValue,
+} from "../shared/wire.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -33,6 +41,9 @@ export interface RunnerAttempt {
   onAbort: ((abort: SlotAbort) => void) | undefined;
   /** The attempt's span, if the job is traced. */
   trace: AttemptTrace | undefined;
+  /** Both are set for a member of a gang, the second before it is performed. */
+  readonly round: SlotRound | undefined;
+  member: Member | undefined;
 }
 
 /** Runs one attempt and calls one of the runner's `end…` exactly once, now or later. */
@@ -67,6 +78,7 @@ export class Runner {
   #runScheduled = false;
   #flushScheduled = false;
   #closed = false;
+  #job = "";
   #runsCommands = false;
   #isSpoiled = false;
 
@@ -106,6 +118,7 @@ export class Runner {
 
   serve(job: SlotJob): void {
     this.files.isOffered = job.answers === true;
+    this.#job = job.job;
     this.#runsCommands = job.code.kind === "command";
     this.#performer = this.#performerOf(job, this);
   }
@@ -129,6 +142,8 @@ export class Runner {
         abort: undefined,
         onAbort: undefined,
         trace: undefined,
+        round: message.round,
+        member: undefined,
       });
     }
     this.#turn();
@@ -146,6 +161,7 @@ export class Runner {
       if (running.abort) return;
       running.abort = message;
       running.onAbort?.(message);
+      running.member?.abort?.(abortError(message));
       this.files.aborted(message);
       return;
     }
@@ -212,6 +228,7 @@ export class Runner {
 
   #ended(now: number, code: number): void {
     this.#running?.trace?.end(code);
+    this.#running?.member?.close?.();
     this.#lastSeq = this.#running?.seq ?? 0;
     this.#running = undefined;
     this.#now = now;
@@ -274,7 +291,19 @@ export class Runner {
       Atomics.store(this.#cells, cell.awake, 1);
       this.#wake();
     }
-    this.#performer?.perform(attempt);
+    if (attempt.round) void this.#startMember(attempt, attempt.round);
+    else this.#performer?.perform(attempt);
+  }
+
+  /** The port opens first, so that the other members reach it however long loading and setup take. */
+  async #startMember(attempt: RunnerAttempt, round: SlotRound): Promise<void> {
+    const { joinRound } = await import("../gang/member.ts");
+    const identity = { job: this.#job, task: attempt.task, attempt: attempt.attempt };
+    const joined = await joinRound(round, identity, this.#runsCommands ? "command" : "function");
+    if (joined.kind === "joined") attempt.member = joined.member;
+    if (this.endsUnstarted(attempt)) return;
+    if (joined.kind === "joined") this.#performer?.perform(attempt);
+    else this.end(attempt, joined.reason.code, errorJson(joined.error));
   }
 
   /** Flushes rows so that they do not wait for a slow attempt or for more work. */
@@ -303,4 +332,10 @@ export class Runner {
       this.outbox.flush();
     });
   }
+}
+
+export function abortError({ reason }: SlotAbort): Error {
+  const error = new Error(reason);
+  error.name = "AbortError";
+  return error;
 }

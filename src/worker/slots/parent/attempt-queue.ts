@@ -210,6 +210,7 @@ export class AttemptQueue {
       });
     }
     this.#open += taken.length;
+    const round = taken[0]?.round;
     return {
       kind: "give",
       first,
@@ -217,6 +218,7 @@ export class AttemptQueue {
       attempts: taken.map((given) => given.attempt),
       fences: taken.map((given) => given.fence),
       inputs,
+      ...(round && { round: { ...round, amounts: job.needs.amounts } }),
     };
   }
 

@@ -2,7 +2,8 @@
 // array of messages. Attempts are identified by a per-slot sequence number, so neither side looks up tasks.
 // Inputs and outcomes are sent as blocks of bytes (W11).
 
-import type { CommandCode, Labels } from "../../../protocol/model.ts";
+import type { Round } from "../../../protocol/messages.ts";
+import type { Amounts, CommandCode, Labels } from "../../../protocol/model.ts";
 import type { SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
@@ -38,6 +39,13 @@ export interface SlotGive {
   readonly fences: readonly number[];
   /** Lines of JSON, each ended by a newline, one per attempt. */
   readonly inputs: Uint8Array;
+  /** Set for a member of a gang, which comes alone. */
+  readonly round?: SlotRound;
+}
+
+export interface SlotRound extends Round {
+  /** What each member needs. */
+  readonly amounts: Amounts;
 }
 
 /** Drops up to `count` unstarted attempts, newest first. The slot responds with `dropped`. */
