@@ -185,7 +185,7 @@ export const masterMutants: readonly Mutant[] = [
   ),
   one(
     "a repeated join needs another use of the invitation to get its token",
-    "src/core/commands/tokens.ts",
+    "src/core/fleet/tokens.ts",
     "known?.from === from && mayRepeat ?",
     "false ?",
     25,

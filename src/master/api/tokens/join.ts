@@ -3,7 +3,7 @@
 
 import { hash as hashOf } from "node:crypto";
 import { hostname } from "node:os";
-import { joinedName } from "../../../core/commands/tokens.ts";
+import { joinedName } from "../../../core/fleet/tokens.ts";
 import { tokenPrefix } from "../../../protocol/access/token.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";

@@ -5,7 +5,7 @@ import { namePattern } from "../../protocol/ids.ts";
 import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Turn } from "../turn.ts";
-import { tokensNamed, tokenStatus } from "./token-table.ts";
+import { tokensNamed, tokenStatus } from "../commands/token-table.ts";
 
 const invitationPrefix = "invitation-";
 

@@ -6,7 +6,7 @@ import { present } from "../invariants.ts";
 import { decide, openTurn, type Request } from "../machine.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { State } from "../state.ts";
-import { tokenStatus } from "./token-table.ts";
+import { tokenStatus } from "../commands/token-table.ts";
 import type { MakeTokenRequest } from "./tokens.ts";
 
 const asker = { name: "token" };

@@ -8,10 +8,10 @@ import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Token, TokenEnd } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Asker } from "./audit.ts";
-import { checkFleetLevel, checkServicesLevel } from "./feature-level.ts";
+import type { Asker } from "../commands/audit.ts";
+import { checkFleetLevel, checkServicesLevel } from "../commands/feature-level.ts";
 import { checkName, invitationName } from "./token-names.ts";
-import { checkToken, tokensNamed, tokenStatus } from "./token-table.ts";
+import { checkToken, tokensNamed, tokenStatus } from "../commands/token-table.ts";
 
 export interface MakeTokenRequest {
   readonly kind: "makeToken";
