@@ -31,8 +31,10 @@ import type { Effect } from "./effect.ts";
 import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./entry.ts";
 import { applyAssigned, applyReserved } from "./placement/place.ts";
 import { applyFlow } from "./flows/apply.ts";
+import { applyGang } from "./gangs/rounds.ts";
 import type { State } from "./state.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
+import type { GangEntry } from "./work/gang.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -103,6 +105,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
 
 type Rest =
   | FlowEntry
+  | GangEntry
   | ServiceSet
   | ReplicaChanged
   | Renewed
@@ -124,6 +127,11 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
     case "answered":
     case "keyNoted":
       return applyFlow(state, entry, effects);
+    case "roundStarted":
+    case "memberEnded":
+    case "roundEnded":
+    case "gangReserved":
+      return applyGang(state, entry, effects);
     case "renewed":
     case "digest":
       return;

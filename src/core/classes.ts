@@ -27,12 +27,14 @@ export function classKeyOf(spec: JobSpec): string {
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
-function needsOf({ needs }: JobSpec) {
+function needsOf({ needs, gang }: JobSpec) {
   const pairs = (labels: Readonly<Record<string, string>>) =>
     Object.keys(labels)
       .toSorted(byText)
       .map((name) => [name, labels[name]]);
-  return [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
+  const all = [sortedAmounts(needs), pairs(needs.required), pairs(needs.preferred)];
+  // Gangs are placed in another way, and only on workers that know them.
+  return gang ? [...all, "gang"] : all;
 }
 
 export function makeClass(job: Job): TaskClass {

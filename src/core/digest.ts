@@ -4,6 +4,7 @@
 import { byText } from "./classes.ts";
 import { storedPaces } from "./marks/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
+import { describeGang } from "./work/gang.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {
@@ -126,6 +127,7 @@ function describeJob(job: Job): string {
     job.runMicros,
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
+    ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
     ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.asking, flow.askUntil] : []),
   ]);

@@ -6,6 +6,7 @@ import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protoco
 import type { WorkerInfo } from "../protocol/model.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./service.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
+import type { GangEntry } from "./work/gang.ts";
 import type { RequestKey } from "./work/request-key.ts";
 
 export type { RequestKey };
@@ -456,6 +457,7 @@ export type Entry =
   | NameSet
   | ResultsFreed
   | FlowEntry
+  | GangEntry
   | ServiceSet
   | ReplicaChanged
   | QueueSet

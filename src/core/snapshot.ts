@@ -12,6 +12,7 @@ import { isAway } from "./commands/worker.ts";
 import { touchAll } from "./digest.ts";
 import { decodeFlow, deriveFlow, encodeFlow } from "./marks/flow-snapshot.ts";
 import { restorePaces, storedPaces } from "./marks/rates.ts";
+import { deriveGang } from "./members/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
@@ -49,6 +50,7 @@ export function encodeState(state: State): Plain {
     reserved: _reserved,
     passedOver: _passedOver,
     away: _away,
+    gangs: _gangs,
     asleep: _asleep,
     orphans: _orphans,
     unique: _unique,
@@ -192,6 +194,7 @@ export function decodeState(data: Plain): State {
     sumAnew(job);
     derive(state, job);
     deriveTasksOn(state, job);
+    if (job.gang) deriveGang(state, job);
     deriveFlow(state, job);
   }
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));

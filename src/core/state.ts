@@ -7,6 +7,7 @@ import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.
 import type { Service } from "./service.ts";
 import { createTimers, type Timers } from "./timers.ts";
 import type { Family, JobFlow } from "./work/flow.ts";
+import { createGangs, type Gang, type Gangs } from "./work/gang.ts";
 import type { KeyPace, Pace } from "./work/pace.ts";
 
 export interface State {
@@ -88,6 +89,8 @@ export interface State {
   readonly orphans: Set<Family>;
   /** Derived: the unfinished jobs of each unique name (see marks/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
+  /** Derived: the gangs that are ready, and the one that reserves. */
+  readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens and names that must be rehashed for the digest. */
   readonly touched: Touched;
 }
@@ -170,6 +173,8 @@ export interface Job {
   /** Null unless the job reads or returns blobs. */
   data: JobData | null;
   flow: JobFlow | null;
+  /** Absent unless the job is a gang. */
+  gang?: Gang;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */
@@ -457,6 +462,7 @@ export function createState(journalId: string): State {
     asleep: new Map(),
     orphans: new Set(),
     unique: new Map(),
+    gangs: createGangs(),
     touched: { jobs: new Set(), workers: new Set(), tokens: new Set(), names: new Set() },
   };
 }

@@ -29,6 +29,7 @@ import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
 import { addTimer } from "./timers.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
+import { noteGangReady } from "./work/gang.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -157,6 +158,21 @@ export function unassign(state: State, job: Job, task: number, until: number): v
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });
   becameReady(state, job, first, many);
+}
+
+/** The attempt of a gang's member is over, and its task waits for the rest of the round (R5). */
+export function awaitRound(state: State, job: Job, task: number): void {
+  takeBack(state, job, { first: task, count: 1, to: taskState.waiting, since: state.time });
+}
+
+/** Moves all tasks of a gang from waiting to backoff, or to ready if `until` has passed. */
+export function backOffAll(state: State, job: Job, until: number): void {
+  if (until <= state.time) return void wake(state, job, 0, job.tasks.count);
+  for (let task = 0; task < job.tasks.count; task++) {
+    move(job, task, taskState.waiting, taskState.backoff);
+    runOf(state, job).since[task] = until - job.createdTime;
+  }
+  addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task: 0 });
 }
 
 function takeBack(
@@ -290,6 +306,7 @@ function runOf(state: State, job: Job): RunColumns {
 
 function becameReady(state: State, job: Job, first: number, added: number): void {
   if (added === 0) return;
+  if (job.gang) noteGangReady(state.gangs, job.number, job.gang, state.time);
   job.tasks.readyFrom = Math.min(job.tasks.readyFrom, first);
   readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0);
   state.touched.jobs.add(job.number);

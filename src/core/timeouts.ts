@@ -14,10 +14,13 @@ import { stateOf } from "./columns.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./marks/asks.ts";
 import { fireRate } from "./marks/rates.ts";
+import { endRound } from "./gangs/verdict.ts";
+import { isRoundOver } from "./members/ends.ts";
 import type { Job, Part } from "./state.ts";
 import { partOf } from "./tasks.ts";
 import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
+import { wholeIfGang } from "./work/gang.ts";
 
 const timersPerTurn = 5_000;
 
@@ -61,7 +64,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     if (isAsking(job, timer.task)) return;
     const due = job.createdTime + (job.tasks.run?.since[timer.task] ?? 0);
     if (due <= turn.time) {
-      emit(turn, { kind: "woken", v: 1, job: timer.job, first: timer.task, count: 1 });
+      emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
   } else if (timer.kind === "wake") {
     if (state.jobs.has(timer.job)) state.unsettled.set(timer.job, 0);
@@ -152,7 +155,8 @@ function settleSome(turn: Turn): void {
     const job = state.jobs.get(number);
     state.unsettled.delete(number);
     if (!job || job.ended !== "") continue;
-    settle(turn, job, from, left);
+    if (isRoundOver(job)) endRound(turn, job);
+    else settle(turn, job, from, left);
     const next = from + left;
     left -= Math.max(jobWeight, Math.min(left, job.tasks.count - from));
     if (next < job.tasks.count && !state.unsettled.has(number)) state.unsettled.set(number, next);

@@ -12,6 +12,7 @@ import type { BlobPorts, OwnCopies } from "./blobs/blob-ports.ts";
 import { Blobs } from "./blobs/blobs.ts";
 import { probePort, type ProbePorts } from "./blobs/port-probe.ts";
 import type { Master } from "./parts.ts";
+import { reachableHost } from "./workers/rounds.ts";
 
 export function wireBlobs(
   { loop, log, token, identity }: Pick<Master, "loop" | "log" | "token" | "identity">,
@@ -37,6 +38,17 @@ export function portProbe(identity: Master["identity"], parts: () => Master): Bl
     ping,
   };
   return (port, done) => void probePort(port, network).catch(asError).then(done);
+}
+
+/** The members of a gang reach a worker at the host at which other workers fetch its blobs. */
+export function workerHost(master: Master, worker: number): string | undefined {
+  const { sessions, loop, blobs, tls, identity } = master;
+  const remote = sessions.remoteOf(worker);
+  // The verdict waits for the check of the worker's port.
+  if (remote === undefined || !loop.peek((state) => sessions.isConnected(state, worker)))
+    return undefined;
+  const probed = blobs.term?.ledger.roster.latest.get(worker)?.endpoint?.address;
+  return reachableHost({ remote, probed, ownHost: tls ? hostOf(identity) : undefined });
 }
 
 function ownCopies(id: string, parts: () => Master): OwnCopies {

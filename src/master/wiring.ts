@@ -9,7 +9,7 @@ import { stopOf } from "../lib/own-process.ts";
 import { workerKey } from "../payloads/transfer/grants.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
 import { unseal } from "./access/sealing.ts";
-import { portProbe, wireBlobs } from "./blob-wiring.ts";
+import { portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
@@ -183,6 +183,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => parts().sessions.recalls.recalling(),
+    hostOf: (worker) => workerHost(parts(), worker),
     resting() {
       const { conditions, recalls } = parts().sessions;
       return conditions.resting(recalls.resting());
@@ -299,6 +300,7 @@ function wireSessions(
       return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
     unseal: (name, sealed) => unseal(options.token, name, sealed),
+    token: options.token,
     probe: portProbe(identity, parts),
     dial: exitDial(networkId()),
     onBraked: (silent) => handOverIfCutOff(parts(), silent),

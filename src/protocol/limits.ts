@@ -451,4 +451,8 @@ export const limits = {
   gangUnreadBytesMax: 32 * mib,
   /** The connections to a member's port beyond one for each rank. */
   gangStrangersMax: 64,
+  /** A worker gets at most this many members of a gang, or one for each cpu if that is more. */
+  membersPerWorkerMax: 32,
+  /** A gang starts again at once after this many short rounds in a row that were nobody's fault. Then it pauses. */
+  roundsAtOnce: 3,
 } as const;

@@ -8,6 +8,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { Job } from "../state.ts";
 import { addTimer, type AsksTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import { wholeIfGang } from "../work/gang.ts";
 import { findKey } from "./keys.ts";
 import { sweep } from "./stop.ts";
 
@@ -18,7 +19,7 @@ export function mayAsk({ spec, stopping }: Job): boolean {
 
 /** Makes the tasks in a range ask. None of them may be assigned or ended. */
 export function askTasks(turn: Turn, job: Job, first: number, count: number, reason: number): void {
-  emit(turn, { kind: "asking", v: 1, job: job.number, first, count, reason });
+  emit(turn, { kind: "asking", v: 1, job: job.number, ...wholeIfGang(job, first, count), reason });
 }
 
 /** Ends tasks that the master itself has given up on, or lets them ask. None of them is assigned. */
@@ -38,13 +39,14 @@ export interface AnswerRequest {
 
 /** Gives each task in the range that asks one more attempt. */
 export function answer(turn: Turn, request: AnswerRequest): Answer<{ retried: number }> {
-  const { key, first } = request;
+  const { key } = request;
   const known = key && findKey(turn.state, key);
   if (known) return known.ok ? { ok: true, retried: 0 } : known;
   const job = turn.state.jobs.get(request.job);
   if (!job) return refuse("not_found", `There is no job ${request.job}.`);
   if (!mayAsk(job)) return { ok: true, retried: 0 };
-  const count = Math.min(request.count, limits.sliceTasksMax, job.tasks.count - first);
+  const most = Math.min(request.count, limits.sliceTasksMax, job.tasks.count - request.first);
+  const { first, count } = wholeIfGang(job, request.first, most);
   let retried = 0;
   for (let task = first; task < first + count; task++) if (isAsking(job, task)) retried++;
   if (retried > 0) emit(turn, { kind: "answered", v: 1, job: job.number, first, count });

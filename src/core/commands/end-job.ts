@@ -16,6 +16,7 @@ import { familyAbove } from "../marks/families.ts";
 import { childEnded } from "../marks/sleep.ts";
 import { dropUnique } from "../marks/unique.ts";
 import { releaseKeyRate } from "../marks/rates.ts";
+import { gangEnded } from "../members/life.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
 import { keepForArchive } from "./payloads.ts";
@@ -43,6 +44,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
     state.touched.jobs.add(upstream);
     noteRetirable(state, other);
   }
+  if (job.gang) gangEnded(state, job, effects);
   noteRetirable(state, job);
   dropKey(state, job);
   if (job.spec.childOf) childEnded(state, job, effects);

@@ -9,6 +9,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { isAsleep } from "../marks/sleep.ts";
+import { loseMember } from "../members/ends.ts";
 import type { Note } from "../note.ts";
 import { clearTasksOn, tasksOn } from "../on-worker.ts";
 import { couldEverRun } from "../placement/filters.ts";
@@ -62,6 +63,8 @@ export function loseWorker(
   // A replica is never poison, because its task must not end (V7).
   const charged = running.filter(([job]) => !turn.state.jobs.get(job)?.spec.serves);
   const poisoned = charged.filter(([number, task]) => {
+    // A gang is judged when its round is over (R7).
+    if (turn.state.jobs.get(number)?.gang) return false;
     const before = turn.state.jobs.get(number)?.deaths.get(task) ?? [];
     return isPoison(turn.state, number, [...before, worker.number]);
   });
@@ -167,6 +170,10 @@ function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect
   for (let task = range.first; task < over; task++) {
     if (isHeld(job.tasks, task)) {
       release(state, job, task, worker);
+      continue;
+    }
+    if (job.gang) {
+      loseMember(state, job, task, effects);
       continue;
     }
     const first = task;

@@ -19,6 +19,20 @@ export function useStored(state: State, job: Job, hash: string, bundle = false):
   usePayload(state, hash, bundle);
 }
 
+/** Takes back one `useStored`. */
+export function unuseStored(state: State, job: Job, hash: string): void {
+  const before = job.payloads.get(hash) ?? 0;
+  sumPayload(job, hash, before, -1);
+  if (before > 1) {
+    job.payloads.set(hash, before - 1);
+    sumPayload(job, hash, before - 1, 1);
+  } else {
+    job.payloads.delete(hash);
+    state.bytes -= bytesPerUse;
+  }
+  unuse(state, hash, 1);
+}
+
 export function usePayload(state: State, hash: string, bundle = false): void {
   const use = state.payloads.get(hash);
   if (use) {

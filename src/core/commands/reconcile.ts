@@ -1,9 +1,12 @@
 // Compares the attempts that a registering worker holds with the state (W2, W3). Missing attempts are sent
 // again, and unexpected ones are killed. If the worker no longer holds the attempt of an ended task, its
 // amounts are released. A replica that is stopping counts as ended, although its task goes on (V6).
+// So does a member of a gang whose round is broken (R6).
 
 import { attemptOf, isHeld } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { isBroken } from "../members/ends.ts";
+import { memberLeft } from "../members/reports.ts";
 import { tasksOn } from "../on-worker.ts";
 import type { Answer } from "../refusal.ts";
 import { isCurrent } from "../tasks.ts";
@@ -54,7 +57,7 @@ export function reconcile(
 function mustStop(state: State, job: Job, task: number): boolean {
   const service = serviceOf(state, job);
   if (service) return runningRecord(service, job, task)?.state === "stopping";
-  return isHeld(job.tasks, task);
+  return isHeld(job.tasks, task) || isBroken(job);
 }
 
 function missing(
@@ -110,7 +113,9 @@ export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
   for (const { job, task, attempt } of forgotten(state, worker, request.held)) {
     const tasks = over.get(job);
     const found = present(state.jobs.get(job), `job ${job}`);
-    if (!isHeld(found.tasks, task)) replicaStopped(turn, worker.number, found, { task, attempt });
+    if (isBroken(found)) memberLeft(turn, found, task, "roundOver");
+    else if (!isHeld(found.tasks, task))
+      replicaStopped(turn, worker.number, found, { task, attempt });
     else if (tasks) tasks.push(task);
     else over.set(job, [task]);
   }
@@ -129,7 +134,7 @@ export function forgotten(
   const found: { job: number; task: number; attempt: number }[] = [];
   for (const { job: number, first, count } of tasksOn(state, worker)) {
     const job = state.jobs.get(number);
-    if (!job || (job.tasks.held === 0 && !job.spec.serves)) continue;
+    if (!job || (job.tasks.held === 0 && !job.spec.serves && !isBroken(job))) continue;
     for (let task = first; task < first + count; task++) {
       if (!mustStop(state, job, task)) continue;
       found.push({ job: number, task, attempt: attemptOf(job.tasks, task) });

@@ -94,8 +94,8 @@ const wordsMax = 300;
 /** Node and Python print an uncaught error's own line among others, such as the stack and Node's version. */
 const errorLine = /^(Uncaught )?[\w.]*(Error|Exception)\b.*: ./;
 
-/** The one line that best says why a replica ended. */
-function lastWords(reason: EndReason, error: Uint8Array): string {
+/** The one line that best says why an attempt ended. */
+export function lastWords(reason: EndReason, error: Uint8Array): string {
   const { message, tail } = parseError(error);
   const isOwnExit = reason === endReasons.exit || reason === endReasons.crashed;
   const lines = linesOf(isOwnExit ? tail : undefined);
@@ -117,7 +117,9 @@ function linesOf(text: unknown): string[] {
     .filter((line) => line !== "");
 }
 
-function parseError(bytes: Uint8Array): { readonly message?: unknown; readonly tail?: unknown } {
+export function parseError(
+  bytes: Uint8Array,
+): Partial<Record<"name" | "message" | "tail", unknown>> {
   try {
     // The core has no TextDecoder, but percent-decoding is also UTF-8 decoding.
     const escaped = Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`);

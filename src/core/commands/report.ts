@@ -25,6 +25,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { mustStartOver } from "../marks/families.ts";
+import { memberEnded, memberLeft } from "../members/reports.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
 import {
@@ -108,7 +109,7 @@ function reportBlock(
   if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
-  if (gone.size === 0 && !job.spec.serves && isFreshAndFinal(job, worker, columns)) {
+  if (gone.size === 0 && !job.spec.serves && !job.gang && isFreshAndFinal(job, worker, columns)) {
     recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs });
     return;
   }
@@ -201,6 +202,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     taken.add(item.task);
     if (verdict === "release") released.push(item.task);
     else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
+    else if (job.gang) memberEnded(turn, job, item, named);
     else if (verdict === "startsOver")
       tryAgain(turn, worker, job, { ...item, code: endReasons.startsOver.code });
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
@@ -384,6 +386,10 @@ function giveBack(turn: Turn, worker: Worker, range: ReportRequest["returned"][n
       continue;
     }
     if (!isCurrent(job, task, range.attempt, worker.number)) continue;
+    if (job.gang) {
+      memberLeft(turn, job, task, "givenBack");
+      continue;
+    }
     let end = task + 1;
     while (end < over && isCurrent(job, end, range.attempt, worker.number)) end++;
     const count = end - task;

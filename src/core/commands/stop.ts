@@ -15,6 +15,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { endTask, noteReady, wake } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
+import { wholeIfGang } from "../work/gang.ts";
 import { endJobIfDone } from "./end-job.ts";
 
 const noValue = new Uint8Array(0);
@@ -49,6 +50,8 @@ export function cancelTask(turn: Turn, request: CancelTaskRequest): Answer {
   if (!isEnded(job.tasks, request.task)) {
     if (job.spec.serves) return refuseVersion(job);
     sweep(turn, job, request.task, 1, endReasons.cancelled.code, request.error);
+    // The tasks that are still to come would be half a gang.
+    if (job.gang && job.open) stopJob(turn, job.number, "cancelled");
   }
   return { ok: true };
 }
@@ -119,7 +122,14 @@ export function sweep(
   error?: Uint8Array,
 ): void {
   const said = error === undefined ? {} : { error };
-  emit(turn, { kind: "swept", v: 1, job: job.number, first, count, reason, ...said });
+  emit(turn, {
+    kind: "swept",
+    v: 1,
+    job: job.number,
+    ...wholeIfGang(job, first, count),
+    reason,
+    ...said,
+  });
   settlePairedLater(turn.state, job, first);
 }
 
@@ -183,6 +193,7 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
   const verdict = waitsForJobs(turn.state, job);
   if (verdict === "failed") return stopJob(turn, job.number, "upstream");
   if (verdict === "waits" || job.wakeTime > turn.time) return;
+  if (job.gang) return job.open || job.gang.round > 0 ? undefined : settleGang(turn, job);
   const over = Math.min(first + count, job.tasks.count);
   let from = first;
   while (from < over) {
@@ -194,6 +205,15 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
     } else if (kind === "ends") sweep(turn, job, from, to - from, endReasons.upstream.code);
     from = to;
   }
+}
+
+/** The tasks of a gang become ready together, or end together (R1). */
+function settleGang(turn: Turn, job: Job): void {
+  const { count } = job.tasks;
+  const fates = new Set(Array.from({ length: count }, (_, task) => fateOf(turn.state, job, task)));
+  if (fates.has("ends")) sweep(turn, job, 0, count, endReasons.upstream.code);
+  else if (!fates.has("waits"))
+    emit(turn, { kind: "woken", v: 1, job: job.number, first: 0, count });
 }
 
 /** The combined status of the job's dependencies in mode `all`. */

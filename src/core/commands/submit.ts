@@ -21,6 +21,7 @@ import type { JobClosed, JobCreated, PartAdded, RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { addUnique } from "../marks/unique.ts";
 import { checkKeyRate, holdKeyRate } from "../marks/rates.ts";
+import { asGang, checkGangSize } from "../members/size.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Part, State } from "../state.ts";
@@ -29,6 +30,7 @@ import { addTasks } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { AttemptName, Parent } from "../work/flow.ts";
+import { createGang } from "../work/gang.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { endJobIfDone, noteRetirable } from "./end-job.ts";
 import { checkDataLevel, checkWorkLevel, isWorkSpec } from "./feature-level.ts";
@@ -66,13 +68,15 @@ export function checkJob(state: State, request: SubmitRequest): Refusal | undefi
   const { spec } = request;
   const tooEarly = spec.scratch ? checkDataLevel(state, "scratch jobs") : undefined;
   const invalid = tooEarly ?? (isWorkSpec(spec) ? checkWorkSpec(state, spec) : undefined);
-  return invalid ?? checkRoom(state, request) ?? checkDependencies(state, request);
+  return (
+    invalid ?? checkGang(request) ?? checkRoom(state, request) ?? checkDependencies(state, request)
+  );
 }
 
 /** Creates a job that has passed `checkJob`. With `follows`, it waits for the end of that job too. */
 export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): number {
   const { state } = turn;
-  const { spec } = request;
+  const spec = request.spec.gang ? asGang(request.spec) : request.spec;
   ensureQueue(turn, spec);
   const number = state.nextJob;
   const { waitsFor, pairedWith, failed } = dependencies(state, request);
@@ -92,6 +96,22 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job: number });
   if (failed) stopJob(turn, number, "upstream");
   return number;
+}
+
+function checkGang({ spec, parts, open }: SubmitRequest): Refusal | undefined {
+  if (!spec.gang) return undefined;
+  return checkGangSize(
+    spec,
+    parts.reduce((sum, { count }) => sum + count, 0),
+    open,
+  );
+}
+
+/** A gang that turns out too large or too small can never start, so it does not stay open. */
+function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusal | undefined {
+  const refusal = checkGangSize(job.spec, size, isOpen);
+  if (refusal) stopJob(turn, job.number, "cancelled", refusal.message);
+  return refusal;
 }
 
 function checkWorkSpec(state: State, spec: JobSpec): Refusal | undefined {
@@ -222,6 +242,7 @@ export function applyJobCreated(state: State, entry: JobCreated, effects: Effect
     otherA: 0,
     otherB: 0,
   };
+  if (spec.gang) job.gang = createGang();
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
   state.nextJob = job.number + 1;
@@ -302,7 +323,8 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
     return refuse("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
   }
-  const full = roomFor(state, job.spec, [request.input]);
+  const unfit = job.gang && refuseGang(turn, job, job.tasks.count + request.input.count, true);
+  const full = unfit ?? roomFor(state, job.spec, [request.input]);
   if (full) return full;
   addPart(turn, job.number, request.part, request.input, request);
   return { ok: true, tasks: job.tasks.count };
@@ -364,14 +386,15 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   });
 }
 
-/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service. */
+/** Nothing holds back the job's tasks: no dependency, no delay, no stop, no service, no gang. */
 function isFree(state: State, job: Job): boolean {
   return (
     job.waitsFor.size === 0 &&
     job.pairedWith.length === 0 &&
     job.wakeTime <= state.time &&
     job.stopping === null &&
-    !job.spec.serves
+    !job.spec.serves &&
+    !job.gang
   );
 }
 
@@ -399,6 +422,8 @@ export function close(turn: Turn, request: CloseRequest): Answer {
       `Job ${job.id} has ${job.parts.length} parts, more than ${request.parts}.`,
     );
   }
+  const unfit = job.gang && job.open && refuseGang(turn, job, job.tasks.count, false);
+  if (unfit) return unfit;
   if (job.open) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
   return { ok: true };
 }
@@ -407,7 +432,7 @@ export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   job.open = false;
   state.touched.jobs.add(job.number);
-  if (job.pairedWith.length > 0) state.unsettled.set(job.number, 0);
+  if (job.pairedWith.length > 0 || job.gang) state.unsettled.set(job.number, 0);
   for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
   endJobIfDone(state, job, effects);
 }

@@ -27,7 +27,7 @@ export function aheadDepth(state: State, job: Job): number {
 export function mayGoAhead(state: State, { spec, flow }: Job): boolean {
   // An attempt that waits on its worker would start later than its rate has counted it.
   if (state.queues.get(spec.queue)?.pace) return false;
-  return spec.concurrency === null && spec.group === null && flow?.hasSlept !== true;
+  return spec.concurrency === null && spec.group === null && !spec.gang && flow?.hasSlept !== true;
 }
 
 /** Whether the job's tasks are long, but each slot gets one ahead so that it works while data moves (N2). */
@@ -70,7 +70,8 @@ function isWantedByOthers(state: State, job: Job, worker: Worker): boolean {
 /** The class's first job, if only a lack of room keeps it off the worker. */
 function waitingFor(state: State, own: TaskClass, worker: Worker): Job | undefined {
   const first = state.jobs.get(firstOf(own.open));
-  if (!first) return undefined;
+  // One free slot is of no use to a gang, which reserves its room instead (R2).
+  if (!first || first.gang) return undefined;
   const queue = present(state.queues.get(own.queue), `queue ${own.queue}`);
   return queueRoom(queue) > 0 && isEligible(state, first, own, worker) ? first : undefined;
 }

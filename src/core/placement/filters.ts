@@ -4,7 +4,12 @@
 import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
-import { isHiddenLabel, replicasProtocol, servicesQueue } from "../../protocol/model.ts";
+import {
+  flowsProtocol,
+  isHiddenLabel,
+  replicasProtocol,
+  servicesQueue,
+} from "../../protocol/model.ts";
 import { asleepOn, hasEnoughAsleep } from "../marks/sleep.ts";
 import { keyPaceOf } from "../marks/rates.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
@@ -34,7 +39,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: false,
     refuses(_state, job, _own, worker) {
       if (hasLabels(job, worker)) return undefined;
-      if (isTooOld(job, worker)) return "too old to run replicas";
+      if (isTooOld(job, worker)) return `too old to run ${job.gang ? "gangs" : "replicas"}`;
       for (const name of Object.keys(job.spec.needs.required)) {
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
@@ -73,7 +78,10 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "reserved",
     passing: true,
     refuses(state, _job, own, worker) {
-      return isKept(state, own, worker) ? "reserved for larger, long-waiting tasks" : undefined;
+      if (!isKept(state, own, worker)) return undefined;
+      const gang = state.jobs.get(state.gangs.reserving);
+      const isForGang = gang && state.reserved.get(worker.number)?.key === gang.classKey;
+      return `reserved for ${isForGang ? `the gang ${gang.id}` : "larger, long-waiting tasks"}`;
     },
   },
   {
@@ -117,6 +125,7 @@ function hasLabels(job: Job, worker: Worker): boolean {
 }
 
 function isTooOld(job: Job, worker: Worker): boolean {
+  if (job.gang) return worker.info.protocol < flowsProtocol;
   return job.spec.serves !== undefined && worker.info.protocol < replicasProtocol;
 }
 

@@ -25,6 +25,8 @@ import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
 import type { Choice, Room } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
+import { reserveForGang, roomBesideGang } from "./gang-reservation.ts";
+import { placeGang, type HostOf } from "./gangs.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
 import { chooseNear, goesNear } from "./near.ts";
 import { Nearness } from "./nearness.ts";
@@ -33,6 +35,8 @@ import { recallsFor, type Recalled, type Spared } from "./recall.ts";
 export interface PlaceOptions extends Spared {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
   readonly tasksMax: number;
+  /** Without it, the members of a gang reach each other by host name. */
+  readonly hostOf?: HostOf | undefined;
 }
 
 export interface Placed extends Recalled {
@@ -48,8 +52,17 @@ const looksPerTurn = 25_000;
 const looksPerRun = 40;
 const looksPerClass = 6;
 
-/** Emits `assigned` and `reserved`. */
+/** Emits `assigned` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
+  const { gangs } = turn.state;
+  if (gangs.ready.size === 0 && !gangs.justFreed) return placeClasses(turn, options);
+  const reserveAt = reserveForGang(turn, options.resting);
+  const { more, recalls, lookAt } = placeClasses(turn, options);
+  const isDue = gangs.justFreed || reserveAt <= turn.time;
+  return { more: more || isDue, recalls, lookAt: Math.min(lookAt, reserveAt) };
+}
+
+function placeClasses(turn: Turn, options: PlaceOptions): Placed {
   const { state } = turn;
   const stuck: TaskClass[] = [];
   if (state.classes.size === 0 || options.tasksMax === 0) {
@@ -92,13 +105,15 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
     const own = line.first;
     const first = present(state.jobs.get(firstOf(own)), "job of a class");
     const fair = fairCount(totals, line, first, lines.first);
-    const placed = placeSome(turn, line.queue, own, { room, stuck, most: left, fair });
+    const placed = first.gang
+      ? placeGang(turn, room, own, options.hostOf)
+      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair });
     room.looks -= placed === 0 ? looksPerClass : looksPerRun;
     if (placed > 0) runs++;
     left -= placed;
     if (placed === 0 && own.ready > 0) {
       stuck.push(own);
-      reserveIfStarved(turn, room, own);
+      if (!first.gang) reserveIfStarved(turn, room, own);
     }
     standAgain(lines, totals, line, placed === 0 || own.ready === 0);
   }
@@ -112,6 +127,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
 function hasHope(turn: Turn, room: Room, own: TaskClass): boolean {
   const job = turn.state.jobs.get(firstOf(own.open));
   if (!job) return false;
+  if (job.gang) return true;
   return mayTake(room, job, own) || (isStarved(turn, own) && mayReserve(room, own));
 }
 
@@ -153,7 +169,9 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
     const job = present(state.jobs.get(jobs[i] ?? 0), "job of a class");
     if (job.stopping !== null) continue;
     const byRate = rateRoom(state, queue, job, turn.time);
-    const most = Math.min(step.most, queueRoom(queue), keyRoom(state, job), byRate);
+    const spare = roomBesideGang(state, job);
+    if (spare === 0) continue;
+    const most = Math.min(step.most, spare, queueRoom(queue), keyRoom(state, job), byRate);
     if (most === 0) return 0;
     const first = firstReady(job.tasks);
     if (first < 0) continue;

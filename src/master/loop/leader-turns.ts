@@ -168,7 +168,7 @@ export class LeaderTurns {
       const tasksMax = this.#lapsed() ? 0 : this.#inbox.share(this.#ports.dispatchMax());
       const [recalling, resting] = [this.#ports.recalling(), this.#ports.resting()];
       const tendAt = tend(turn, { tasksMax, resting });
-      const placed = place(turn, { tasksMax, recalling, resting });
+      const placed = place(turn, { tasksMax, recalling, resting, hostOf: this.#ports.hostOf });
       ({ recalls } = placed);
       lookAt = Math.min(placed.lookAt, tendAt);
       more ||= placed.more;

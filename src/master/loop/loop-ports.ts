@@ -3,6 +3,7 @@
 import type { BlobFacts } from "../../core/data/blob-facts.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Request } from "../../core/machine.ts";
+import type { HostOf } from "../../core/placement/gangs.ts";
 import type { Recall } from "../../core/placement/recall.ts";
 import type { Refusal } from "../../core/refusal.ts";
 import type { Turn } from "../../core/turn.ts";
@@ -51,6 +52,7 @@ export interface LoopPorts {
   recalling(): ReadonlySet<number>;
   /** Workers that placement skips for now, because they are ailing or returned work unasked. */
   resting(): ReadonlySet<number>;
+  readonly hostOf?: HostOf;
   /** The leader's address. Undefined while no leader is known, in which case requests wait. */
   leaderElsewhere(): string | undefined;
 }

@@ -7,6 +7,7 @@ import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, MasterStart, StartRange } from "../../protocol/messages.ts";
 import type { Serves } from "../../protocol/model.ts";
+import { roundOf } from "./rounds.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -60,6 +61,7 @@ export function startMessages(
   state: State,
   starts: readonly AssignedRange[],
   unseal?: Unseal,
+  clusterToken = "",
 ): MasterStart[] {
   const messages: MasterStart[] = [];
   let jobs: JobDescriptor[] = [];
@@ -77,11 +79,12 @@ export function startMessages(
   for (const start of starts) {
     const job = state.jobs.get(start.job);
     if (!job) continue;
+    const round = job.gang && roundOf(clusterToken, job, start.attempt);
     for (const range of rangesOf(job, start)) {
       if (!told.has(job.number)) jobs.push(Object.assign(describeJob(job, unseal), passes));
       told.add(job.number);
-      ranges.push(range);
-      bytes += range.inputs.length;
+      ranges.push(round ? { ...range, round } : range);
+      bytes += range.inputs.length + (round ? round.hosts.join().length : 0);
       if (bytes > limits.batchBytesMax) flush();
     }
   }

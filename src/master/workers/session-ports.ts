@@ -42,6 +42,8 @@ export interface SessionsPorts {
   forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
   /** Without it, no replica that has variables can start. */
   readonly unseal?: Unseal;
+  /** The cluster's own token, from which the secrets of gangs are derived. */
+  readonly token?: string;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
   /** The term of the journal's last batch. */

@@ -228,7 +228,7 @@ export class WorkerSessions {
 
   #flush(state: State, starts: Map<WorkerSession, AssignedRange[]>): void {
     for (const [session, list] of starts) {
-      session.connection.send(startMessages(state, list, this.#ports.unseal));
+      session.connection.send(startMessages(state, list, this.#ports.unseal, this.#ports.token));
     }
     starts.clear();
   }
@@ -429,7 +429,7 @@ export class WorkerSessions {
     const look = (state: State): MasterMessage[] | undefined => {
       const found = state.workers.get(worker);
       if (found?.info.incarnation !== incarnation) return undefined;
-      return verdictMessages(state, found, message.held, this.#ports.unseal);
+      return verdictMessages(state, found, message.held, this.#ports.unseal, this.#ports.token);
     };
     loop.read(look, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;

@@ -20,6 +20,7 @@ export function verdictMessages(
   worker: Worker,
   held: readonly HeldRange[],
   unseal?: Unseal,
+  clusterToken?: string,
 ): MasterMessage[] {
   const { kill, resend } = reconcile(state, worker, held);
   const position = positionOf(state);
@@ -29,7 +30,7 @@ export function verdictMessages(
     // Always sent, because a drain may have been undone while the worker was disconnected.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),
-    ...startMessages(state, resend, unseal),
+    ...startMessages(state, resend, unseal, clusterToken),
   ];
 }
 

@@ -1,0 +1,100 @@
+// Judges a round when nothing of it runs any more (R7). It cannot be judged sooner: when a machine dies, its
+// neighbours fail first, because their connections break.
+
+import { limits } from "../../protocol/limits.ts";
+import { endReason, endReasons } from "../../protocol/model.ts";
+import { storedBit } from "../../protocol/outcome-block.ts";
+import { askTasks, mayAsk } from "../commands/asking.ts";
+import { backoff } from "../commands/report.ts";
+import { lastWords, parseError } from "../commands/replica-ends.ts";
+import { delayAfter } from "../data/absent.ts";
+import { present } from "../invariants.ts";
+import { gangOf, isSuccess } from "../members/ends.ts";
+import type { Job } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { MemberEnd, RoundVerdict } from "../work/gang.ts";
+
+export function endRound(turn: Turn, job: Job): void {
+  // The sweep ends the tasks of a job that is being stopped.
+  if (job.stopping !== null) return;
+  const verdict = judge(turn, job);
+  const entry = { kind: "roundEnded", v: 1, job: job.number } as const;
+  if (verdict.kind !== "failed" || !mayAsk(job)) return emit(turn, { ...entry, verdict });
+  const blamed = endReason(verdict.reason).charged ? verdict.rank : null;
+  emit(turn, { ...entry, verdict: { kind: "again", until: turn.time, blamed, setbacks: 0 } });
+  askTasks(turn, job, 0, job.tasks.count, verdict.reason);
+}
+
+function judge(turn: Turn, job: Job): RoundVerdict {
+  const { ends, round } = gangOf(job);
+  if (ends.every(isSuccess)) return { kind: "succeeded" };
+  const poison = ends.find((end) => isPoison(job, end));
+  if (poison) return failed({ ...poison, code: endReasons.poison.code });
+  const failures = ends.filter((end) => !isSuccess(end) && end.code !== endReasons.roundOver.code);
+  if (failures.length === 0 || failures.some(isNobodysFault)) return setback(turn, job);
+  const cause = present(failures.toSorted((a, b) => doubtOf(a) - doubtOf(b))[0], "first failure");
+  const count = (job.tasks.run?.failures[0] ?? 0) + 1;
+  if (!reasonOf(cause).retry || count >= job.spec.retry.attempts) return failed(cause);
+  const until = turn.time + backoff(job, 0, round, count);
+  return { kind: "again", until, blamed: cause.task, setbacks: 0 };
+}
+
+/**
+ * Deaths count for each rank, or a large gang would fail after the few that its many machines meet by chance.
+ * They need not be on different workers, because a gang avoids those workers whenever it can (W9).
+ */
+function isPoison(job: Job, { task, code }: MemberEnd): boolean {
+  const deaths = job.deaths.get(task)?.length ?? 0;
+  return code === endReasons.workerLost.code && deaths >= limits.deathsMax;
+}
+
+function reasonOf({ code }: MemberEnd) {
+  return endReason(code & ~storedBit);
+}
+
+function isNobodysFault(end: MemberEnd): boolean {
+  const { retry, charged } = reasonOf(end);
+  return retry && !charged;
+}
+
+/**
+ * The report of a neighbour can overtake that of the member that failed first. No neighbour makes a member run
+ * out of memory, whereas a broken connection only says that something else went wrong.
+ */
+function doubtOf({ code, value }: MemberEnd): number {
+  if (code === endReasons.outOfMemory.code) return 0;
+  return parseError(value).name === gangBrokenName ? 2 : 1;
+}
+
+/** The name of the errors of `ctx.gang`. */
+const gangBrokenName = "GangError";
+
+function failed(cause: MemberEnd): RoundVerdict {
+  const reason = reasonOf(cause);
+  const message = `Rank ${cause.task} of its gang failed: ${lastWords(reason, cause.value)}`;
+  const error = asciiJson({ name: endReasons.stopped.name, message });
+  return { kind: "failed", rank: cause.task, reason: reason.code, error };
+}
+
+/** The core has no TextEncoder, so other characters are escaped. */
+function asciiJson(value: object): Uint8Array {
+  const escaped = (letter: string) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  const json = JSON.stringify(value).replaceAll(/[^ -~]/g, escaped);
+  return Uint8Array.from(json, (letter) => letter.charCodeAt(0));
+}
+
+/** The next round starts at once. Only if rounds keep breaking early does it wait, longer each time. */
+function setback(turn: Turn, job: Job): RoundVerdict {
+  const gang = gangOf(job);
+  const lasted = gang.ends.some(({ micros }) => micros >= limits.restartsForgottenMs * 1_000);
+  const setbacks = lasted ? 1 : gang.setbacks + 1;
+  const doublings = Math.min(setbacks - limits.roundsAtOnce - 1, 16);
+  const pause = doublings < 0 ? 0 : Math.min(limits.restartMs << doublings, limits.restartMaxMs);
+  const forInputs = gang.ends.map((end) => delayAfter(job, end));
+  return {
+    kind: "again",
+    until: turn.time + Math.max(pause, ...forInputs),
+    blamed: null,
+    setbacks,
+  };
+}

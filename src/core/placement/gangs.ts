@@ -1,0 +1,85 @@
+// Starts a round of a gang: all members in one batch, or none (R1).
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { present } from "../invariants.ts";
+import { gangOf } from "../members/ends.ts";
+import type { Job, State, TaskClass, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { shapeOf, type Room } from "./choose.ts";
+import { isKept, keyRoom, queueRoom } from "./filters.ts";
+import { roomBesideGang } from "./gang-reservation.ts";
+import { chooseBerths, freeBerths, isAllowed, sumOf, type Berth } from "./gang-room.ts";
+
+/** The host at which other machines reach a worker. It is undefined until the worker's registration is done. */
+export type HostOf = (worker: WorkerNumber) => string | undefined;
+
+const looksPerMember = 4;
+
+/** Starts the oldest gang of the class that fits, and returns its size, or 0. */
+export function placeGang(turn: Turn, room: Room, own: TaskClass, hostOf?: HostOf): number {
+  const { state } = turn;
+  const { jobs, head } = own.open;
+  const first = state.jobs.get(jobs[head] ?? 0);
+  if (!first || queueRoom(present(state.queues.get(own.queue), "queue")) === 0) return 0;
+  const host = (worker: Worker) => (hostOf ? hostOf(worker.number) : worker.info.hostname);
+  const { suitable } = shapeOf(room, first, own);
+  room.looks -= suitable.length;
+  const free = freeBerths(first, suitable).filter(({ worker }) => host(worker) !== undefined);
+  // All gangs of the class find the same room, except the one that has reserved some.
+  const common = free.filter(({ worker }) => !isKeptFrom(state, null, own, worker));
+  const commonCount = sumOf(common);
+  for (let i = head; i < jobs.length && room.looks > 0; i++) {
+    room.looks--;
+    const job = present(state.jobs.get(jobs[i] ?? 0), "job of a class");
+    const reserves = job.number === state.gangs.reserving;
+    const berths = reserves
+      ? free.filter((one) => !isKeptFrom(state, job, own, one.worker))
+      : common;
+    const size = job.tasks.count;
+    if ((reserves ? sumOf(berths) : commonCount) < size || !mayStart(state, job)) continue;
+    startRound(turn, job, chooseBerths(job, berths), host);
+    room.looks -= size * looksPerMember;
+    return size;
+  }
+  return 0;
+}
+
+/** Whether a reservation keeps the gang off the worker. It may be that of another gang of the same class. */
+export function isKeptFrom(state: State, job: Job | null, own: TaskClass, worker: Worker): boolean {
+  if (state.reserved.get(worker.number) !== own) return isKept(state, own, worker);
+  const holder = state.jobs.get(state.gangs.reserving);
+  return holder !== job && holder?.spec.childOf?.keeps !== true;
+}
+
+function mayStart(state: State, job: Job): boolean {
+  if (job.stopping !== null || keyRoom(state, job) === 0) return false;
+  return isAllowed(state, job) && roomBesideGang(state, job) >= job.tasks.count;
+}
+
+function startRound(
+  turn: Turn,
+  job: Job,
+  berths: readonly Berth[],
+  hostOf: (worker: Worker) => string | undefined,
+): void {
+  const round = gangOf(job).round + 1;
+  const isLocal = areOnOneMachine(berths);
+  const hosts = berths.flatMap(({ worker, count }) => {
+    const host = isLocal ? "127.0.0.1" : present(hostOf(worker), "host of a worker");
+    return Array.from({ length: count }, () => host);
+  });
+  if (job.number === turn.state.gangs.reserving) turn.state.gangs.justFreed = true;
+  emit(turn, { kind: "roundStarted", v: 1, job: job.number, round, hosts });
+  let first = 0;
+  for (const { worker, count } of berths) {
+    const range = { job: job.number, first, count, attempt: round };
+    emit(turn, { kind: "assigned", v: 1, ...range, worker: worker.number });
+    first += count;
+  }
+}
+
+/** Host names do not tell, because containers may share one without sharing their loopback. */
+function areOnOneMachine(berths: readonly Berth[]): boolean {
+  const networks = new Set(berths.map(({ worker }) => worker.info.network ?? worker.number));
+  return networks.size === 1;
+}
