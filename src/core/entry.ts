@@ -310,6 +310,7 @@ export interface Asked {
     | "cancelJob"
     | "cancelTask"
     | "closeJob"
+    | "answer"
     | "setQueue"
     | "pauseQueue"
     | "resumeQueue"

@@ -158,7 +158,7 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
     case "wait":
       return wait(turn, request);
     case "answer":
-      return answer(turn, request);
+      return audited(turn, request, answer);
     case "cancelJob":
       return audited(turn, request, cancelJob);
     case "cancelTask":

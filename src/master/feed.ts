@@ -3,6 +3,7 @@
 
 import { keepsAudit } from "../core/commands/audit.ts";
 import type { Effect } from "../core/effect.ts";
+import { isAsking } from "../core/marks/asks.ts";
 import type { Note } from "../core/note.ts";
 import type { State } from "../core/state.ts";
 import { endReasons } from "../protocol/model.ts";
@@ -49,6 +50,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "attempt": {
       const { job, task, attempt, reason, charged, started, micros, logBytes, error } = effect;
       const worker = workerId(state, effect.worker);
+      const found = state.jobs.get(job);
       return {
         kind: "attempt",
         job,
@@ -61,6 +63,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
         micros,
         logBytes,
         error: error ?? lossOf(state, effect),
+        ...(found && isAsking(found, task) && { asks: true }),
       };
     }
     case "jobEnded": {

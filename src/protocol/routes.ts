@@ -154,7 +154,8 @@ export const routes = {
     may: may.submit,
     only: ownJobs,
     status: 201,
-    summary: "Create a new job from the inputs whose tasks did not succeed",
+    summary:
+      "Create a new job from the inputs whose tasks did not succeed; if the job has not ended, retry its tasks that ask",
     params: jobPath,
     body: z.strictObject({}).default({}),
     answer: jobSchema,
@@ -173,7 +174,7 @@ export const routes = {
     path: "/v1/jobs:retry",
     may: may.submit,
     only: ownJobs,
-    summary: "Retry all jobs that match a filter and ended without success",
+    summary: "Retry all jobs that match a filter and ended without success, or have tasks that ask",
     body: z.strictObject(bulkBody),
     answer: bulkSchema,
   },

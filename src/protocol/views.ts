@@ -336,8 +336,8 @@ export const statusSchema = z.object({
   tasks: counts,
   /** The number of services in each state. Absent without any. `jobs` and `tasks` leave services out. */
   services: z.partialRecord(z.enum(serviceStates), z.int()).optional(),
-  /** The tasks that ask what to do. Absent without any. `tasks` has them under `backoff`. */
-  asks: z.object({ tasks: z.int() }).optional(),
+  /** The tasks that ask, with the ids of at most 5 of their jobs. `tasks` has them under `backoff`. */
+  asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
   snapshot: z.object({ index: z.int() }).nullable(),
   archive: z.object({ watermark: z.int() }),

@@ -4,9 +4,9 @@
 
 import type { Effect } from "../effect.ts";
 import type { Asked } from "../entry.ts";
-import type { Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import type { AnswerRequest } from "./asking.ts";
 import type { ForgetWorkerRequest } from "./forget-worker.ts";
 import type { SetQueueRequest } from "./queue.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./stop.ts";
@@ -21,6 +21,7 @@ export interface Asker {
 }
 
 type Audited =
+  | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
   | CloseRequest
@@ -31,11 +32,11 @@ type Audited =
 type Action = Pick<Asked, "what" | "on">;
 
 /** Decides a request by `command`, and adds `asked` if it changed something. */
-export function audited<R extends Audited>(
+export function audited<R extends Audited, A>(
   turn: Turn,
   request: R & { readonly asker?: Asker | undefined },
-  command: (turn: Turn, request: R) => Answer,
-): Answer {
+  command: (turn: Turn, request: R) => A,
+): A {
   const { state, entries } = turn;
   if (!request.asker || !keepsAudit(state)) return command(turn, request);
   const action = actionOf(state, request);
@@ -70,6 +71,9 @@ function actionOf(
   if (!job) return undefined;
   if (request.kind === "cancelTask") return { what: "cancelTask", on: `${job.id}/${request.task}` };
   if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
+  if (request.kind === "answer") {
+    return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
+  }
   // Closing one's own job is part of submitting it.
   return job.spec.by === request.asker?.name ? undefined : { what: "closeJob", on: job.id };
 }

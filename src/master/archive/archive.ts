@@ -163,6 +163,8 @@ export interface AttemptEnded {
   readonly micros: number;
   readonly logBytes: number;
   readonly error: Uint8Array | null;
+  /** The task now asks what to do. Only the timeline keeps this. */
+  readonly asks?: boolean;
 }
 
 export interface JobEnded {
@@ -218,7 +220,7 @@ export interface RecordedOutcome extends OutcomeItem, Position {
   readonly wall: number;
 }
 
-export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task"> {
+export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task" | "asks"> {
   /** Wall clock of the batch that recorded its end. */
   readonly ended: number;
 }

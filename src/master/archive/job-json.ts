@@ -37,6 +37,8 @@ export interface JobRecord {
   readonly ended: string | null;
   /** The JSON is written before the job retires. `JobRow.retired` has the current value. */
   readonly retired: false;
+  /** The number of children that its tasks have submitted. Absent without any. */
+  readonly children?: number;
 }
 
 export interface JobJson extends JobRecord {
@@ -56,7 +58,7 @@ export function decodeJob(json: string): JobJson {
 
 export function jobRecord(job: Job): JobRecord {
   const { spec } = job;
-  return {
+  const record: JobRecord = {
     id: job.id,
     number: job.number,
     state: jobStateOf(job),
@@ -82,4 +84,5 @@ export function jobRecord(job: Job): JobRecord {
     ended: iso(job.endedWall),
     retired: false,
   };
+  return job.flow?.children ? Object.assign(record, { children: job.flow.children }) : record;
 }

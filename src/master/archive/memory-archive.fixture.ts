@@ -146,7 +146,7 @@ export class MemoryArchive implements Archive {
         this.#blocks.push({ ...event, index, wall });
         return this.#grow(event.job, event.block.length);
       case "attempt": {
-        const { kind: _, job, task, ...record } = event;
+        const { kind: _, asks: _asks, job, task, ...record } = event;
         this.#attempts.push({ seq: ++this.#seq, job, task, record: { ...record, ended: wall } });
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }

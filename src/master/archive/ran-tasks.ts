@@ -13,7 +13,7 @@ export interface RanTask {
   readonly message?: string;
 }
 
-const messageCharsMax = 300;
+export const messageCharsMax = 300;
 
 /** Returns the tasks in any order, and leaves out those without an outcome. */
 export function ranTasksOf(

@@ -116,6 +116,11 @@ export function inQueues(state: State): { readonly waiting: number; readonly ass
   return { waiting, assigned };
 }
 
+/** The assigned tasks that wait for children. */
+export function sleepingTasks(state: State): number {
+  return jobQueues(state).reduce((sum, { asleep }) => sum + asleep, 0);
+}
+
 /** The number of jobs that are versions of services and have not ended. */
 export function openVersions({ queues }: State): number {
   return queues.get(servicesQueue)?.jobs ?? 0;

@@ -3,6 +3,7 @@
 
 import type { Demand } from "../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
+import { awakeOn } from "../../core/accounting.ts";
 import { nextStartAt } from "../../core/marks/pace.ts";
 import { keyPaceOf } from "../../core/marks/rates.ts";
 import { averageMicros } from "../../core/placement/ahead.ts";
@@ -83,9 +84,11 @@ function runningSlots(state: State, query: DemandQuery): Map<string, Slots> {
   for (const worker of state.workers.values()) {
     const isOwn = query.up.has(worker);
     if (!isOwn && !isOpen(state, worker)) continue;
-    for (const [number, count] of worker.active) {
+    for (const number of worker.active.keys()) {
       const job = state.jobs.get(number);
       if (!job) continue;
+      // A task that sleeps has lent its room, and its children are counted in it.
+      const count = awakeOn(worker, job);
       const slots = slotsOf(byClass, job, query.shape);
       const work = count * weightOf(state, job, query);
       if (isOwn) slots.running += count;

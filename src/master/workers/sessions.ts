@@ -35,7 +35,8 @@ import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { Strangers } from "./strangers.ts";
-import { cancelMessage, drainMessage, registration, verdictMessages, withData } from "./verdict.ts";
+import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
+import { verdictMessages, withData } from "./verdict.ts";
 
 export class WorkerSessions {
   readonly #ports: SessionsPorts;
@@ -194,6 +195,10 @@ export class WorkerSessions {
       else if (effect.kind === "cancel") {
         this.#flush(state, starts);
         this.sendTo(effect.worker, { ...cancelMessage(this.#term, effect), index: state.index });
+      } else if (effect.kind === "lend") {
+        this.#flush(state, starts);
+        const order = lendMessage(state, effect);
+        if (order) this.sendTo(effect.worker, order);
       } else if (effect.kind === "drain") this.#drain(state, effect.worker);
       else if (effect.kind === "recorded") {
         const { index } = state;

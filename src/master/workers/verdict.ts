@@ -2,17 +2,20 @@
 
 import { positionOf } from "../../core/elections.ts";
 import { forgotten, reconcile, type HeldRange } from "../../core/commands/reconcile.ts";
+import type { Effect } from "../../core/effect.ts";
+import { sleepersOn } from "../../core/marks/sleep.ts";
 import type { State, Worker } from "../../core/state.ts";
 import type {
   MasterCancel,
   MasterDrain,
+  MasterLend,
   MasterMessage,
   OutcomeBlock,
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, flowsProtocol } from "../../protocol/model.ts";
 import { startMessages, type Unseal } from "./orders.ts";
 
 export function verdictMessages(
@@ -25,8 +28,10 @@ export function verdictMessages(
   const { kill, resend } = reconcile(state, worker, held);
   const position = positionOf(state);
   const from = position ? { position } : {};
+  const asleep = lends(worker) ? sleepersOn(state, worker) : [];
+  const lent = asleep.length > 0 && { lent: asleep };
   return [
-    { kind: "verdict", term: state.term, kill, recorded: worker.reports, ...from },
+    { kind: "verdict", term: state.term, kill, recorded: worker.reports, ...from, ...lent },
     // Always sent, because a drain may have been undone while the worker was disconnected.
     drainMessage(state, worker),
     ...cancelMessages(state, worker, held),
@@ -62,6 +67,19 @@ export function drainMessage(state: State, worker: Worker): MasterDrain {
   const left = worker.drainDeadline === 0 ? 0 : Math.max(1, worker.drainDeadline - state.time);
   const { drainExit: exit } = worker;
   return { kind: "drain", term: state.term, on, exit, deadlineMs: on ? left : 0 };
+}
+
+/** Undefined for an older worker, which would end its session over an order that it does not know. */
+export function lendMessage(
+  { term, workers }: State,
+  { worker, job, task, attempt, on }: Extract<Effect, { kind: "lend" }>,
+): MasterLend | undefined {
+  if (!lends(workers.get(worker))) return undefined;
+  return { kind: "lend", term, ranges: [{ job, first: task, count: 1, attempt }], on };
+}
+
+function lends(worker: Worker | undefined): boolean {
+  return worker !== undefined && worker.info.protocol >= flowsProtocol;
 }
 
 export function cancelMessage(

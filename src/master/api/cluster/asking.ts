@@ -1,13 +1,13 @@
-// Names the tasks that ask what to do, for `skein status` and the overview.
+// Names the tasks that ask what to do, for `skein status`, the overview and the gauges.
 
 import { asksOf, isAsking } from "../../../core/marks/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
+import type { StatusView } from "../../../protocol/views.ts";
 
 /** Reports the oldest `max` jobs whose tasks ask, and counts the others. */
 export function askingProblems(state: State, max: number) {
-  const jobs: Job[] = [];
-  for (const job of state.jobs.values()) if (asksOf(job)) jobs.push(job);
+  const jobs = askingJobs(state);
   const problems = jobs.slice(0, max).map(problemOf);
   const more = jobs.length - max;
   if (more <= 0) return problems;
@@ -15,10 +15,19 @@ export function askingProblems(state: State, max: number) {
   return [...problems, { text, hint: "skein job list --filter asks:true", link: "/jobs" }];
 }
 
-export function countAsking(state: State): number {
-  let tasks = 0;
-  for (const job of state.jobs.values()) tasks += asksOf(job)?.tasks ?? 0;
-  return tasks;
+const namedMax = 5;
+
+/** Counts the tasks that ask, and names the oldest of their jobs. Undefined if none asks. */
+export function askingTasks(state: State): StatusView["asks"] {
+  const jobs = askingJobs(state);
+  const tasks = jobs.reduce((sum, job) => sum + (asksOf(job)?.tasks ?? 0), 0);
+  return tasks === 0 ? undefined : { tasks, jobs: jobs.slice(0, namedMax).map(({ id }) => id) };
+}
+
+function askingJobs(state: State): Job[] {
+  const jobs: Job[] = [];
+  for (const job of state.jobs.values()) if (asksOf(job)) jobs.push(job);
+  return jobs;
 }
 
 function problemOf(job: Job): { text: string; hint: string; link: string } {

@@ -3,6 +3,7 @@
 import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/commands/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
+import { asksOf } from "../../../core/marks/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -152,10 +153,13 @@ function failedIn({ counts }: Job["tasks"]): number {
   return counts[taskState.failed] ?? 0;
 }
 
-/** Extrapolates from the job's rate so far. An open job has no estimate, because its size is unknown. */
+/**
+ * Extrapolates from the job's rate so far. An open job has no estimate, because its size is unknown, and
+ * neither has one that waits for a person.
+ */
 function etaOf(job: Job, wall: number): number | null {
   const rest = unended(job);
   const done = job.tasks.count - rest;
-  if (job.open || done === 0) return null;
+  if (job.open || done === 0 || asksOf(job)) return null;
   return Math.round(((wall - job.startedWall) * rest) / done);
 }

@@ -1,5 +1,5 @@
 // The gauges that a master reads from its state and its parts at scrape time. They iterate over queues,
-// classes, workers, masters and replicas, never over other tasks, so a scrape is always cheap.
+// classes, jobs, workers, masters and replicas, never over other tasks, so a scrape is cheap.
 //
 // They may see a batch that is not durable yet. A gauge promises nothing, and must work when the journal does
 // not.
@@ -7,12 +7,14 @@
 import { shownState } from "../../../core/commands/worker.ts";
 import { servicesQueue, workerStates } from "../../../protocol/model.ts";
 import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../metrics/series.ts";
+import { sleepingTasks } from "../../metrics/series.ts";
 import type { State } from "../../../core/state.ts";
 import type { Master } from "../../parts.ts";
 import type { Metrics } from "../../metrics/metrics.ts";
 import type { GaugeSample } from "../../metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
+import { askingTasks } from "./asking.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -40,6 +42,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
   const see = <T>(read: (state: State) => T) => loop.peek(read);
   addTasks(metrics, see, () => loop.time());
+  addFlows(metrics, see);
   addWorkers(metrics, see);
   metrics.registry.gauge(
     {
@@ -98,6 +101,23 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
       labels: ["queue"],
     },
     () => see((state) => oldestByQueue(state, time(), (name) => queues.of(name))),
+  );
+}
+
+function addFlows({ registry }: Metrics, see: See): void {
+  registry.gauge(
+    {
+      name: "skein_tasks_asking",
+      help: `Tasks that have failed and ask what to do. They also count as waiting. ${sameOnAll}`,
+    },
+    () => see((state) => [[askingTasks(state)?.tasks ?? 0]]),
+  );
+  registry.gauge(
+    {
+      name: "skein_tasks_asleep",
+      help: `Tasks that wait for children and lend their cpu and memory. They also count as assigned. ${sameOnAll}`,
+    },
+    () => see((state) => [[sleepingTasks(state)]]),
   );
 }
 

@@ -1,5 +1,6 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
+import { awakeOn } from "../../../core/accounting.ts";
 import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -9,10 +10,10 @@ import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import { freshLeader } from "../http/not-leading.ts";
-import { cpus, inQueues, oldestWait, openVersions } from "../../metrics/series.ts";
+import { cpus, inQueues, oldestWait, openVersions, sleepingTasks } from "../../metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
 import { serviceCounts } from "../services/problems.ts";
-import { countAsking } from "./asking.ts";
+import { askingTasks } from "./asking.ts";
 import { problemsOf } from "./attention.ts";
 import { mastersIn } from "./masters.ts";
 import { survives } from "./survives.ts";
@@ -29,7 +30,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
   const { identity, journal, loop, archive } = master;
   const workers = [...state.workers.values()];
   const tasks = countTasks(state);
-  const asking = tasks.backoff > 0 ? countAsking(state) : 0;
+  const asks = askingTasks(state);
   return {
     verdict: healthVerdict(master, state, time),
     journal: {
@@ -62,7 +63,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
     jobs: jobCounts(state),
     tasks,
-    ...(asking > 0 && { asks: { tasks: asking } }),
+    ...(asks && { asks }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
@@ -119,6 +120,7 @@ export function healthVerdict(master: Master, state: State, time: number): strin
 
 function healthy(state: State, time: number): string {
   const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
+  const asleep = sleepingTasks(state);
   const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);
   const { waiting } = inQueues(state);
   const waited = oldestWait(state, time);
@@ -129,6 +131,7 @@ function healthy(state: State, time: number): string {
     workersText(workers.length),
     `${running === 1 ? "1 task" : `${running} tasks`} running`,
   ];
+  if (asleep > 0) parts.push(`${asleep} asleep`);
   if (waiting > 0) parts.push(`${waiting} waiting`);
   const isAnyReady = [...state.classes.values()].some(({ queue }) => queue !== servicesQueue);
   if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
@@ -136,11 +139,12 @@ function healthy(state: State, time: number): string {
   return `Healthy: ${parts.join(", ")}.`;
 }
 
-/** Without replicas. */
-function tasksRunning(state: State, { active, activeCount }: Worker): number {
-  let running = activeCount;
-  for (const [job, count] of state.services.size === 0 ? [] : active) {
-    if (state.jobs.get(job)?.spec.serves) running -= count;
+/** Without replicas, and without tasks that sleep. */
+function tasksRunning(state: State, worker: Worker): number {
+  let running = 0;
+  for (const number of worker.active.keys()) {
+    const job = state.jobs.get(number);
+    if (job && !job.spec.serves) running += awakeOn(worker, job);
   }
   return running;
 }

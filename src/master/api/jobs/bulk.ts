@@ -5,7 +5,7 @@
 
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { parseFilter } from "../../../protocol/filter.ts";
+import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
@@ -23,12 +23,25 @@ const atOnce = 64;
 /** Retries run with less concurrency because each one reads its job's inputs. */
 const retriesAtOnce = 4;
 
+/** A kind of job that a change applies to. */
+interface Eligible {
+  readonly states: readonly JobView["state"][];
+  readonly terms: readonly Term[];
+}
+
+const retriable: readonly Eligible[] = [
+  { states: liveStates, terms: [{ kind: "is", field: "asks", not: false, values: ["true"] }] },
+  { states: ["failed", "cancelled"], terms: [] },
+];
+
 export async function handleCancelJobs(
   context: ApiContext,
   { bearer: asker, body }: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { master } = context;
-  const { fitting, note } = await fittingJobs(context, asker, body, liveStates);
+  const { fitting, note } = await fittingJobs(context, asker, body, [
+    { states: liveStates, terms: [] },
+  ]);
   if (body.dryRun) return { ...planned(fitting), note };
   const changed = await changeAll(fitting, atOnce, async ({ number }) => {
     await ask(master, {
@@ -47,7 +60,7 @@ export async function handleRetryJobs(
   context: ApiContext,
   { bearer: asker, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const { fitting, note } = await fittingJobs(context, asker, body, ["failed", "cancelled"]);
+  const { fitting, note } = await fittingJobs(context, asker, body, retriable);
   if (body.dryRun) return { ...planned(fitting), note };
   const { traceparent: trace } = request.headers;
   const changed = await changeAll(fitting, retriesAtOnce, async ({ id, number }) => {
@@ -71,7 +84,7 @@ async function fittingJobs(
     filter,
     expectedCount,
   }: { readonly filter: string; readonly expectedCount?: number | undefined },
-  states: readonly JobView["state"][],
+  eligible: readonly Eligible[],
 ): Promise<{ readonly fitting: readonly JobView[]; readonly note: string | undefined }> {
   if (filter.trim() === "") {
     throw new SkeinError("invalid", "filter: an empty filter would match all jobs.", {
@@ -87,16 +100,25 @@ async function fittingJobs(
   const own = isAmong(bearer, may.operate) ? [] : [byName];
   const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
   const ordinary = [...own, { ...inServices, not: true }];
-  const fitting: JobView[] = [];
-  let cursor: string | undefined;
-  do {
-    const page = await listJobs(context, { filter, limit: 1_000, cursor }, states, ordinary);
-    if (cursor === undefined) checkCount(page.total, expectedCount);
-    fitting.push(...page.items);
-    cursor = page.nextCursor ?? undefined;
-  } while (cursor !== undefined);
+  const list = ({ states, terms }: Eligible, limit: number, cursor?: string) =>
+    listJobs(context, { filter, limit, cursor }, states, [...ordinary, ...terms]);
+  let total = 0;
+  for (const kind of eligible) total += (await list(kind, 1)).total;
+  checkCount(total, expectedCount);
+  // A job that ends between two lists is in both.
+  const found = new Map<string, JobView>();
+  for (const kind of eligible) {
+    let cursor: string | undefined;
+    do {
+      const page = await list(kind, 1_000, cursor);
+      for (const job of page.items) found.set(job.id, job);
+      cursor = page.nextCursor ?? undefined;
+    } while (cursor !== undefined);
+  }
+  const fitting = [...found.values()];
   // Some jobs may have ended between two pages.
   checkCount(fitting.length, expectedCount);
+  const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
   return { fitting, note: leftAlone(versions) };
 }

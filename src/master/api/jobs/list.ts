@@ -2,6 +2,7 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { asksOf } from "../../../core/marks/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, labelOf, labelPrefix, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
@@ -171,7 +172,7 @@ function* unfinished(state: State): Iterable<Job> {
 function valueOf(job: Job, field: string): string | number | null | undefined {
   const { spec, createdWall } = job;
   if (isTrait(field)) return traitsOf(spec)[field];
-  if (field === "asks") return String(jobView(job).asks !== undefined);
+  if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(spec.labels, field);
   const { queue, task, by } = spec;
   return { queue, task, by, created: createdWall, ended: null }[field];

@@ -32,7 +32,7 @@ export async function handlePart(
   await securePayloads(master, input.payloads, { lines: bytes });
   const job = await findOwnJob(context, call);
   try {
-    const request = { kind: "part", job, part: params.part, input, asker: call.bearer } as const;
+    const request = { kind: "part", job, part: params.part, input, ...sender(call) } as const;
     const { tasks } = await ask(master, request, bytes.length + 256);
     return { tasks };
   } catch (error) {
@@ -41,6 +41,11 @@ export async function handlePart(
     if (retired) return archivedPart(context, job, query.first, input);
     throw error;
   }
+}
+
+/** A task may be sending to a child that it has claimed, and the core then compares the inputs (F2). */
+function sender({ bearer }: Call<"part"> | Call<"close">) {
+  return { asker: bearer, ...(bearer.pass && { from: bearer.pass }) };
 }
 
 /** Handles a part sent again for a retired job, by comparing it with the archived inputs. */
@@ -65,6 +70,6 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
-  await ask(context.master, { kind: "close", job, parts, asker: call.bearer });
+  await ask(context.master, { kind: "close", job, parts, ...sender(call) });
   return seeJob(context, job, jobView, viewOfRow);
 }

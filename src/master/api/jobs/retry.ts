@@ -1,6 +1,6 @@
 // POST /v1/jobs/:job/retry: creates a new job from the inputs of the tasks that did not succeed (K3). A large
 // job is submitted in parts and then closed. The parts are deterministic, so a repeated request with the same
-// key resumes the same job.
+// key resumes the same job. If the job has not ended, its tasks that ask are retried in place instead (F9).
 
 import { crc32 } from "node:zlib";
 import { refuseVersion } from "../../../core/commands/stop.ts";
@@ -15,6 +15,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../archive/archive.ts";
 import { ask, look, toError } from "../../loop/ask.ts";
+import { retryAsking } from "../flows/retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
@@ -72,6 +73,10 @@ export async function retry(
     (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
   );
   if (source.spec.serves) throw toError(refuseVersion(source));
+  const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
+  if (await retryAsking(master, { job: number, key, asker: request.asker })) {
+    return seeJob(context, number, jobView, viewOfRow);
+  }
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
       hint: "Wait for it to end, or cancel it first.",
@@ -90,12 +95,18 @@ export async function retry(
       hint: "There is nothing to retry; submit a new job to run it again.",
     });
   }
-  const decision = await decisionFor(context, request, source, { first, open: !first.done });
+  const decision = await decisionFor(context, request, source, { first, key });
   const bytes = first.items.reduce((sum, part) => sum + part.bytes.length, 512);
-  const { job } = await ask(master, { ...decision, asker: request.asker }, bytes);
+  const { job, skipped } = await ask(master, { ...decision, asker: request.asker }, bytes);
+  if (skipped) throw nameIsTaken(await seeJob(context, job, jobView, viewOfRow));
   // The key may belong to an earlier retry that is already closed.
   if (!first.done && (await isOpen(context, job))) await addRest(context, job, parts);
   return seeJob(context, job, jobView, viewOfRow);
+}
+
+function nameIsTaken({ id, unique }: JobView): SkeinError {
+  const message = `Job ${id} has the same unique name, ${JSON.stringify(unique)}, and has not ended.`;
+  return new SkeinError("conflict", message, { hint: "Wait for it to end, or cancel it first." });
 }
 
 function isOpen({ master }: ApiContext, job: number): Promise<boolean> {
@@ -104,9 +115,9 @@ function isOpen({ master }: ApiContext, job: number): Promise<boolean> {
 
 async function decisionFor(
   context: ApiContext,
-  { asker, keyOf, trace }: RetryRequest,
+  { asker, trace }: RetryRequest,
   { id, spec }: Source,
-  { first, open }: { readonly first: Some; readonly open: boolean },
+  { first, key }: { readonly first: Some; readonly key: RequestKey | null },
 ): Promise<SubmitRequest> {
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = spec.after.filter(({ mode }) => mode === "all");
@@ -115,21 +126,24 @@ async function decisionFor(
   for (const { payloads, bytes } of first.items) {
     await securePayloads(context.master, payloads, { lines: bytes, retryOf: id });
   }
-  const scope = `${spec.namespace} retry`;
-  const content = Buffer.from(`retry ${id}`);
   const own = newJobId();
-  const { spec: traced, span } = traceSubmit(trace, spec, own);
+  const { spec: traced, span } = traceSubmit(trace, specOfRetry(spec), own);
   span?.end();
   return {
     kind: "submit",
     id: own,
     spec: { ...traced, after, by: asker.name, retryOf: id },
-    open,
-    key: keyOf(scope, content),
+    open: !first.done,
+    key,
     parts: first.items,
     archived,
     strictQueues: context.master.settings.strictQueues,
   };
+}
+
+/** A retry is no child and no scheduled run. It repeats old work, so it must not replace a newer job. */
+function specOfRetry({ childOf: _childOf, scheduled: _scheduled, ...spec }: JobSpec): JobSpec {
+  return spec.unique === undefined ? spec : { ...spec, overlap: "skip" };
 }
 
 async function addRest(

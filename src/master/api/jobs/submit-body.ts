@@ -1,6 +1,7 @@
 // Parses the body of a submit into a head (the job's spec and options) and input lines, which stay bytes
 // (K2).
 
+import type { Parent } from "../../../core/work/flow.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { submitSchema } from "../../../protocol/job-spec.ts";
 import {
@@ -18,6 +19,9 @@ export interface SubmitHead {
   readonly key: string | undefined;
   readonly open: boolean;
   readonly payloads: readonly string[];
+  /** What a child takes from its parent, because the submit does not name it. */
+  readonly inherits: Parent["inherits"];
+  readonly outlive: boolean;
 }
 
 export interface SubmitBody {
@@ -86,7 +90,9 @@ function cacheKey(by: string, head: string): string {
 function parseHead(value: unknown, by: string): SubmitHead {
   const parsed = headSchema.safeParse(value);
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
-  const { spec, key, open } = parsed.data;
+  const { spec, key, open, outlive = false } = parsed.data;
+  // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
+  const { spec: given } = value as { readonly spec: Partial<JobSpec> };
   const pieces = piecesOf(spec.code);
   const command = spec.code.kind === "command" ? spec.code : undefined;
   checkWorkingDirectory(spec.code);
@@ -99,6 +105,8 @@ function parseHead(value: unknown, by: string): SubmitHead {
     key,
     open,
     payloads,
+    inherits: { queue: given.queue === undefined, priority: given.priority === undefined },
+    outlive,
   };
 }
 

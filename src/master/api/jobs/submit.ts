@@ -2,7 +2,7 @@
 // body that repeats is parsed only once (submit-body.ts). A waiting request subscribes inside the callback of
 // its own batch, so it cannot miss the outcome.
 
-import { randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { SubmitRequest } from "../../../core/commands/submit.ts";
 import type { Request } from "../../../core/machine.ts";
@@ -48,18 +48,28 @@ export async function handleSubmit(context: ApiContext, call: SubmitCall): Promi
   const scope = spec.namespace;
   const id = newJobId();
   const { spec: traced, span } = traceSubmit(request.headers["traceparent"], spec, id);
+  const key = requestKey({ request, own: head.key, scope, content: bytes });
+  const waitMs = query.wait ?? 0;
+  const parent = bearer.pass && {
+    ...bearer.pass,
+    body: key?.fingerprint ?? hash("sha256", bytes),
+    inherits: head.inherits,
+    outlive: head.outlive,
+    waits: waitMs > 0,
+  };
   const decision: SubmitRequest & Request = {
     kind: "submit",
     asker: bearer,
     id,
     spec: after.length === 0 ? traced : { ...traced, after },
     open: head.open,
-    key: requestKey({ request, own: head.key, scope, content: bytes }),
+    key,
     parts: toParts(lines, head.payloads),
     archived,
     strictQueues: master.settings.strictQueues,
+    ...(parent && { parent }),
   };
-  const submitted = { decision, bytes: bytes.length + 512, waitMs: query.wait ?? 0 };
+  const submitted = { decision, bytes: bytes.length + 512, waitMs };
   try {
     return await decided(context, submitted, call.reply.raw);
   } catch (error) {
@@ -116,10 +126,10 @@ function decided(
     // Only inside this callback is the state durable, with no later change applied.
     loop.request(decision, bytes, (answer) => {
       if (!answer.ok) return void submitError(context, decision, answer).then(reject);
-      const { job, isNew } = answer;
+      const { job, isNew, skipped } = answer;
       const resolve = (text: JsonText | Promise<JsonText>) =>
-        settle(isNew ? text : Promise.resolve(text).then(asKnown));
-      if (decision.open) context.watch.opened(job);
+        settle(isNew ? text : Promise.resolve(text).then((known) => asKnown(known, skipped)));
+      if (decision.open && !skipped) context.watch.opened(job);
       if (waitMs > 0 && loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
         return waitForOutcome(context, { job, ms: waitMs, response }, resolve, reject);
       }
@@ -131,10 +141,11 @@ function decided(
   });
 }
 
-/** Marks a job that already existed under its key. A client that gives up may cancel only a job it created. */
-function asKnown({ text }: JsonText): JsonText {
+/** Marks a job that existed already. A client that gives up may cancel only a job it created. */
+function asKnown({ text }: JsonText, skipped = false): JsonText {
+  const more = skipped ? `,"skipped":true` : "";
   // Every response in this file is a string that holds a job view.
-  return new JsonText(`${(text as string).slice(0, -1)},"isNew":false}`);
+  return new JsonText(`${(text as string).slice(0, -1)},"isNew":false${more}}`);
 }
 
 function peekJob({ loop }: Master, number: number): JobView | undefined {

@@ -1,5 +1,6 @@
 // Converts live and archived jobs into the API's JSON views.
 
+import { asksOf } from "../../../core/marks/asks.ts";
 import type { Job } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
@@ -9,7 +10,12 @@ import { decodeJob, jobRecord } from "../../archive/job-json.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
-  return Object.assign(jobRecord(job), commandOf(job.spec.code), originOf(job.spec));
+  return Object.assign(jobRecord(job), commandOf(job.spec.code), originOf(job.spec), askingOf(job));
+}
+
+function askingOf(job: Job): Pick<JobView, "asks"> | undefined {
+  const asks = asksOf(job);
+  return asks && { asks: { tasks: asks.tasks, until: new Date(asks.untilWall).toISOString() } };
 }
 
 /** The view for a request for one job, which includes the full command. */

@@ -16,17 +16,7 @@ export async function handleCancelTask(
   const { master } = context;
   const { task } = params;
   const job = await findOwnJob(context, { bearer, params });
-  const see = () =>
-    seeJob(
-      context,
-      job,
-      (live, state) => {
-        if (task >= live.tasks.count) throw noSuchTask(live.id, task);
-        return { view: liveTaskView(master, state, live, task), over: isEnded(live.tasks, task) };
-      },
-      async ({ id }) => ({ view: await archivedView(context, id, job, task), over: true }),
-    );
-  const before = await see();
+  const before = await seeTask(context, job, task);
   if (before.over) return before.view;
   await ask(master, {
     kind: "cancelTask",
@@ -35,7 +25,21 @@ export async function handleCancelTask(
     error: cancelError(body.reason),
     asker: bearer,
   });
-  return (await see()).view;
+  return (await seeTask(context, job, task)).view;
+}
+
+/** The view of a task, from the state or the archive, and whether it has ended. */
+export function seeTask(context: ApiContext, job: number, task: number) {
+  return seeJob(
+    context,
+    job,
+    (live, state) => {
+      if (task >= live.tasks.count) throw noSuchTask(live.id, task);
+      const view = liveTaskView(context.master, state, live, task);
+      return { view, over: isEnded(live.tasks, task) };
+    },
+    async ({ id }) => ({ view: await archivedView(context, id, job, task), over: true }),
+  );
 }
 
 function cancelError(said: string | undefined): Uint8Array | undefined {

@@ -4,6 +4,7 @@
 // Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
+import { asksOf, isAsking } from "../../../core/marks/asks.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
@@ -35,6 +36,9 @@ export class TaskFilter {
   /** Whether an assigned task's state matches, before and after its worker reports the start. */
   readonly #fitsAssigned: boolean;
   readonly #fitsBegun: boolean;
+  /** Whether a task that asks matches, and whether any other one does. */
+  readonly #fitsAsking: boolean;
+  readonly #fitsSilent: boolean;
   /** Whether ended tasks are omitted only because the filter names a worker. */
   readonly leavesOutEnded: boolean;
 
@@ -42,8 +46,13 @@ export class TaskFilter {
     this.#master = master;
     this.#state = state;
     const onState = terms.filter(({ field }) => field === "state");
-    this.#others = terms.filter(({ field }) => field !== "state");
-    const states = taskStates.map((name) => holds(onState, () => name));
+    this.#others = terms.filter(({ field }) => field !== "state" && field !== "asks");
+    const onAsks = terms.filter(({ field }) => field === "asks");
+    this.#fitsAsking = holds(onAsks, () => "true");
+    this.#fitsSilent = holds(onAsks, () => "false");
+    const states = taskStates.map(
+      (name) => (this.#fitsSilent || name === "backoff") && holds(onState, () => name),
+    );
     this.#fitsAssigned = states[taskState.assigned] ?? false;
     // A running task also matches `assigned`, which is its state in the journal.
     this.#fitsBegun = onState.every(
@@ -58,18 +67,21 @@ export class TaskFilter {
       if (!fits || (byWorker && hasEnded(byte))) return "none";
       const hasReason = byte === taskState.failed || byte === taskState.cancelled;
       if (hasReason && this.#others.length > 0) return "some";
-      return holds(this.#others, () => null) ? "all" : "none";
+      if (!holds(this.#others, () => null)) return "none";
+      return byte === taskState.backoff && onAsks.length > 0 ? "some" : "all";
     });
   }
 
   #fitOfAssigned(): Fit {
     const [before, begun] = [this.#fitsAssigned, this.#fitsBegun];
-    if (!before && !begun) return "none";
+    if (!this.#fitsSilent || (!before && !begun)) return "none";
     return before && begun && this.#others.length === 0 ? "all" : "some";
   }
 
   /** Whether any task of the job can match, judging by its counters. */
-  mayFit({ tasks }: Job): boolean {
+  mayFit(job: Job): boolean {
+    const { tasks } = job;
+    if (!this.#fitsSilent && !asksOf(job)) return false;
     return this.#fits.some((fit, byte) => fit !== "none" && (tasks.counts[byte] ?? 0) > 0);
   }
 
@@ -90,6 +102,8 @@ export class TaskFilter {
   }
 
   #fitsState(job: Job, task: number, byte: number): boolean {
+    if (byte === taskState.backoff)
+      return isAsking(job, task) ? this.#fitsAsking : this.#fitsSilent;
     if (byte !== taskState.assigned) return true;
     if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
     return isRunning(this.#master, job, task) ? this.#fitsBegun : this.#fitsAssigned;

@@ -12,6 +12,8 @@ import { readListing, type Listing, type ListPage } from "../http/list-query.ts"
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
 import { liveTaskView } from "./view.ts";
 
+const narrowing = ["state", "worker", "asks"];
+
 export async function handleFindTasks(
   context: ApiContext,
   { query }: Call<"findTasks">,
@@ -24,7 +26,7 @@ export async function handleFindTasks(
     place: /^\d{1,15}\.\d{1,9}$/,
   } as const;
   const listing = readListing(query, scope);
-  if (!listing.terms.some(({ field, not }) => !not && (field === "state" || field === "worker"))) {
+  if (!listing.terms.some(({ field, not }) => !not && narrowing.includes(field))) {
     throw new SkeinError(
       "bad_request",
       "filter: a search across all jobs needs a state or a worker.",

@@ -62,7 +62,7 @@ async function endedTasks(
   const codes = Object.values(endReasons)
     .filter(({ state, name }) => {
       const reason = state === "succeeded" ? null : name;
-      return holds(others, (field) => (field === "state" ? state : reason));
+      return holds(others, (field) => ({ state, reason, asks: "false" })[field]);
     })
     .map(({ code }) => code);
   if (codes.length === 0) return { tasks: [], next: undefined, total: 0 };

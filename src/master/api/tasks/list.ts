@@ -7,9 +7,12 @@ import { holds } from "../../../protocol/filter.ts";
 import { endReasons, endStates, isEndState } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive, type JobRow } from "../../archive/archive.ts";
+import { errorMessage } from "../../archive/error-message.ts";
+import { messageCharsMax } from "../../archive/ran-tasks.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage } from "../http/list-query.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
+import { outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
@@ -31,7 +34,8 @@ export async function handleTasks(
     ? await tasksByWorker(context, number, listing)
     : await pageOfJob(context, number, listing);
   const { archive } = context.master;
-  const { items } = await withRuns(archive, number, page);
+  const ran = await withRuns(archive, number, page);
+  const items = await withErrors(archive, number, ran.items);
   return { ...page, items: await withInputs(archive, number, items) };
 }
 
@@ -73,6 +77,24 @@ async function withRuns(
   return { ...page, items };
 }
 
+/** Adds the error of its last attempt to each task that asks, because a person decides by it. */
+async function withErrors(
+  archive: Archive,
+  job: number,
+  items: readonly TaskView[],
+): Promise<readonly TaskView[]> {
+  if (!items.some(({ asks }) => asks)) return items;
+  const withError = async (view: TaskView) => {
+    // As with runs, an archive error only omits the details.
+    const record = await archive.task(job, view.task).catch(() => undefined);
+    const last = record?.attempts.at(-1);
+    if (!last) return view;
+    const message = (last.error && errorMessage(last.error)) || outcomeReason(last.code).text;
+    return { ...view, message: message.slice(0, messageCharsMax) };
+  };
+  return Promise.all(items.map(async (view) => (view.asks ? withError(view) : view)));
+}
+
 function livePage(
   { master }: ApiContext,
   state: State,
@@ -93,7 +115,8 @@ async function archivedPage(
 ): Promise<ListPage<TaskView>> {
   const { terms, limit, place, next } = listing;
   const { counts, tasks: count } = viewOfRow(row);
-  const fits: Fits = ({ state, reason }) => holds(terms, (field) => ({ state, reason })[field]);
+  const fits: Fits = ({ state, reason }) =>
+    holds(terms, (field) => ({ state, reason, asks: "false" })[field]);
   const fitting = endStates.filter((state) => fits({ state, reason: null }));
   const succeeded = fitting.includes("succeeded") ? counts.succeeded : 0;
   if (!terms.some(({ field }) => field === "reason")) {

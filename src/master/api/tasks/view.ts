@@ -1,6 +1,8 @@
 // Converts tasks, from the state or the archive, into the API's JSON views.
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
+import { isAsking } from "../../../core/marks/asks.ts";
+import { isAsleep } from "../../../core/marks/sleep.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
@@ -15,10 +17,12 @@ import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 /** The view of a task in the state, including the start and progress that its worker has reported. */
 export function liveTaskView(master: Master, state: State, job: Job, task: number): TaskView {
   const view = taskView(state, job, task);
+  if (isAsking(job, task)) return { ...view, asks: true };
   if (view.state !== "assigned") return view;
   const running = isRunning(master, job, task);
   const progress = master.sessions.progressOf(job.number, task) ?? null;
-  return { ...view, state: running ? "running" : "assigned", progress };
+  const asleep = isAsleep(job, task) && { asleep: true as const };
+  return { ...view, state: running ? "running" : "assigned", progress, ...asleep };
 }
 
 export function isRunning({ sessions }: Master, job: Job, task: number): boolean {

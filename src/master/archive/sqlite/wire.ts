@@ -88,6 +88,7 @@ function writeEvent(writer: ByteWriter, event: ArchiveEvent): void {
         writer.varint(Math.max(0, Math.round(field)));
       }
       writeText(writer, event.worker);
+      writer.byte(event.asks ? 1 : 0);
       writer.byte(event.error ? 1 : 0);
       return event.error ? writeBytes(writer, event.error) : undefined;
     case "jobEnded":
@@ -129,6 +130,7 @@ function readEvent(reader: ByteReader): ArchiveEvent {
         micros: reader.varint(),
         logBytes: reader.varint(),
         worker: readText(reader),
+        asks: reader.byte() === 1,
         error: reader.byte() === 1 ? readBytes(reader) : null,
       };
     case "jobEnded":

@@ -10,6 +10,7 @@ const actions = {
   cancelJob: ["cancelled job", "job"],
   cancelTask: ["cancelled task", "job"],
   closeJob: ["closed job", "job"],
+  answer: ["retried what asked in", "job"],
   setQueue: ["changed queue", "queue"],
   pauseQueue: ["paused queue", "queue"],
   resumeQueue: ["resumed queue", "queue"],

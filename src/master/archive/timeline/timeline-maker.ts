@@ -100,7 +100,7 @@ export class TimelineMaker {
     if (!event.charged) return;
     const { job: number } = event;
     this.#addRow("attempt.failed", () => {
-      if (this.#jobs.failedBefore(number) >= retriesShown) return undefined;
+      if (!event.asks && this.#jobs.failedBefore(number) >= retriesShown) return undefined;
       const job = this.#jobs.job(number);
       return job && failedWords(job.id, job.queue, { ...event, last: false });
     });

@@ -184,6 +184,7 @@ export interface FailedAttempt {
   readonly error: Uint8Array | null;
   /** True if the task has failed, and false if it will be retried. */
   readonly last: boolean;
+  readonly asks?: boolean;
 }
 
 export function failedWords(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
@@ -191,9 +192,9 @@ export function failedWords(id: string, queue: string, failed: FailedAttempt): T
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
   const why = `${endReason(code).text}${what === "" ? "" : `: ${what}`}`;
-  const then = last ? "" : "; it will be retried";
+  const then = last ? "" : failed.asks ? "; it asks what to do" : "; it will be retried";
   const text = `${id}/${task} failed in attempt ${attempt}${where}: ${why}${then}`;
-  const level = last ? "bad" : "warn";
+  const level = last || failed.asks ? "bad" : "warn";
   return { ...nobody, kind: "attempt.failed", level, text, job: id, worker, queue };
 }
 

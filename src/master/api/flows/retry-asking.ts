@@ -1,0 +1,59 @@
+// Gives tasks that ask another attempt in their own job (F9), one slice in each turn (K7).
+//
+// The key goes with the last slice. So a repeat finishes what a lost leader has begun, and does nothing once
+// all is done, even if the tasks have failed again or the job has ended.
+
+import { findKey } from "../../../core/commands/keys.ts";
+import type { RequestKey } from "../../../core/entry.ts";
+import { asksOf, isAsking } from "../../../core/marks/asks.ts";
+import type { Job } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { ask, look, toError } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import { notLeading } from "../http/not-leading.ts";
+
+export interface RetryAsking {
+  readonly job: number;
+  /** Without it, all tasks of the job that ask are retried. */
+  readonly task?: number;
+  readonly key: RequestKey | null;
+  readonly asker: Bearer;
+}
+
+/** Returns false if no such task asks, and the request is no repeat of one that retried some. */
+export async function retryAsking(master: Master, request: RetryAsking): Promise<boolean> {
+  const { job, task, key, asker } = request;
+  const { known, firsts, mayBegin } = await look(master, (state) => {
+    const found = state.jobs.get(job);
+    return {
+      known: key && findKey(state, key),
+      firsts: found ? slicesOf(found, task) : [],
+      mayBegin: found?.ended === "" && found.spec.onFailure === "ask",
+    };
+  });
+  if (known?.ok === false) throw toError(known);
+  // The key of a retry that made a new job names that job.
+  if (known) return known.job === job;
+  // A standby may not have seen the task fail yet.
+  if (mayBegin && !master.loop.leads) throw notLeading(master);
+  const count = task === undefined ? limits.sliceTasksMax : 1;
+  for (const first of firsts) {
+    const last = first === firsts.at(-1) ? { key, asker } : { key: null };
+    await ask(master, { kind: "answer", job, first, count, ...last });
+  }
+  return firsts.length > 0;
+}
+
+/** The first task of each slice in which a task may ask. */
+function slicesOf(job: Job, task: number | undefined): number[] {
+  if (job.stopping !== null || !asksOf(job)) return [];
+  if (task !== undefined) return isAsking(job, task) ? [task] : [];
+  const firsts: number[] = [];
+  const next = (from: number) => job.tasks.state.indexOf(taskState.backoff, from);
+  for (let first = next(0); first >= 0; first = next(first + limits.sliceTasksMax)) {
+    firsts.push(first);
+  }
+  return firsts;
+}

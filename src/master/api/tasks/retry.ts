@@ -1,0 +1,28 @@
+// POST /v1/jobs/:job/tasks/:task/retry: gives a task that asks another attempt in its own job (F9).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { TaskView } from "../../../protocol/views.ts";
+import { retryAsking } from "../flows/retry-asking.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { requestKey } from "../jobs/idempotency-key.ts";
+import { findOwnJob } from "../jobs/owner.ts";
+import { seeTask } from "./cancel.ts";
+
+export async function handleRetryTask(
+  context: ApiContext,
+  { bearer, params, request }: Call<"retryTask">,
+): Promise<TaskView> {
+  const { task } = params;
+  const job = await findOwnJob(context, { bearer, params });
+  const { view, over } = await seeTask(context, job, task);
+  const content = Buffer.from(`retry ${view.name}`);
+  const key = requestKey({ request, own: undefined, scope: "task retry", content });
+  if (await retryAsking(context.master, { job, task, key, asker: bearer })) {
+    return (await seeTask(context, job, task)).view;
+  }
+  throw new SkeinError("conflict", `Task ${view.name} does not ask what to do.`, {
+    hint: over
+      ? "It has ended. `skein job retry` makes a new job of the tasks that did not succeed."
+      : `Only a task that has failed for good asks, and only with \`onFailure: "ask"\`.`,
+  });
+}

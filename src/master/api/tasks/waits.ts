@@ -1,0 +1,17 @@
+// PUT /v1/attempt/waits/:job: an attempt says that it waits for a job. If that is its child, it sleeps until
+// the child has ended (F5). A repeat changes nothing.
+
+import { present } from "../../../core/invariants.ts";
+import { ask } from "../../loop/ask.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { findJob } from "../jobs/lookup.ts";
+
+export async function handleWaits(
+  context: ApiContext,
+  { bearer, params }: Call<"waits">,
+): Promise<RouteResponse<"waits">> {
+  const pass = present(bearer.pass, "the pass that the route demands");
+  const child = await findJob(context, params.job);
+  const { asleep } = await ask(context.master, { kind: "wait", ...pass, child });
+  return { asleep };
+}
