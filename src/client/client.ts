@@ -34,6 +34,7 @@ import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
 import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
+import { scheduleCalls, type ScheduleClient } from "./service-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
@@ -132,7 +133,7 @@ export interface LogsOptions extends CallOptions {
  * `retryMs`. Failures are SkeinErrors with a `code`.
  */
 export interface Client
-  extends PictureClient, PayloadClient, DataClient, ServiceClient, TokenClient {
+  extends PictureClient, PayloadClient, DataClient, ScheduleClient, ServiceClient, TokenClient {
   readonly clientId: string;
   version(options?: CallOptions): Promise<VersionView>;
   /** Sends and receives padding, to test the network. */
@@ -278,6 +279,7 @@ export function createClient(options: ClientOptions): Client {
     ...payloadCalls(ask, caller),
     ...dataCalls(ask, caller, keys),
     ...serviceCalls(ask, keys),
+    ...scheduleCalls(ask, keys),
   };
 }
 

@@ -65,6 +65,12 @@ export type {
   ServiceView,
 } from "../protocol/services/service-views.ts";
 export type {
+  ScheduleChangedView,
+  ScheduleInput,
+  ScheduleRunView,
+  ScheduleView,
+} from "../protocol/schedules/schedule-routes.ts";
+export type {
   ChangedView,
   EventView,
   BulkView,

@@ -32,6 +32,7 @@ import type { DigestTaken, Entry, Renewed, ReplicaChanged, ServiceSet } from "./
 import { applyAssigned, applyReserved } from "./placement/place.ts";
 import { applyFlow } from "./flows/apply.ts";
 import { applyGang } from "./gangs/rounds.ts";
+import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts";
 import type { State } from "./state.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
@@ -108,6 +109,7 @@ type Rest =
   | GangEntry
   | ServiceSet
   | ReplicaChanged
+  | Extract<Entry, { kind: `schedule${string}` }>
   | Renewed
   | DigestTaken
   | Parameters<typeof applyLeading>[1];
@@ -132,6 +134,10 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
     case "roundEnded":
     case "gangReserved":
       return applyGang(state, entry, effects);
+    case "scheduleChanged":
+      return applyScheduleChanged(state, entry, effects);
+    case "scheduleFired":
+      return applyScheduleFired(state, entry, effects);
     case "renewed":
     case "digest":
       return;

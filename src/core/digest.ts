@@ -5,6 +5,7 @@ import { byText } from "./classes.ts";
 import { storedPaces } from "./marks/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./work/gang.ts";
+import type { Schedule } from "./work/schedule.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. */
 export interface DigestMemory {
@@ -12,12 +13,21 @@ export interface DigestMemory {
   readonly workers: Map<number, readonly [a: number, b: number]>;
   readonly tokens: Map<string, readonly [a: number, b: number]>;
   readonly names: Map<string, readonly [a: number, b: number]>;
+  readonly schedules: Map<string, readonly [a: number, b: number]>;
   a: number;
   b: number;
 }
 
 export function createDigestMemory(): DigestMemory {
-  return { jobs: new Map(), workers: new Map(), tokens: new Map(), names: new Map(), a: 0, b: 0 };
+  return {
+    jobs: new Map(),
+    workers: new Map(),
+    tokens: new Map(),
+    names: new Map(),
+    schedules: new Map(),
+    a: 0,
+    b: 0,
+  };
 }
 
 /** Creates a memory for a state that may have been digested before. Everything is rehashed once. */
@@ -32,6 +42,7 @@ export function touchAll(state: State): void {
   for (const number of state.workers.keys()) state.touched.workers.add(number);
   for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
   for (const name of state.names.keys()) state.touched.names.add(name);
+  for (const name of state.schedules.keys()) state.touched.schedules.add(name);
 }
 
 /** Returns 16 hex digits. `memory` must be used with this state only. */
@@ -49,6 +60,11 @@ export function digest(state: State, memory: DigestMemory): string {
     const kept = state.names.get(name);
     replace(memory, memory.names, name, kept && hashOf(describeName(kept)));
   }
+  for (const name of state.touched.schedules) {
+    const schedule = state.schedules.get(name);
+    replace(memory, memory.schedules, name, schedule && hashOf(describeSchedule(schedule)));
+  }
+  state.touched.schedules.clear();
   state.touched.names.clear();
   state.touched.tokens.clear();
   state.touched.jobs.clear();
@@ -159,6 +175,14 @@ function describeToken(token: Token): string {
 /** Values are copied verbatim and may add up to gigabytes, so only their lengths count. */
 function describeName({ name, by, value, payloads, keptWall, untilWall }: KeptValue): string {
   return JSON.stringify(["name", name, by, value.length, payloads.length, keptWall, untilWall]);
+}
+
+/** The fingerprint stands for the settings, which may be large. */
+function describeSchedule(schedule: Schedule): string {
+  const { name, settings, paused, nextWall, plannedWall, dueWall, last, failures } = schedule;
+  const runs = [last?.job, last?.ended, failures, schedule.skipped?.wall];
+  const times = [nextWall, plannedWall, dueWall];
+  return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }
 
 function describeRest(state: State): string {

@@ -85,6 +85,8 @@ export type Effect =
   | { readonly kind: "blobsUsed"; readonly hashes: readonly string[] }
   /** The service, or one of its replicas, has changed. */
   | { readonly kind: "service"; readonly name: string }
+  /** The schedule has changed, or is gone. */
+  | { readonly kind: "schedule"; readonly name: string }
   | { readonly kind: "trim"; readonly below: number }
   /** An event for the timeline. */
   | { readonly kind: "note"; readonly note: Note };

@@ -5,6 +5,7 @@ import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec, QueueSettings, ReplicaPlace, TokenRole } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./service.ts";
+import type { ScheduleChanged, ScheduleFired } from "./work/schedule.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
 import type { RequestKey } from "./work/request-key.ts";
@@ -461,6 +462,8 @@ export type Entry =
   | GangEntry
   | ServiceSet
   | ReplicaChanged
+  | ScheduleChanged<RequestKey>
+  | ScheduleFired
   | QueueSet
   | KeysForgotten
   | PayloadsFreed

@@ -35,8 +35,9 @@ import { answer, type AnswerRequest } from "./commands/asking.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./flows/submit.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
-import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
+import { decideSchedule } from "./schedules/requests.ts";
+import type { ScheduleAnswers, ScheduleCommand } from "./schedules/requests.ts";
 import { removeService, scaleService, setService } from "./services/change.ts";
 import type { RemoveServiceRequest, ScaleServiceRequest } from "./services/change.ts";
 import type { SetServiceRequest } from "./services/change.ts";
@@ -82,6 +83,7 @@ type Command =
   | ServiceRequest;
 
 type ServiceRequest =
+  | ScheduleCommand
   | SetServiceRequest
   | RemoveServiceRequest
   | ScaleServiceRequest
@@ -101,7 +103,7 @@ export function openTurn(
 }
 
 /** The answer type for each kind of request. */
-export interface Answers {
+export interface Answers extends ScheduleAnswers {
   readonly submit: ReturnType<typeof submit>;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
@@ -227,6 +229,6 @@ function decideService(turn: Turn, request: ServiceRequest): Answers[ServiceRequ
     case "replicasIdle":
       return replicasIdle(turn, request);
     default:
-      return unreachable(request);
+      return decideSchedule(turn, request);
   }
 }

@@ -14,10 +14,12 @@ import { decodeFlow, deriveFlow, encodeFlow } from "./marks/flow-snapshot.ts";
 import { restorePaces, storedPaces } from "./marks/rates.ts";
 import { deriveGang } from "./members/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
+import { restoreSchedules } from "./schedules/records.ts";
 import { sumAnew } from "./sums.ts";
 import { createState } from "./state.ts";
 import type { Election, Job, State, TaskClass, Worker } from "./state.ts";
 import type { StoredPace } from "./work/pace.ts";
+import type { Schedule } from "./work/schedule.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -60,6 +62,7 @@ export function encodeState(state: State): Plain {
     moved,
     names,
     services: _services,
+    schedules,
     ...rest
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
@@ -80,6 +83,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 2 && { tokens, pin, moved }),
     ...(version >= 3 && { names }),
     ...(version >= 4 && { services }),
+    ...(schedules.size > 0 && { schedules }),
     ...(paces.length > 0 && { paces }),
     jobs,
     jobNumbers: [],
@@ -91,6 +95,7 @@ export function encodeState(state: State): Plain {
 
 /** Whether the state has something that came with feature level 5. */
 function usesWork(state: State): boolean {
+  if (state.schedules.size > 0) return true;
   for (const { spec } of state.jobs.values()) if (isWorkSpec(spec)) return true;
   for (const { flow } of state.jobs.values()) if (flow !== null) return true;
   return storedPaces(state).length > 0;
@@ -182,6 +187,7 @@ export function decodeState(data: Plain): State {
   for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;
   fill(state.names, loose["names"] ?? []);
   fill(state.services, loose["services"] ?? [], decodeService);
+  restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
   fill(state.kept, loose["kept"]);
   fill(state.workers, loose["workers"], decodeWorker);
   for (const number of loose["finished"] as number[]) state.finished.add(number);

@@ -6,6 +6,7 @@ import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/m
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import type { Service } from "./service.ts";
 import { createTimers, type Timers } from "./timers.ts";
+import type { Schedule } from "./work/schedule.ts";
 import type { Family, JobFlow } from "./work/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./work/gang.ts";
 import type { KeyPace, Pace } from "./work/pace.ts";
@@ -54,6 +55,7 @@ export interface State {
   /** Kept values. Use `findName`, which leaves out those that have just expired. */
   readonly names: Map<string, KeptValue>;
   readonly services: Map<string, Service>;
+  readonly schedules: Map<string, Schedule>;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
@@ -91,7 +93,7 @@ export interface State {
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
-  /** Derived: the jobs, workers, tokens and names that must be rehashed for the digest. */
+  /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
   readonly touched: Touched;
 }
 
@@ -409,6 +411,7 @@ export interface Touched {
   readonly workers: Set<WorkerNumber>;
   readonly tokens: Set<string>;
   readonly names: Set<string>;
+  readonly schedules: Set<string>;
 }
 
 export function createState(journalId: string): State {
@@ -443,6 +446,7 @@ export function createState(journalId: string): State {
     kept: new Map(),
     names: new Map(),
     services: new Map(),
+    schedules: new Map(),
     brakeUntil: 0,
     snapshotIndex: 0,
     trimIndex: 0,
@@ -463,6 +467,12 @@ export function createState(journalId: string): State {
     orphans: new Set(),
     unique: new Map(),
     gangs: createGangs(),
-    touched: { jobs: new Set(), workers: new Set(), tokens: new Set(), names: new Set() },
+    touched: {
+      jobs: new Set(),
+      workers: new Set(),
+      tokens: new Set(),
+      names: new Set(),
+      schedules: new Set(),
+    },
   };
 }

@@ -296,6 +296,7 @@ async function createMaster(
   opening.defer(() => retention.stop());
   opening.defer(() => master.sessions.stop());
   opening.defer(() => master.services.deposed());
+  opening.defer(() => master.planner.stop());
   opening.defer(() => master.copies.stop());
   opening.defer(() => master.relay.stop());
   return master;

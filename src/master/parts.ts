@@ -28,6 +28,7 @@ import type { PeerFiles } from "./recovery/peer-files.ts";
 import type { Relay } from "./relay/relay.ts";
 import type { MasterIdentity } from "./replica/replica.ts";
 import type { Pools } from "./scaling/pools.ts";
+import type { Planner } from "./schedules/planner.ts";
 import type { Services } from "./services/services.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "./workers/log-relay.ts";
@@ -95,6 +96,7 @@ export interface Master {
   // Services
   /** The table for gateways, and what they say about calls. Only a leader knows. */
   readonly services: Services;
+  readonly planner: Planner;
   /** The pools of machines whose commands a leader hears. */
   readonly pools: Pools;
 

@@ -22,6 +22,7 @@ export type PerformingParts = Pick<
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
   readonly blobs?: Master["blobs"];
   readonly services?: Master["services"];
+  readonly planner?: Master["planner"];
 };
 
 /** Updates the parts from a loaded state, because the batches in it were never performed. */
@@ -32,6 +33,7 @@ export function adopted(master: PerformingParts, state: State): void {
   sessions.mastersChanged(addressesOf(state));
   sessions.tokensChanged(state);
   services?.term?.rebuilt(state);
+  master.planner?.changed();
   hub.missed();
 }
 
@@ -59,6 +61,7 @@ export function perform(
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
     if (rare.length > 0) services?.term?.performed(state, rare);
+    if (durable.elected || rare.some(({ kind }) => kind === "schedule")) master.planner?.changed();
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
     feedArchive(state, durable, master.archive);
@@ -69,7 +72,7 @@ export function perform(
   for (const effect of rare) housekeep(effect, durable, master, halt);
 }
 
-/** Effects on masters, their files and services. A batch may have many effects, but rarely one of these. */
+/** Effects on masters, their files, services and schedules. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
   {
@@ -82,6 +85,7 @@ type Rare = Extract<
       | "tokensEnded"
       | "blobsUsed"
       | "service"
+      | "schedule"
       | "note";
   }
 >;
@@ -96,6 +100,7 @@ function isRare(effect: Effect): effect is Rare {
     case "trim":
     case "tokensEnded":
     case "service":
+    case "schedule":
     case "note":
       return true;
     default:

@@ -7,9 +7,11 @@ import { systemClock } from "../lib/clock.ts";
 import { networkId } from "../lib/network-id.ts";
 import { stopOf } from "../lib/own-process.ts";
 import { workerKey } from "../payloads/transfer/grants.ts";
+import { limits } from "../protocol/limits.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
 import { unseal } from "./access/sealing.ts";
 import { portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
+import { newJobId } from "./api/jobs/submit.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
 import type { UsageWatch } from "./disk/usage-watch.ts";
@@ -37,6 +39,7 @@ import { adopted, perform } from "./performing.ts";
 import { PeerFiles } from "./recovery/peer-files.ts";
 import { Relay } from "./relay/relay.ts";
 import type { LoadedState } from "./replica/replica.ts";
+import { Planner } from "./schedules/planner.ts";
 import { wireServices } from "./service-wiring.ts";
 import { exitDial } from "./workers/exit-probe.ts";
 import { LogRelay } from "./workers/log-relay.ts";
@@ -97,6 +100,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     sessions: wireSessions(options, { loop, logs, blobs }, parts),
     blobs,
     ...wireServices({ ...options, loop, journal: stores.journal }, parts),
+    planner: wirePlanner(options, loop),
     absences: new Absences({
       clock: systemClock,
       loop,
@@ -174,6 +178,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     deposed() {
       parts().sessions.deposed();
       parts().services.deposed();
+      parts().planner.stop();
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
@@ -207,6 +212,11 @@ async function rebuild(
   } catch (error) {
     halt(asError(error));
   }
+}
+
+function wirePlanner({ usage }: WiringOptions, loop: Loop): Planner {
+  const isFull = () => usage.usage.share >= limits.refuseSubmitsAt;
+  return new Planner({ clock: systemClock, loop, newJobId, isFull });
 }
 
 function wireTail({ stores, log, halt }: WiringOptions, loop: Loop): JournalTail {

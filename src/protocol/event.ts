@@ -1,7 +1,14 @@
 // The kinds, levels, and topics of timeline events. See docs/events.md.
 
 /** Job events are frequent, whereas cluster events are rare. */
-const jobEventKinds = ["job.created", "job.ended", "job.cancelled", "attempt.failed"] as const;
+const jobEventKinds = [
+  "job.created",
+  "job.ended",
+  "job.cancelled",
+  "attempt.failed",
+  "schedule.skipped",
+  "schedule.missed",
+] as const;
 
 const clusterEventKinds = [
   "worker.joined",
@@ -25,6 +32,7 @@ const clusterEventKinds = [
   "data.named",
   "data.freed",
   "service.changed",
+  "schedule.changed",
 ] as const;
 
 export const eventKinds = [...jobEventKinds, ...clusterEventKinds] as const;
@@ -42,6 +50,7 @@ export const eventTopics = [
   "queues",
   "masters",
   "services",
+  "schedules",
 ] as const;
 export type EventTopic = (typeof eventTopics)[number];
 
@@ -53,7 +62,7 @@ export function isEventKind(text: string): text is EventKind {
 export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3 } as const;
 
 export function eventGroupOf(kind: EventKind): number {
-  if (kind === "data.named") return eventGroups.names;
+  if (kind === "data.named" || kind === "schedule.changed") return eventGroups.names;
   if (kind === "user.asked" || kind === "data.freed") return eventGroups.requests;
   return jobEventKinds.some((each) => each === kind) ? eventGroups.jobs : eventGroups.cluster;
 }

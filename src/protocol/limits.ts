@@ -430,6 +430,14 @@ export const limits = {
 
   // Schedules.
   schedulesMax: 10_000,
+  scheduleEveryMinMs: 1_000,
+  /** With `missed: "none"`, a run that is later than this is skipped. */
+  scheduleLateMs: 60_000,
+  /** If the leader's clock steps back by more than this, schedules are planned anew. */
+  scheduleStepBackMs: 3_600_000,
+  /** The leader reads the wall clock at least this often while a schedule waits. */
+  scheduleLookMs: 1_000,
+  scheduleRunsAtOnce: 100,
 
   // Rates.
   /** A start may come this much later than its rate allowed, without delaying the next ones. */

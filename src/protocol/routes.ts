@@ -12,6 +12,7 @@ import { limits } from "./limits.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
+import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { poolRoutes } from "./services/pool-routes.ts";
 import { serviceRoutes } from "./services/service-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
@@ -459,6 +460,7 @@ export const routes = {
   ...flowRoutes,
   ...dataRoutes,
   ...serviceRoutes,
+  ...scheduleRoutes,
   ...poolRoutes,
   ...pictureRoutes,
   ...tokenRoutes,

@@ -1,7 +1,13 @@
 // The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
 import { EventEmitter } from "node:events";
-import type { CallOptions, Client, JobSpecInput, SubmittedView } from "../client/index.ts";
+import type {
+  CallOptions,
+  Client,
+  JobSpecInput,
+  SubmittedView,
+  ScheduleChangedView,
+} from "../client/index.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -15,6 +21,7 @@ import type { Task } from "./define-task.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
+import type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
 import type { Calling } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
@@ -176,6 +183,30 @@ export class Skein implements AsyncDisposable {
       await writer.abandon("its client could not send all inputs");
       throw error;
     }
+  }
+
+  /**
+   * Makes the cluster submit a task at set times, also after this program has ended. It replaces the schedule
+   * that had this name, and changes nothing if that was the same. So a program can call it at every start.
+   *
+   * @example
+   * await skein.schedule("nightly", { cron: "30 2 * * *", timezone: "Europe/Berlin" }, report, input);
+   * await skein.schedule("poll", { every: "15m", overlap: "skip" }, poll, null);
+   * @throws SkeinError `invalid`, `bad_input`, `bundle_failed`, `forbidden`
+   */
+  async schedule<Input>(
+    name: string,
+    timing: ScheduleTiming,
+    task: Task<Input, unknown>,
+    input: NoInfer<Input>,
+    options: ScheduleOptions = {},
+  ): Promise<ScheduleChangedView> {
+    const plan = await this.#plan(task, options, {});
+    const builder = new PartBuilder(task, fileMaker(this.client));
+    await builder.add(input === undefined ? noInputFor(task) : input);
+    const { setSchedule } = await import("./schedule.ts");
+    const cluster = { client: this.client, uploads: this.#uploads };
+    return setSchedule(cluster, name, timing, { ...plan, part: builder.take() });
   }
 
   /**

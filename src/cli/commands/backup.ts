@@ -100,6 +100,11 @@ export function defineRestore(restore: Command, cli: Cli): void {
         `  The restore dropped ${tokens}. Start with --listen, and run \`skein invite\` again.`,
       );
     }
+    if (made.pausedSchedules) {
+      const schedules = plural(made.pausedSchedules, "schedule");
+      cli.say(`  The restore paused ${schedules}, which the old cluster may still run.`);
+      cli.say("  Once it is gone for good, run `skein schedule resume --restored`.");
+    }
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
   });

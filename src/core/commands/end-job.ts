@@ -17,6 +17,7 @@ import { childEnded } from "../marks/sleep.ts";
 import { dropUnique } from "../marks/unique.ts";
 import { releaseKeyRate } from "../marks/rates.ts";
 import { gangEnded } from "../members/life.ts";
+import { noteRunEnded } from "../marks/schedule-runs.ts";
 import type { Job, State } from "../state.ts";
 import { sumDependent } from "../sums.ts";
 import { keepForArchive } from "./payloads.ts";
@@ -47,6 +48,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.gang) gangEnded(state, job, effects);
   noteRetirable(state, job);
   dropKey(state, job);
+  if (job.spec.scheduled) noteRunEnded(state, job, effects);
   if (job.spec.childOf) childEnded(state, job, effects);
   if (job.spec.unique !== undefined) dropUnique(state, job);
   state.touched.jobs.add(job.number);

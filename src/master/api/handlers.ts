@@ -42,6 +42,7 @@ import { handleErrors } from "./pictures/errors.ts";
 import { handleGraph } from "./pictures/graph.ts";
 import { handleGrid } from "./pictures/grid.ts";
 import { handleStream } from "./pictures/stream.ts";
+import { scheduleHandlers } from "./schedules/handlers.ts";
 import { handleGatewayBeat, handleGateways } from "./services/gateways.ts";
 import { handleService, handleServices } from "./services/get.ts";
 import { handleRemoveService } from "./services/remove.ts";
@@ -119,6 +120,7 @@ export function createHandlers(
     series: handleSeries,
 
     ...serviceHandlers,
+    ...scheduleHandlers,
 
     whoami: handleWhoami,
     join: handleJoin,

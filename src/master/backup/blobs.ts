@@ -1,5 +1,5 @@
-// Decides which blobs a backup must contain: those that names and unfinished jobs need. The blobs of ended jobs
-// can be far larger than any one disk, so a backup has only the newest of them.
+// Decides which blobs a backup must contain: those that names, schedules and unfinished jobs need. The blobs of
+// ended jobs can be far larger than any one disk, so a backup has only the newest of them.
 
 import { bytesPerUse } from "../../core/columns.ts";
 import { readersOfResults } from "../../core/commands/free-results.ts";
@@ -12,6 +12,9 @@ import { sumPayload } from "../../core/sums.ts";
 export function optionalBlobs(state: State): Set<string> {
   const out = new Set([...state.payloads.keys()].filter((hash) => isBlob(state, hash)));
   for (const { payloads } of state.names.values()) for (const hash of payloads) out.delete(hash);
+  for (const { settings } of state.schedules.values()) {
+    for (const hash of settings.input.payloads) out.delete(hash);
+  }
   const readers = readersOfResults(state);
   for (const { id, endedWall, uses } of blobUsers(state)) {
     if (endedWall === 0 || readers.has(id)) for (const [hash] of uses) out.delete(hash);

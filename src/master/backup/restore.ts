@@ -11,6 +11,7 @@ import { mkdir, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { tokenStatus } from "../../core/commands/token-table.ts";
 import { createDigestMemory, digest } from "../../core/digest.ts";
+import { pauseAll } from "../../core/schedules/records.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { State } from "../../core/state.ts";
 import { encodeBatch, newBatchId, newJournalId } from "../../journal/batch.ts";
@@ -23,6 +24,7 @@ import { makeDir } from "../../lib/files/make-dir.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../payloads/payload-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { restoredReason } from "../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { loadState } from "../recovery/load-state.ts";
@@ -47,6 +49,8 @@ export interface Restored {
   readonly jobs: number;
   /** The number of valid tokens and invitations that the restore has dropped. Absent if there were none. */
   readonly droppedTokens?: number;
+  /** The number of schedules that the restore has paused. Absent if there were none. */
+  readonly pausedSchedules?: number;
 }
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
@@ -81,6 +85,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   const snapshot = join(parts, "snapshot.skein");
   const archive = await openArchive({ path, journalId });
   let droppedTokens: number;
+  let pausedSchedules: number;
   try {
     const { state, last } = await foldAll({
       snapshot: existsSync(snapshot) ? snapshot : undefined,
@@ -98,6 +103,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     droppedTokens = [...state.tokens.values()].filter(
       (token) => tokenStatus(token, state.wall) === "valid",
     ).length;
+    // The old cluster may still run them.
+    pausedSchedules = pauseAll(state, restoredReason);
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
     beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
@@ -109,6 +116,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     journalId,
     jobs: await verified(dataDir, own),
     ...(droppedTokens > 0 && { droppedTokens }),
+    ...(pausedSchedules > 0 && { pausedSchedules }),
   };
 }
 

@@ -12,8 +12,8 @@ import { storedHashes } from "../../protocol/outcome-block.ts";
 type Has = (hash: string) => boolean;
 
 /**
- * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy or a name is refused if
- * it names a payload that nobody has. A result without its payload or one of its files is marked, so that its
+ * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy, a schedule or a name is
+ * refused if it names a payload that nobody has. A result without its payload or one of its files is marked, so that its
  * task runs again.
  */
 export function admit(
@@ -45,6 +45,7 @@ export function admit(
 
 function codeOf(request: Request): Code | undefined {
   if (request.kind === "submit") return request.spec.code;
+  if (request.kind === "setSchedule") return request.settings.spec.code;
   return request.kind === "setService" ? request.change.code : undefined;
 }
 
@@ -56,6 +57,7 @@ function namedBy(request: Request): readonly string[] {
   if (request.kind === "part") return request.input.payloads;
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
   if (request.kind === "setService") return filesOf(request.change.code);
+  if (request.kind === "setSchedule") return request.settings.input.payloads;
   return request.kind === "keep" ? request.payloads : nothing;
 }
 

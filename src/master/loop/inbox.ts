@@ -28,6 +28,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "forgetMaster",
   "noteSnapshot",
   "trim",
+  "fire",
 ]);
 
 function isOfTerm({ kind }: Request): boolean {

@@ -6,8 +6,8 @@ import type { Job, State } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, MasterStart, StartRange } from "../../protocol/messages.ts";
-import type { Serves } from "../../protocol/model.ts";
 import { roundOf } from "./rounds.ts";
+import type { Code, Serves } from "../../protocol/model.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -28,7 +28,7 @@ export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
     number: job.number,
     id: job.id,
     task: spec.task,
-    code: spec.code,
+    code: spec.scheduled ? withScheduled(spec.code, spec.scheduled.wall) : spec.code,
     needs: spec.needs,
     timeouts: spec.timeouts,
     killGraceMs: limits.killGraceMs,
@@ -39,6 +39,12 @@ export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
     ...(spec.scratch && { scratch: true }),
     ...(spec.serves && opened(spec.serves, unseal)),
   };
+}
+
+/** The variable travels as part of the job's own, so workers of any version set it. */
+function withScheduled(code: Code, wall: number): Code {
+  if (code.kind !== "command") return code;
+  return { ...code, env: { ...code.env, SKEIN_SCHEDULED: new Date(wall).toISOString() } };
 }
 
 function opened(serves: Serves, unseal: Unseal): Pick<JobDescriptor, "serves" | "unopened"> {

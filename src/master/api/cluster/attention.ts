@@ -13,6 +13,7 @@ import type { Master } from "../../parts.ts";
 import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
+import { scheduleProblems } from "../schedules/health.ts";
 import { serviceProblems } from "../services/problems.ts";
 import { askingProblems } from "./asking.ts";
 
@@ -50,6 +51,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...ofWorkers(state, time),
     ...ofAiling(state, ailing),
     ...serviceProblems(master, state, time),
+    ...scheduleProblems(state),
     ...ofResults(master, state),
     ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
     ...ofStuck(state, ailing, time),

@@ -13,6 +13,7 @@ import type { Master } from "../../parts.ts";
 import type { Metrics } from "../../metrics/metrics.ts";
 import type { GaugeSample } from "../../metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
+import { addScheduleMetrics } from "../schedules/health.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
 import { askingTasks } from "./asking.ts";
 
@@ -28,6 +29,7 @@ export type GaugeSources = Pick<
   | "loop"
   | "payloads"
   | "peers"
+  | "planner"
   | "pools"
   | "relay"
   | "services"
@@ -58,6 +60,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addProcess(metrics, master);
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
+  addScheduleMetrics(metrics.registry, master);
 }
 
 type See = <T>(read: (state: State) => T) => T;

@@ -4,8 +4,8 @@ import { findName, noSuchName } from "../../../core/commands/names.ts";
 import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import { look, toError } from "../../loop/ask.ts";
+import { afterCursor, cursorOf, firstByName } from "../http/by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { copiesView, requireLists } from "./copies.ts";
@@ -18,12 +18,9 @@ const pageCharsMax = 2 * 2 ** 20;
 
 export async function handleNames(
   { master, clock }: ApiContext,
-  { query: { limit, cursor = "", prefix = "" } }: Call<"names">,
+  { query: { limit, cursor, prefix = "" } }: Call<"names">,
 ): Promise<RouteResponse<"names">> {
-  const after = Buffer.from(cursor, "base64url").toString();
-  if (cursorOf(after) !== cursor) {
-    throw new SkeinError("bad_request", "The cursor does not belong to this list.");
-  }
+  const after = afterCursor(cursor);
   const wall = clock.wall();
   const all = await look(master, (state) =>
     [...state.names.values()].filter(
@@ -37,24 +34,6 @@ export async function handleNames(
     .map(nameView);
   const last = items.length < rest.length ? items.at(-1) : undefined;
   return { items, total: all.length, nextCursor: last ? cursorOf(last.name) : null };
-}
-
-function cursorOf(name: string): string {
-  return Buffer.from(name).toString("base64url");
-}
-
-/** Sorting all of 100,000 names would hold up the loop. */
-function firstByName(all: readonly KeptValue[], count: number): KeptValue[] {
-  const cut = (some: KeptValue[]) =>
-    some.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, count);
-  let first: KeptValue[] = [];
-  let bound: string | undefined;
-  for (const kept of all) {
-    if ((bound !== undefined && kept.name > bound) || first.push(kept) < 2 * count) continue;
-    first = cut(first);
-    bound = first.at(-1)?.name;
-  }
-  return cut(first);
 }
 
 export async function handleKept(

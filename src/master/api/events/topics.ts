@@ -8,7 +8,14 @@ import { eventTopics, type EventTopic } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ChangedView } from "../../../protocol/views.ts";
 
-export const listTopics = ["jobs", "workers", "queues", "masters", "services"] as const;
+export const listTopics = [
+  "jobs",
+  "workers",
+  "queues",
+  "masters",
+  "services",
+  "schedules",
+] as const;
 export type ListTopic = (typeof listTopics)[number];
 
 /** The subscriptions of one reader. */
@@ -56,6 +63,7 @@ export class Changes {
   readonly #workerIds = new Set<string>();
   readonly #queues = new Set<string>();
   readonly #services = new Set<string>();
+  readonly #schedules = new Set<string>();
   #masters = false;
   /** Set when batches were missed, so anything may have changed. */
   all = false;
@@ -66,6 +74,7 @@ export class Changes {
       if ("worker" in effect && effect.worker !== 0) this.#workers.add(effect.worker);
       if (effect.kind === "masters" || effect.kind === "resigned") this.#masters = true;
       else if (effect.kind === "service") this.#services.add(effect.name);
+      else if (effect.kind === "schedule") this.#schedules.add(effect.name);
       else if (effect.kind === "note") this.#note(effect.note);
     }
   }
@@ -100,6 +109,8 @@ export class Changes {
         return new Set(this.#masters ? state.masters.keys() : []);
       case "services":
         return this.#services;
+      case "schedules":
+        return this.#schedules;
       default:
         return topic satisfies never;
     }

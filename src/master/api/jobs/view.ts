@@ -50,7 +50,7 @@ export function commandOf(code: Code): Pick<JobView, "command"> {
   return code.kind === "command" ? { command: shortCommandLine(code.argv) } : {};
 }
 
-function wholeCommandOf(code: Code): Pick<JobView, "argv" | "env" | "cwd"> {
+export function wholeCommandOf(code: Code): Pick<JobView, "argv" | "env" | "cwd"> {
   if (code.kind !== "command") return {};
   const { argv, env, cwd } = code;
   return { argv: [...argv], env: Object.keys(env), ...(cwd === undefined ? {} : { cwd }) };

@@ -9,6 +9,7 @@ import { endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
+import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
@@ -65,6 +66,10 @@ export function noteWords(
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note) };
+    case "schedule.changed":
+    case "schedule.skipped":
+    case "schedule.missed":
+      return { ...nobody, kind, ...scheduleWords(note) };
     case "snapshot.taken":
       return {
         ...nobody,

@@ -1,0 +1,152 @@
+// Sets, pauses, resumes and removes schedules. A request that changes nothing appends nothing, so a program can
+// set its schedules each time it starts.
+
+import { limits } from "../../protocol/limits.ts";
+import { bytesPerJob } from "../columns.ts";
+import { blobsAmong, type NamesBlobs } from "../commands/blobs.ts";
+import { checkWorkLevel } from "../commands/feature-level.ts";
+import { findKey } from "../commands/keys.ts";
+import type { RequestKey } from "../entry.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Schedule, ScheduleChange, ScheduleSettings, Timing } from "../work/schedule.ts";
+import { timeAfter, type Calendar } from "./calendar.ts";
+
+export interface ScheduleRequest {
+  readonly name: string;
+  readonly by: string;
+  /** The sender is an operator, who may also change the schedules of others. */
+  readonly anyOwner: boolean;
+  /** With a key, a repeated request cannot undo what a later one has done. */
+  readonly key: RequestKey | null;
+}
+
+export interface SetScheduleRequest extends ScheduleRequest, NamesBlobs {
+  readonly kind: "setSchedule";
+  readonly settings: ScheduleSettings;
+  readonly calendar: Calendar;
+}
+
+export interface PauseScheduleRequest extends ScheduleRequest {
+  readonly kind: "pauseSchedule";
+  /** The reason, or null to resume. */
+  readonly paused: string | null;
+  readonly calendar: Calendar;
+}
+
+export interface RemoveScheduleRequest extends ScheduleRequest {
+  readonly kind: "removeSchedule";
+}
+
+export type Changed = Answer<{ changed: boolean }>;
+
+/** A pause outlasts this, or a program that starts against a restored copy would set its schedules going. */
+export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
+  const { state } = turn;
+  const { name, settings } = request;
+  const before = state.schedules.get(name);
+  const early =
+    checkWorkLevel(state, "schedules") ??
+    checkRepeated(state, request) ??
+    (before && checkOwner(before, request));
+  if (early) return early;
+  if (before?.settings.fingerprint === settings.fingerprint) return { ok: true, changed: false };
+  const bytes =
+    bytesPerJob + 2 * JSON.stringify(settings.spec).length + settings.input.bytes.length;
+  const full = checkRoom(state, before, bytes);
+  if (full) return full;
+  const { timing } = settings;
+  // New code keeps the plan, so a deploy neither loses a run that is due nor delays an interval.
+  const nextWall =
+    before && isSameTiming(before.settings.timing, timing)
+      ? before.nextWall
+      : timeAfter(request.calendar, { timing, fromWall: wholeSecond(turn.wall) }, turn.wall);
+  const blobs = blobsAmong(state, settings.input.payloads, new Set(request.blobs));
+  return change(turn, request, { kind: "set", settings, blobs, bytes, nextWall });
+}
+
+function checkRoom(state: State, before: Schedule | undefined, bytes: number): Refusal | undefined {
+  const hint = "Remove schedules that are no longer needed: skein schedule remove NAME";
+  if (!before && state.schedules.size >= limits.schedulesMax) {
+    const message = `The cluster has its limit of ${limits.schedulesMax} schedules.`;
+    return refuse("too_large", message, { hint });
+  }
+  const more = bytes - (before?.bytes ?? 0);
+  if (more <= 0 || state.bytes + more <= limits.stateBytesMax) return undefined;
+  const message = "The cluster's memory for queued work and schedules is full.";
+  return refuse("overloaded", message, { hint, retryAfter: 5 });
+}
+
+function isSameTiming(a: Timing, b: Timing): boolean {
+  if (a.kind === "every") return b.kind === "every" && a.everyMs === b.everyMs;
+  return b.kind === "cron" && a.cron === b.cron && a.timezone === b.timezone;
+}
+
+export function wholeSecond(wall: number): number {
+  return wall - (wall % 1_000);
+}
+
+/** The times that pass during a pause are not made up for. */
+export function pauseSchedule(turn: Turn, request: PauseScheduleRequest): Changed {
+  const repeated = checkRepeated(turn.state, request);
+  if (repeated) return repeated;
+  const found = findOwn(turn.state, request);
+  if (!found.ok) return found;
+  const { paused, settings, nextWall: fromWall, dueWall } = found.schedule;
+  if (paused === request.paused) return { ok: true, changed: false };
+  const reason = request.paused;
+  if (reason !== null) return change(turn, request, { kind: "paused", reason });
+  const plan = { timing: settings.timing, fromWall };
+  const from = hasSteppedBack(dueWall, turn.wall) ? turn.wall : Math.max(dueWall, turn.wall);
+  return change(turn, request, {
+    kind: "resumed",
+    nextWall: timeAfter(request.calendar, plan, from),
+  });
+}
+
+/** Whether a clock that once showed `seenWall` was wrong then, so that waiting for it could take years (C2). */
+export function hasSteppedBack(seenWall: number, wall: number): boolean {
+  return seenWall - wall > limits.scheduleStepBackMs;
+}
+
+/** Jobs that have been submitted go on. */
+export function removeSchedule(turn: Turn, request: RemoveScheduleRequest): Changed {
+  const repeated = checkRepeated(turn.state, request);
+  if (repeated) return repeated;
+  const found = findOwn(turn.state, request);
+  return found.ok ? change(turn, request, { kind: "removed" }) : found;
+}
+
+export function change(
+  turn: Turn,
+  { name, by, key }: Omit<ScheduleRequest, "anyOwner">,
+  what: ScheduleChange,
+): Changed {
+  emit(turn, { kind: "scheduleChanged", v: 1, name, change: what, by, key });
+  return { ok: true, changed: true };
+}
+
+function checkRepeated(state: State, { key }: ScheduleRequest): Changed | undefined {
+  const known = key && findKey(state, key);
+  return known?.ok ? { ok: true, changed: true } : (known ?? undefined);
+}
+
+export function findOwn(state: State, request: ScheduleRequest): Answer<{ schedule: Schedule }> {
+  const schedule = state.schedules.get(request.name);
+  if (!schedule) return noSuchSchedule(request.name);
+  return checkOwner(schedule, request) ?? { ok: true, schedule };
+}
+
+export function noSuchSchedule(name: string): Refusal {
+  return refuse("not_found", `There is no schedule ${name}.`, {
+    hint: "List the schedules: skein schedule list",
+  });
+}
+
+function checkOwner({ name, settings }: Schedule, asker: ScheduleRequest): Refusal | undefined {
+  if (asker.anyOwner || settings.spec.by === asker.by) return undefined;
+  return refuse("forbidden", `The schedule ${name} belongs to somebody else.`, {
+    hint: "Use another name. Only its owner or an operator can change or run a schedule.",
+  });
+}

@@ -1,0 +1,131 @@
+// Makes the runs of schedules. The leader only says that it may be time. The decision looks at the state and at
+// the time of its turn, and appends the job and the schedule's next time in one batch. So a request that comes
+// early, late or twice does no harm, and each run happens once, whoever leads (C1).
+
+import { limits } from "../../protocol/limits.ts";
+import { ownTokenName, type JobSpec } from "../../protocol/model.ts";
+import { findKey } from "../commands/keys.ts";
+import { tokenStatus } from "../commands/token-table.ts";
+import type { RequestKey } from "../entry.ts";
+import { submit, type Submitted } from "../flows/submit.ts";
+import { present } from "../invariants.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Schedule, ScheduleFired, Skip } from "../work/schedule.ts";
+import { latestTime, timeAfter, type Calendar } from "./calendar.ts";
+import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
+
+interface NewRun {
+  /** A fresh id for the job. */
+  readonly id: string;
+  readonly calendar: Calendar;
+}
+
+export interface FireRequest extends NewRun {
+  readonly kind: "fire";
+  readonly name: string;
+}
+
+export type Fired = Answer<{ outcome: "started" | Skip["kind"] | "nothing" }>;
+
+export function fire(turn: Turn, request: FireRequest): Fired {
+  const { name, calendar } = request;
+  const schedule = turn.state.schedules.get(name);
+  if (!schedule || !needsFiring(schedule, turn.wall)) return { ok: true, outcome: "nothing" };
+  const plan = { timing: schedule.settings.timing, fromWall: schedule.nextWall };
+  const nextWall = timeAfter(calendar, plan, turn.wall);
+  const byLeader = { name, by: "", key: null };
+  if (nextWall === 0) {
+    const reason = "the leader finds no next time for its cron expression and time zone";
+    change(turn, byLeader, { kind: "paused", reason });
+    return { ok: true, outcome: "nothing" };
+  }
+  const wall = Math.max(schedule.nextWall, latestTime(calendar, plan, turn.wall));
+  // After a large step back, the clock reaches the time of the last run again.
+  if (schedule.nextWall > turn.wall || wall === schedule.dueWall) {
+    change(turn, byLeader, { kind: "replanned", nextWall });
+    return { ok: true, outcome: "nothing" };
+  }
+  const run = runOrSkip(turn, schedule, wall, request);
+  emit(turn, { kind: "scheduleFired", v: 1, name, wall, nextWall, run });
+  return { ok: true, outcome: typeof run === "string" ? "started" : run.kind };
+}
+
+export function needsFiring({ paused, nextWall, plannedWall }: Schedule, wall: number): boolean {
+  return paused === null && (nextWall <= wall || hasSteppedBack(plannedWall, wall));
+}
+
+function runOrSkip(
+  turn: Turn,
+  schedule: Schedule,
+  wall: number,
+  run: NewRun,
+): ScheduleFired["run"] {
+  if (schedule.settings.missed === "none" && turn.wall - wall > limits.scheduleLateMs) {
+    return { kind: "late", why: "It was more than a minute late." };
+  }
+  const answer = submitRun(turn, schedule, { ...run, wall, key: null, isAside: false });
+  if (!answer.ok) return { kind: "refused", why: answer.message };
+  if (answer.isNew) return run.id;
+  const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
+  return { kind: "overlap", why: `Job ${id.slice(0, 8)} had not ended.` };
+}
+
+export interface RunScheduleRequest extends ScheduleRequest, NewRun {
+  readonly kind: "runSchedule";
+  /** The time that the run stands for. Null means now. */
+  readonly wall: number | null;
+}
+
+/**
+ * Makes a run outside the plan, also during a pause. A run for another time than now ignores `overlap`.
+ * Otherwise the runs of somebody who makes up for a month would replace each other.
+ */
+export function runSchedule(turn: Turn, request: RunScheduleRequest): Submitted {
+  const known = request.key && findKey(turn.state, request.key);
+  if (known) return known.ok ? { ...known, isNew: false } : known;
+  const found = findOwn(turn.state, request);
+  if (!found.ok) return found;
+  const wall = request.wall ?? wholeSecond(turn.wall);
+  const isAside = request.wall !== null;
+  const answer = submitRun(turn, found.schedule, { ...request, wall, isAside });
+  if (answer.ok && answer.isNew) {
+    change(turn, { ...request, key: null }, { kind: "ran", job: request.id, wall });
+  }
+  return answer;
+}
+
+interface TimedRun extends NewRun {
+  readonly wall: number;
+  readonly key: RequestKey | null;
+  /** The run does not take part in `overlap`. */
+  readonly isAside: boolean;
+}
+
+function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Submitted {
+  const { id, wall, key } = run;
+  const { overlap, input } = settings;
+  const { unique = name, ...own } = settings.spec;
+  const spec: JobSpec = {
+    ...own,
+    labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
+    scheduled: { name, wall },
+    ...(overlap !== "allow" && !run.isAside && { unique, overlap }),
+  };
+  const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
+  const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;
+  return checkSubmitter(turn, spec.by) ?? submit(turn, request);
+}
+
+/** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */
+function checkSubmitter({ state, wall }: Turn, by: string): Refusal | undefined {
+  if (by === ownTokenName) return undefined;
+  for (const token of state.tokens.values()) {
+    if (token.name !== by || token.invitation !== null) continue;
+    const maySubmit = ["submitter", "operator", "admin"].includes(token.role);
+    if (maySubmit && tokenStatus(token, wall) === "valid") return undefined;
+  }
+  return refuse("conflict", `Its owner, ${by}, no longer has a token that may submit.`, {
+    hint: `Run \`skein token create ${by}\`, or set the schedule again with another token.`,
+  });
+}

@@ -1,0 +1,112 @@
+// The types of schedules: their records in the state, their entries, and their notes for the timeline.
+
+import type { JobId, PayloadHash } from "../../protocol/ids.ts";
+import type { EndState, JobSpec, Overlap } from "../../protocol/model.ts";
+
+export type Timing =
+  | { readonly kind: "cron"; readonly cron: string; readonly timezone: string }
+  | { readonly kind: "every"; readonly everyMs: number };
+
+/** What a user sets: when to run, and what to submit. Its owner is `spec.by`. */
+export interface ScheduleSettings {
+  readonly timing: Timing;
+  readonly missed: "last" | "none";
+  readonly overlap: Overlap | "allow";
+  readonly spec: JobSpec;
+  /** The inputs of each run, as one part. */
+  readonly input: {
+    readonly bytes: Uint8Array;
+    readonly count: number;
+    readonly sum: number;
+    readonly payloads: readonly PayloadHash[];
+  };
+  /** A hash of all of the above. */
+  readonly fingerprint: string;
+}
+
+/** Records are replaced and never changed, so a reader may keep one. All times are wall-clock times. */
+export interface Schedule {
+  readonly name: string;
+  readonly settings: ScheduleSettings;
+  /** The estimated memory use. */
+  readonly bytes: number;
+  readonly setWall: number;
+  /** The reason for the pause, which may be empty. Null unless the schedule is paused. */
+  readonly paused: string | null;
+  /** The time that the schedule waits for. An interval counts from here, also after a pause. */
+  readonly nextWall: number;
+  /** When `nextWall` was computed. A clock that is far behind this has stepped back. */
+  readonly plannedWall: number;
+  /** The last time that has come due, or 0. */
+  readonly dueWall: number;
+  readonly last: Run | null;
+  /** The runs that have failed since the last one that succeeded. */
+  readonly failures: number;
+  /** Null once a later run has started. */
+  readonly skipped: Skip | null;
+}
+
+export interface Run {
+  readonly job: JobId;
+  /** The time that was meant. */
+  readonly wall: number;
+  readonly ended: "" | EndState;
+}
+
+export interface Skip {
+  readonly wall: number;
+  /** `late` and `overlap` are what the settings ask for. `refused` needs somebody's attention. */
+  readonly kind: "late" | "overlap" | "refused";
+  /** One sentence. */
+  readonly why: string;
+}
+
+export type ScheduleChange =
+  | {
+      readonly kind: "set";
+      readonly settings: ScheduleSettings;
+      /** Those of the input's payloads that workers keep. */
+      readonly blobs: readonly PayloadHash[];
+      readonly bytes: number;
+      readonly nextWall: number;
+    }
+  | { readonly kind: "paused"; readonly reason: string }
+  /** The leader plans anew after its clock has stepped back. */
+  | { readonly kind: "resumed" | "replanned"; readonly nextWall: number }
+  /** Somebody has asked for a run. */
+  | { readonly kind: "ran"; readonly job: JobId; readonly wall: number }
+  | { readonly kind: "removed" };
+
+export interface ScheduleChanged<Key> {
+  readonly kind: "scheduleChanged";
+  readonly v: 1;
+  readonly name: string;
+  readonly change: ScheduleChange;
+  /** Empty if the leader made the change by itself. */
+  readonly by: string;
+  readonly key: Key | null;
+}
+
+/** A schedule has come due. The job of its run stands before this entry, in the same batch. */
+export interface ScheduleFired {
+  readonly kind: "scheduleFired";
+  readonly v: 1;
+  readonly name: string;
+  /** The latest time that has come. The schedule may have waited for an earlier one, which is then missed. */
+  readonly wall: number;
+  readonly nextWall: number;
+  /** The run's job, or why there is none. */
+  readonly run: JobId | Omit<Skip, "wall">;
+}
+
+export type ScheduleNote = { readonly name: string } & (
+  | {
+      readonly about: "schedule.changed";
+      readonly change: ScheduleChange;
+      /** Empty if nobody asked, and in a cluster that keeps no audit. */
+      readonly by: string;
+    }
+  | { readonly about: "schedule.skipped"; readonly skip: Skip }
+  /** The times from `fromWall` to before `wall` have passed without a run. */
+  | { readonly about: "schedule.missed"; readonly fromWall: number; readonly wall: number }
+);

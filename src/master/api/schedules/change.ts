@@ -1,0 +1,78 @@
+// The routes that set, pause, remove and run a schedule.
+
+import { may } from "../../../protocol/access/may.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { ScheduleChangedView } from "../../../protocol/schedules/schedule-routes.ts";
+import type { ScheduleRunView } from "../../../protocol/schedules/schedule-routes.ts";
+import { isAmong } from "../../access/bearer.ts";
+import { ask, look } from "../../loop/ask.ts";
+import { calendar } from "../../schedules/calendar.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { requestKey } from "../jobs/idempotency-key.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { securePayloads } from "../jobs/named-payloads.ts";
+import { checkCapacity, newJobId } from "../jobs/submit.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { handleSchedule } from "./get.ts";
+import { toSettings } from "./settings.ts";
+
+export async function handleSetSchedule(
+  context: ApiContext,
+  call: Call<"setSchedule">,
+): Promise<ScheduleChangedView> {
+  const { master, clock } = context;
+  const settings = toSettings(call.body, call.bearer.name, clock.wall());
+  const { code, queue } = settings.spec;
+  const { payloads, bytes: lines } = settings.input;
+  checkCapacity(master);
+  if (master.settings.strictQueues && !(await look(master, ({ queues }) => queues.has(queue)))) {
+    throw new SkeinError("unknown_queue", `There is no queue "${queue}".`);
+  }
+  const named = code.kind === "function" ? [code.bundle, ...payloads] : payloads;
+  await securePayloads(master, named, { lines, code });
+  const request = { kind: "setSchedule", ...askedBy(call), settings, calendar } as const;
+  const { changed } = await ask(master, request, call.bytes.length + 1_024);
+  return { ...(await handleSchedule(context, call)), changed };
+}
+
+export async function handlePauseSchedule(
+  context: ApiContext,
+  call: Call<"pauseSchedule">,
+): Promise<ScheduleChangedView> {
+  const paused = call.body.paused ? (call.body.reason ?? "") : null;
+  const request = { kind: "pauseSchedule", ...askedBy(call), paused, calendar } as const;
+  const { changed } = await ask(context.master, request);
+  return { ...(await handleSchedule(context, call)), changed };
+}
+
+export async function handleRemoveSchedule(
+  { master }: ApiContext,
+  call: Call<"removeSchedule">,
+): Promise<RouteResponse<"removeSchedule">> {
+  await ask(master, { kind: "removeSchedule", ...askedBy(call) });
+  return { name: call.params.schedule, done: true };
+}
+
+export async function handleRunSchedule(
+  context: ApiContext,
+  call: Call<"runSchedule">,
+): Promise<ScheduleRunView> {
+  const { master } = context;
+  const { scheduled } = call.body;
+  checkCapacity(master);
+  const run = { id: newJobId(), wall: scheduled === undefined ? null : Date.parse(scheduled) };
+  const request = { kind: "runSchedule", ...askedBy(call), ...run, calendar } as const;
+  const bytes = master.loop.peek(({ schedules }) => schedules.get(request.name)?.bytes);
+  const answer = await ask(master, request, bytes);
+  const view = await seeJob(context, answer.job, jobView, viewOfRow);
+  return answer.skipped ? { ...view, skipped: true } : view;
+}
+
+type ScheduleCall = Pick<Call<"removeSchedule">, "bearer" | "params" | "request" | "bytes">;
+
+function askedBy({ bearer, params, request, bytes }: ScheduleCall) {
+  const name = params.schedule;
+  const content = Buffer.concat([Buffer.from(`${request.method} schedule ${name}\n`), bytes]);
+  const key = requestKey({ request, own: undefined, scope: "default schedule", content });
+  return { name, by: bearer.name, asker: bearer, anyOwner: isAmong(bearer, may.operate), key };
+}

@@ -1,0 +1,80 @@
+// GET /v1/schedules and /v1/schedules/:schedule.
+
+import { setImmediate } from "node:timers/promises";
+import { timeAfter } from "../../../core/schedules/calendar.ts";
+import { noSuchSchedule } from "../../../core/schedules/change.ts";
+import type { Schedule } from "../../../core/work/schedule.ts";
+import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
+import { look, toError } from "../../loop/ask.ts";
+import { calendar } from "../../schedules/calendar.ts";
+import { afterCursor, cursorOf, firstByName } from "../http/by-name.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { commandOf, wholeCommandOf } from "../jobs/view.ts";
+
+/** The calendar takes about 10 ms for this many views. The loop gets a turn after each such group. */
+const viewsAtOnce = 50;
+
+export async function handleSchedules(
+  { master, clock }: ApiContext,
+  { query: { limit, cursor, prefix = "" } }: Call<"schedules">,
+): Promise<RouteResponse<"schedules">> {
+  const after = afterCursor(cursor);
+  const all = await look(master, ({ schedules }) =>
+    [...schedules.values()].filter(({ name }) => name.startsWith(prefix)),
+  );
+  const rest = all.filter(({ name }) => name > after);
+  const items: ScheduleView[] = [];
+  for (const schedule of firstByName(rest, limit)) {
+    if (items.push(scheduleView(schedule, clock.wall())) % viewsAtOnce === 0) await setImmediate();
+  }
+  const last = items.length < rest.length ? items.at(-1) : undefined;
+  return { items, total: all.length, nextCursor: last ? cursorOf(last.name) : null };
+}
+
+export async function handleSchedule(
+  { master, clock }: ApiContext,
+  { params }: Pick<Call<"schedule">, "params">,
+): Promise<ScheduleView> {
+  const schedule = await look(master, ({ schedules }) => schedules.get(params.schedule));
+  if (!schedule) throw toError(noSuchSchedule(params.schedule));
+  const { code } = schedule.settings.spec;
+  return { ...scheduleView(schedule, clock.wall()), ...wholeCommandOf(code) };
+}
+
+function scheduleView(schedule: Schedule, wall: number): ScheduleView {
+  const { name, paused, last, failures, skipped } = schedule;
+  const { timing, missed, overlap, spec } = schedule.settings;
+  const { by, task, queue, labels, code } = spec;
+  return {
+    name,
+    by,
+    ...(timing.kind === "cron"
+      ? { cron: timing.cron, timezone: timing.timezone, everyMs: null }
+      : { cron: null, timezone: null, everyMs: timing.everyMs }),
+    missed,
+    overlap,
+    paused: paused !== null,
+    pausedReason: paused || null,
+    task,
+    kind: code.kind,
+    queue,
+    labels,
+    ...commandOf(code),
+    next: paused === null ? nextTimes(schedule, wall).map((time) => calendar.text(time)) : [],
+    last: last && { job: last.job, scheduled: calendar.text(last.wall), ended: last.ended || null },
+    failures,
+    skipped: skipped && {
+      scheduled: calendar.text(skipped.wall),
+      kind: skipped.kind,
+      why: skipped.why,
+    },
+    set: calendar.text(schedule.setWall),
+  };
+}
+
+/** The first time lies in the past if the run is overdue. */
+function nextTimes({ settings: { timing }, nextWall }: Schedule, wall: number): number[] {
+  const plan = { timing, fromWall: nextWall };
+  const second = timeAfter(calendar, plan, Math.max(nextWall, Math.floor(wall)));
+  return [nextWall, second, timeAfter(calendar, plan, second)].filter((time) => time > 0);
+}

@@ -1,0 +1,95 @@
+// Turns the body of a request into the settings of a schedule. Whatever would make every run fail is refused now,
+// while somebody is there to read why (C5).
+
+import { hash } from "node:crypto";
+import type { ScheduleSettings, Timing } from "../../../core/work/schedule.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { hashPattern } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { ReferenceLine } from "../../../protocol/lines.ts";
+import { checkCron } from "../../schedules/calendar.ts";
+import type { Call } from "../http/handler.ts";
+import { parseJson } from "../http/validation.ts";
+import { toParts } from "../jobs/input-lines.ts";
+import { readSubmit } from "../jobs/submit-body.ts";
+
+type Body = Call<"setSchedule">["body"];
+
+/** @throws SkeinError `invalid`, `too_large` */
+export function toSettings(body: Body, by: string, wall: number): ScheduleSettings {
+  const { missed, overlap } = body;
+  const timing = timingOf(body, wall);
+  const lines = linesOf(body);
+  const first = JSON.stringify({ spec: body.spec, payloads: body.payloads });
+  const { spec, payloads } = readSubmit(Buffer.from(first), true, by).head;
+  const stored = lines.split("\n").flatMap(storedIn);
+  const [input, more] = toParts(Buffer.from(lines), [...new Set([...payloads, ...stored])]);
+  if (!input || more) {
+    const message = `The inputs of a schedule have at most ${limits.partBytesMax} bytes.`;
+    throw new SkeinError("too_large", message, { hint: "Schedule a task that submits them." });
+  }
+  checkSpec(body, input.count);
+  const whole = JSON.stringify([timing, missed, overlap, spec, lines, input.payloads]);
+  return { timing, missed, overlap, spec, input, fingerprint: hash("sha256", whole) };
+}
+
+function timingOf({ cron, timezone, everyMs }: Body, wall: number): Timing {
+  if (cron !== undefined && everyMs === undefined) {
+    const text = cron.replaceAll(/\s+/g, " ");
+    const timing = { kind: "cron", cron: text, timezone: timezone ?? "UTC" } as const;
+    checkCron(timing, wall);
+    return timing;
+  }
+  if (cron !== undefined || everyMs === undefined) {
+    const hint = 'Give one of them, such as the cron expression "30 2 * * *".';
+    throw invalid("A schedule needs either a cron expression or an interval.", hint);
+  }
+  if (timezone !== undefined) {
+    const hint = "For a time of day, use a cron expression.";
+    throw invalid("An interval has no time zone: it counts from when it was set.", hint);
+  }
+  if (everyMs >= limits.scheduleEveryMinMs) return { kind: "every", everyMs };
+  const message = `An interval of ${everyMs} ms is too short: the shortest is ${limits.scheduleEveryMinMs / 1_000} s.`;
+  throw invalid(message, "For more frequent work, use a loop in a task or in a service.");
+}
+
+function linesOf({ inputs, lines }: Body): string {
+  if (lines === undefined)
+    return (inputs ?? [null]).map((one) => `${JSON.stringify(one)}\n`).join("");
+  if (inputs === undefined) return lines;
+  throw invalid("A schedule has either inputs or lines.", "Leave one of them out.");
+}
+
+/** The stored payload that a line refers to. A job's outputs would be gone long before a yearly run. */
+function storedIn(line: string): string[] {
+  if (!line.startsWith("@")) return [];
+  const reference = parseJson(Buffer.from(line.slice(1))) as Partial<ReferenceLine> | null; // checked below
+  const stored =
+    reference && typeof reference === "object" && "stored" in reference && reference.stored;
+  if (stored && hashPattern.test(String(stored.hash))) return [stored.hash];
+  const hint = "Keep the value under a name, and let the task read it with ctx.kept.";
+  throw invalid("The input of a schedule cannot refer to the outputs of a job.", hint);
+}
+
+function checkSpec({ spec, overlap }: Body, tasks: number): void {
+  if (overlap === "allow" && spec.unique !== undefined) {
+    const hint = "Leave out the unique name, or choose another overlap.";
+    throw invalid('Jobs with a unique name cannot have the overlap "allow".', hint);
+  }
+  if (overlap !== "allow" && spec.onFailure === "ask") {
+    const hint = 'Choose the overlap "allow".';
+    throw invalid("A run that asks what to do would hold back the next runs for a week.", hint);
+  }
+  if (spec.gang && (tasks < 2 || tasks > limits.gangMax)) {
+    const message = `A gang has 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
+    throw invalid(message, "Schedule a task that submits the gang.");
+  }
+  if (Object.keys({ ...spec.labels, schedule: "", scheduled: "" }).length > limits.labelsMax) {
+    const message = `A schedule has at most ${limits.labelsMax - 2} labels, because each run adds two.`;
+    throw invalid(message, "Leave some out.");
+  }
+}
+
+function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}

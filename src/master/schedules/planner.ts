@@ -1,0 +1,100 @@
+// Tells the core when a schedule is due. It runs while this master leads, and remembers nothing that the next
+// leader would need: what is due follows from the state and the wall clock.
+//
+// - Timers follow the monotonic clock, which misses a step of the wall clock and may stand still while a laptop
+//   sleeps. So the planner never waits longer than `scheduleLookMs`.
+// - It reads all schedules only after a change, or when one of them needs it. Any other look compares two numbers.
+// - It asks for a few runs at a time, so that other requests get their turns when thousands are due at midnight.
+
+import { hasSteppedBack } from "../../core/schedules/change.ts";
+import { needsFiring, type Fired } from "../../core/schedules/fire.ts";
+import type { State } from "../../core/state.ts";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Loop } from "../loop/loop.ts";
+import { calendar } from "./calendar.ts";
+
+export interface PlannerPorts {
+  readonly clock: Clock;
+  readonly loop: Pick<Loop, "leads" | "rebuilding" | "peek" | "request">;
+  newJobId(): string;
+  /** True while the journal is too full for new work. Runs then wait, as they do without a leader. */
+  isFull(): boolean;
+}
+
+export class Planner {
+  /** The times that came due while this master led, by what became of them. */
+  readonly totals = { started: 0, late: 0, overlap: 0, refused: 0 };
+  readonly #ports: PlannerPorts;
+  /** The earliest time that a schedule waits for, and the latest at which one was planned. Null after a change. */
+  #bounds: { readonly nextWall: number; readonly plannedWall: number } | null = null;
+  /** The names that are due and have not been asked for yet. */
+  #due: string[] = [];
+  #inFlight = 0;
+  #cancel: CancelTimer = () => {};
+
+  constructor(ports: PlannerPorts) {
+    this.#ports = ports;
+  }
+
+  /** Call this when this master is elected, when its state is rebuilt, and when a schedule has changed. */
+  changed(): void {
+    this.#bounds = null;
+    this.#lookIn(0);
+  }
+
+  stop(): void {
+    this.#cancel();
+    this.#due = [];
+  }
+
+  #lookIn(ms: number): void {
+    this.#cancel();
+    const { clock, loop } = this.#ports;
+    if (loop.leads && this.#inFlight === 0) this.#cancel = clock.after(ms, () => this.#look());
+  }
+
+  #look(): void {
+    const { clock, loop } = this.#ports;
+    if (!loop.leads) return;
+    if (loop.rebuilding || this.#ports.isFull()) return this.#lookIn(limits.scheduleLookMs);
+    const wall = Math.floor(clock.wall());
+    if (this.#due.length === 0 && this.#mayBeDue(wall))
+      loop.peek((state) => this.#read(state, wall));
+    if (this.#due.length > 0) return loop.peek((state) => this.#fire(state));
+    const nextWall = this.#bounds?.nextWall ?? Infinity;
+    if (nextWall < Infinity) this.#lookIn(Math.min(nextWall - wall, limits.scheduleLookMs));
+  }
+
+  #mayBeDue(wall: number): boolean {
+    const bounds = this.#bounds;
+    return bounds === null || bounds.nextWall <= wall || hasSteppedBack(bounds.plannedWall, wall);
+  }
+
+  #read({ schedules }: State, wall: number): void {
+    let [nextWall, plannedWall] = [Infinity, 0];
+    for (const schedule of schedules.values()) {
+      if (schedule.paused !== null) continue;
+      if (needsFiring(schedule, wall)) this.#due.push(schedule.name);
+      nextWall = Math.min(nextWall, schedule.nextWall);
+      plannedWall = Math.max(plannedWall, schedule.plannedWall);
+    }
+    this.#bounds = { nextWall, plannedWall };
+  }
+
+  #fire({ schedules }: State): void {
+    const names = this.#due.splice(0, limits.scheduleRunsAtOnce);
+    let wasRefused = false;
+    const done = (answer: Fired): void => {
+      if (!answer.ok) wasRefused = true;
+      else if (answer.outcome !== "nothing") this.totals[answer.outcome]++;
+      // A schedule whose request was refused is still due, and asking again at once would not help.
+      if (--this.#inFlight === 0) this.#lookIn(wasRefused ? limits.scheduleLookMs : 0);
+    };
+    this.#inFlight = names.length;
+    for (const name of names) {
+      const request = { kind: "fire", name, id: this.#ports.newJobId(), calendar } as const;
+      this.#ports.loop.request(request, schedules.get(name)?.bytes ?? 256, done);
+    }
+  }
+}

@@ -1,0 +1,137 @@
+// The routes for schedules, and their views.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { hash, milliseconds, name, page, pageQuery } from "../fields.ts";
+import { jobSpecSchema } from "../job-spec.ts";
+import { endStates, overlaps } from "../model.ts";
+import type { Route } from "../route.ts";
+import { jobSchema } from "../views.ts";
+
+const missed = z.enum(["last", "none"]);
+const overlap = z.enum([...overlaps, "allow"]);
+
+export const scheduleSettingsSchema = z.strictObject({
+  /** Give either `cron` or `everyMs`. */
+  cron: z.string().trim().min(1).max(256).optional(),
+  /** Only for `cron`. The default is UTC. */
+  timezone: z.string().max(64).optional(),
+  everyMs: milliseconds.optional(),
+  missed: missed.default("last"),
+  overlap: overlap.default("follow"),
+  spec: jobSpecSchema.omit({ after: true, overlap: true }),
+  /** Each run has one task for each input. The default is one task with the input null. */
+  inputs: z.array(z.unknown()).min(1).optional(),
+  /** Instead of `inputs`: the lines of a submit in NDJSON, which may refer to stored payloads. */
+  lines: z.string().min(1).optional(),
+  /** The hashes of the stored payloads that the lines refer to. */
+  payloads: z.array(hash).max(100).default([]),
+});
+export type ScheduleInput = z.input<typeof scheduleSettingsSchema>;
+
+export const scheduleSchema = z.object({
+  name: z.string(),
+  /** The owner, in whose name the jobs are submitted. */
+  by: z.string(),
+  cron: z.string().nullable(),
+  timezone: z.string().nullable(),
+  everyMs: z.int().nullable(),
+  missed,
+  overlap,
+  paused: z.boolean(),
+  pausedReason: z.string().nullable(),
+  ...jobSchema.pick({ task: true, kind: true, queue: true, labels: true }).shape,
+  /** As for a job. Only a request for one schedule has `argv`, `env` (the names) and `cwd`. */
+  ...jobSchema.pick({ command: true, argv: true, env: true, cwd: true }).shape,
+  /** The times of the next three runs. It is empty during a pause. */
+  next: z.array(z.string()),
+  /** The newest run. `ended` is null while its job goes on. */
+  last: z
+    .object({ job: z.string(), scheduled: z.string(), ended: z.enum(endStates).nullable() })
+    .nullable(),
+  /** The runs that have failed since the last one that succeeded. */
+  failures: z.int(),
+  /** Set if the last time that came due made no job. */
+  skipped: z
+    .object({
+      scheduled: z.string(),
+      kind: z.enum(["late", "overlap", "refused"]),
+      why: z.string(),
+    })
+    .nullable(),
+  /** When the settings last changed. */
+  set: z.string(),
+});
+export type ScheduleView = z.infer<typeof scheduleSchema>;
+
+/** `changed` is false if the schedule was like this already. */
+const changedSchema = scheduleSchema.extend({ changed: z.boolean() });
+export type ScheduleChangedView = z.infer<typeof changedSchema>;
+
+/** With `skipped`, `overlap: "skip"` has made no run, and this is the earlier job. */
+const runSchema = jobSchema.extend({ skipped: z.literal(true).optional() });
+export type ScheduleRunView = z.infer<typeof runSchema>;
+
+const path = "/v1/schedules/:schedule";
+const params = z.object({ schedule: name });
+/** A pass is left out, because a task that is broken into must not make itself last. */
+const byOwner = {
+  may: may.deploy,
+  only: "A submitter may change and run only the schedules of its own name.",
+  params,
+} as const;
+
+export const scheduleRoutes = {
+  schedules: {
+    method: "GET",
+    path: "/v1/schedules",
+    may: may.view,
+    summary: "Schedules, sorted by name",
+    query: z.strictObject({
+      limit: pageQuery.limit,
+      cursor: pageQuery.cursor,
+      prefix: z.string().max(128).optional(),
+    }),
+    answer: page(scheduleSchema),
+  },
+  schedule: {
+    method: "GET",
+    path,
+    may: may.view,
+    summary: "One schedule, with its next runs and its last one",
+    params,
+    answer: scheduleSchema,
+  },
+  setSchedule: {
+    method: "PUT",
+    path,
+    ...byOwner,
+    summary: "Create or replace a schedule; whoever sets it owns it, and a pause stays",
+    body: scheduleSettingsSchema,
+    answer: changedSchema,
+  },
+  pauseSchedule: {
+    method: "PATCH",
+    path,
+    ...byOwner,
+    summary: "Pause or resume a schedule",
+    body: z.strictObject({ paused: z.boolean(), reason: z.string().max(200).optional() }),
+    answer: changedSchema,
+  },
+  removeSchedule: {
+    method: "DELETE",
+    path,
+    ...byOwner,
+    summary: "Remove a schedule; its jobs go on",
+    answer: z.object({ name: z.string(), done: z.boolean() }),
+  },
+  runSchedule: {
+    method: "POST",
+    path: "/v1/schedules/:schedule/run",
+    ...byOwner,
+    status: 201,
+    summary: "Run a schedule now; `scheduled` is the time that the run stands for",
+    body: z.strictObject({ scheduled: z.iso.datetime({ offset: true }).optional() }),
+    answer: runSchema,
+  },
+} as const satisfies Record<string, Route>;

@@ -1,0 +1,43 @@
+// The words for schedules that the command line and the dashboard share.
+
+import { durationUnits } from "../data/duration.ts";
+import type { ScheduleView } from "./schedule-routes.ts";
+
+/** The reason of the pause that `skein restore` makes. */
+export const restoredReason = "restored from a backup";
+
+/** "30 2 * * * Europe/Berlin", or "every 1h30m". */
+export function timingText({ cron, timezone, everyMs }: ScheduleView): string {
+  if (everyMs === null) return `${cron} ${timezone}`;
+  let leftMs = everyMs;
+  const parts = Object.entries(durationUnits).map(([unit, ms]) => {
+    const count = Math.floor(leftMs / ms);
+    leftMs -= count * ms;
+    return count === 0 ? "" : `${count}${unit}`;
+  });
+  return `every ${parts.join("")}`;
+}
+
+/** A time as the clocks of the schedule's own zone show it: "2027-03-28 03:00". An interval has UTC. */
+export function localTime({ timezone }: Pick<ScheduleView, "timezone">, iso: string): string {
+  try {
+    // Sweden writes dates in the order of ISO 8601.
+    const text = new Date(iso).toLocaleString("sv-SE", { timeZone: timezone ?? "UTC" });
+    return text.replace(/:00$/, "");
+  } catch {
+    // The master knows a time zone that this machine does not.
+    return iso;
+  }
+}
+
+export const overlapWords: Readonly<Record<ScheduleView["overlap"], string>> = {
+  follow: "a run waits for the one before it",
+  replace: "a run cancels the one before it",
+  skip: "a run is skipped while the one before it goes on",
+  allow: "runs may overlap",
+};
+
+export const missedWords: Readonly<Record<ScheduleView["missed"], string>> = {
+  last: "one run makes up for all that were missed",
+  none: "a run that is more than a minute late is skipped",
+};

@@ -1,0 +1,67 @@
+// `skein.schedule`: stores a submit that the cluster repeats at set times.
+
+import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { Overlap } from "../protocol/model.ts";
+import { checkNames, ms, type SubmitOptions } from "./spec.ts";
+import type { InputPart } from "./submit/inputs.ts";
+import type { Payloads, Uploads } from "./submit/uploads.ts";
+import type { Duration } from "./units.ts";
+
+export type ScheduleTiming = (
+  | {
+      /** Minute, hour, day, month and day of the week, such as "30 2 * * MON-FRI". */
+      readonly cron: string;
+      /** A name such as "Europe/Berlin". The default is UTC. */
+      readonly timezone?: string | undefined;
+      readonly every?: undefined;
+    }
+  | {
+      /** At least a second. It counts from when the interval was set. */
+      readonly every: Duration;
+      readonly cron?: undefined;
+      readonly timezone?: undefined;
+    }
+) & {
+  /** After a time without a leader, "last" (the default) makes one run for all that were missed. */
+  readonly missed?: "last" | "none" | undefined;
+  /** What happens to a run while the one before it has not ended. With "follow" (the default), it waits. */
+  readonly overlap?: Overlap | "allow" | undefined;
+};
+
+/** The options of each run. Aborting `signal` ends only the request. */
+export type ScheduleOptions = Omit<SubmitOptions, (typeof notRepeated)[number] | "overlap">;
+
+/** These are about one submit. */
+const notRepeated = ["key", "after"] as const;
+
+interface Submit {
+  readonly spec: JobSpecInput;
+  readonly options: SubmitOptions;
+  readonly bundle: Payloads;
+  readonly part: InputPart;
+}
+
+export async function setSchedule(
+  { client, uploads }: { readonly client: Client; readonly uploads: Uploads },
+  name: string,
+  timing: ScheduleTiming,
+  { spec: whole, options, bundle, part }: Submit,
+): Promise<ScheduleChangedView> {
+  checkNames("", timing, ["cron", "timezone", "every", "missed", "overlap"]);
+  const wrong = notRepeated.find((option) => options[option] !== undefined);
+  if (wrong !== undefined) {
+    throw new SkeinError("invalid", `A schedule cannot have the option ${wrong}.`, {
+      hint: "Leave it out. To run jobs in order, schedule a task that submits them.",
+    });
+  }
+  const { signal } = options;
+  const { cron, timezone, every, missed } = timing;
+  const { overlap: ofJob, ...spec } = whole;
+  const overlap = timing.overlap ?? ofJob;
+  const lines = Buffer.from(part.body).toString();
+  const body = { cron, timezone, everyMs: ms(every, "every"), missed, overlap, spec, lines };
+  const payloads = new Map([...bundle, ...part.payloads]);
+  const send = () => client.setSchedule(name, body, { signal });
+  return uploads.sendWith(payloads, signal, send, bundle);
+}
