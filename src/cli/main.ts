@@ -10,6 +10,10 @@ type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
 const bundledLayers = ["cli", "sdk", "client", "protocol", "lib"];
 
 const argv = process.argv.slice(2);
+// This comes before all loading, because a script may run `skein up &` and ask for the status at once.
+if (process.env["SKEIN_PASS_URL"] && ["up", "master", "join"].includes(argv[0] ?? "")) {
+  (await import("./process/own-cluster.ts")).noteOwnCluster(process.env);
+}
 const { runCli, processIo, endProcess } = loadBundle() ?? (await loadModules());
 await endProcess(await runCli(argv, processIo()));
 

@@ -205,7 +205,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
 
 /** Runs one command line (without "node" and "skein") and returns the exit code. */
 export async function runCli(argv: readonly string[], io: Io): Promise<number> {
-  const cli = new Cli(io, earlyFlags(argv));
+  const cli = io.env["SKEIN_PASS_URL"] ? await cliInside(argv, io) : new Cli(io, earlyFlags(argv));
   try {
     const program = await buildProgram(commandNames(argv), cli);
     if (argv.length === 0) {
@@ -229,6 +229,14 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
   } finally {
     cli.progress("");
   }
+}
+
+/** In a task, no command sees the pass in its environment. Otherwise `skein up` would take it as its token. */
+async function cliInside(argv: readonly string[], io: Io): Promise<Cli> {
+  const { commandPass, withoutPass } = await import("../sdk/command-pass.ts");
+  const pass = commandPass(io.env);
+  const command = argv.filter((arg) => !arg.startsWith("-")).join(" ");
+  return new Cli({ ...io, env: withoutPass(io.env) }, earlyFlags(argv), pass && { pass, command });
 }
 
 /** Flags that shape every message, even one about a wrong command line. */

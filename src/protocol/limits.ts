@@ -257,7 +257,7 @@ export const limits = {
   peerConnectionsMax: 4_096,
   /** The further connections that a worker forwards from gateways to its replicas. */
   forwardedConnectionsMax: 16_384,
-  /** The connections of a worker's replicas to `SKEIN_URL`. */
+  /** The connections of a worker's tasks and replicas to `SKEIN_URL`. */
   tunnelConnectionsMax: 1_024,
   /** The lifetime of a one-time login code (`skein ui`), and how many may be valid at once. */
   loginCodeMs: 60_000,

@@ -2,12 +2,13 @@
 
 import { createClient, type Transport } from "../client/index.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
-import { parseToken } from "../protocol/access/token.ts";
+import { parseToken, passUrlName } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { withoutPass } from "./command-pass.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
 import { urlOfAddress } from "./address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
-import { checkTokenIsWhole, parseMasters, type Located } from "./locate.ts";
+import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { Skein } from "./skein.ts";
 
@@ -44,7 +45,8 @@ const connectMs = 5_000;
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const { dataDir, signal, retryMs } = options;
-  const masters = parseMasters(options.url ?? process.env["SKEIN_URL"] ?? "");
+  const env = environmentFor(options);
+  const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
   if (masters.length === 0 && process.env["SKEIN_SLOT"]) {
     // Only commands get here, because a function's bundle has a different `connect` (see in-task.ts).
     const message = "connect() would start a cluster inside a task.";
@@ -61,7 +63,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
         token: laptop.token,
         dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()),
       }
-    : await reached(await locate(masters, options), firstMs, signal);
+    : await reached(await locate(masters, options, env), firstMs, signal);
   const { transport, close } = await openNodeTransport(cluster.dialer);
   const closeAll = async () => {
     await close();
@@ -87,16 +89,26 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   }
 }
 
-async function locate(addresses: readonly string[], options: ConnectOptions): Promise<Located> {
+/** The pass of a command goes only to the address that came with it. */
+function environmentFor({ url = process.env["SKEIN_URL"] }: ConnectOptions): Environment {
+  const { env } = process;
+  return env["SKEIN_SLOT"] && url === env[passUrlName] ? env : withoutPass(env);
+}
+
+async function locate(
+  addresses: readonly string[],
+  options: ConnectOptions,
+  env: Environment,
+): Promise<Located> {
   const { dataDir = defaultDataDir() } = options;
-  if (mayHaveJoined(dataDir, process.env)) {
+  if (mayHaveJoined(dataDir, env)) {
     const { chooseJoined } = await import("./choose-joined.ts");
     const wanted = { named: addresses.join(), token: options.token?.trim() || undefined, dataDir };
-    const joined = await chooseJoined(wanted, process.env);
+    const joined = await chooseJoined(wanted, env);
     if (joined) return joined;
   }
   const masters = addresses.map(urlOfAddress);
-  const token = await findToken(options);
+  const token = await findToken(options, env);
   checkTokenIsWhole(token, masters);
   return { masters, token, dialer: dialerFor(token, dataDir) };
 }

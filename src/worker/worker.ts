@@ -265,6 +265,7 @@ class WorkerProcess implements Life {
       storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
       openFiles: this.#data.openFiles,
       issuePass: (attempt) => this.#data.issuePass(attempt),
+      openPasses: () => this.#data.openPasses(),
       onUnstored: (at, why) => this.#unstored.set(at, why),
       forgetResults: (hashes) => this.#data.results.forget(hashes),
       isLeaving: () => this.agent.draining,

@@ -5,7 +5,7 @@ import { createClient, SkeinError, type Client, type JobView } from "../../clien
 import type { ServiceView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { findCluster, type ClusterOptions } from "../connection/connection.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../text/format.ts";
 import { clusterOptions, described, jobArgument, jsonOption } from "../invocation/options.ts";
@@ -32,7 +32,7 @@ export function defineWatch(watch: Command, cli: Cli): void {
       jobArgument,
     ),
   ).action(async (job: string | undefined, options: ClusterOptions) => {
-    const { masters, token, dialer, hint } = await findCluster(options, cli.io.env);
+    const { masters, token, dialer, hint } = await cli.cluster(options);
     // The shared connection prints network errors, but this command draws them, so it needs its own client.
     const client = createClient({
       masters,

@@ -42,11 +42,10 @@ const joinAgain = "If the cluster has moved: `skein join NEW-ADDRESS`.";
 
 /** `say` receives messages about persistent connection failures. */
 export async function connectClient(
-  options: ClusterOptions,
+  cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
 ): Promise<Client> {
-  const cluster = await findCluster(options, env);
   const client = await clientOf(cluster, env, say);
   if (cluster.remember) {
     const { items } = await client.masters();

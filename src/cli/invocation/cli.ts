@@ -4,7 +4,8 @@
 // - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
 
 import type { Client } from "../../client/index.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cluster, ClusterOptions } from "../connection/connection.ts";
+import type { Inside } from "../connection/inside-command.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Io, Sink } from "../process/io.ts";
 import { plainText, styleFor, widthOf, type Style, type StyleFlags } from "../text/style.ts";
@@ -28,10 +29,12 @@ export class Cli {
   /** The style for stderr. */
   readonly err: Style;
   exitCode: number = exitCodes.ok;
+  readonly #inside: Inside | undefined;
   #line = "";
   readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
 
-  constructor(io: Io, flags: CliFlags) {
+  constructor(io: Io, flags: CliFlags, inside?: Inside) {
+    this.#inside = inside;
     this.io = io;
     this.flags = flags;
     this.out = styleFor(io.stdout, io.env, flags);
@@ -97,7 +100,15 @@ export class Cli {
   /** Connects to the cluster selected by the options, the environment or the data directory. */
   async client(options: ClusterOptions): Promise<Client> {
     const { connectClient } = await import("../connection/connection.ts");
-    return connectClient(options, this.io.env, (text) => this.say(text));
+    return connectClient(await this.cluster(options), this.io.env, (text) => this.say(text));
+  }
+
+  async cluster(options: ClusterOptions): Promise<Cluster> {
+    const { env } = this.io;
+    if (!this.#inside)
+      return (await import("../connection/connection.ts")).findCluster(options, env);
+    const { findClusterInside } = await import("../connection/inside-command.ts");
+    return findClusterInside(options, env, this.#inside);
   }
 
   #above(write: () => boolean): boolean {

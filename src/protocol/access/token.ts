@@ -23,6 +23,8 @@ export interface PassAttempt {
 }
 
 export const tokenPrefix = "skn_";
+/** A command with a pass has the address of that pass in this variable, too. */
+export const passUrlName = "SKEIN_PASS_URL";
 export const secretBytes = 16;
 const noPin = "0".repeat(32);
 /** The last character carries two unused bits, which must be zero so that a token has one spelling. */

@@ -16,6 +16,7 @@ import type { OpenTaskFiles } from "../payloads/task-files.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { MasterConnections } from "../sessions/sessions.ts";
 import { AttemptFiles, type FileServices } from "./attempt-files.ts";
+import type { Passes } from "../slots/parent/slot-support.ts";
 import { BlobReader } from "./blob-reader.ts";
 import { Blobs } from "./blobs.ts";
 import { DataPort, type PortOptions } from "./data-port.ts";
@@ -153,9 +154,18 @@ export class WorkerData {
   }
 
   async issuePass(attempt: PassAttempt): Promise<Labels> {
-    if (!this.#signing) return {};
-    const pass = makePass(this.#signing.key, attempt, this.#signing.pin);
-    return { SKEIN_URL: await this.#thread.calls.call("tunnel"), SKEIN_TOKEN: pass };
+    const passes = await this.openPasses();
+    return passes ? { SKEIN_URL: passes.url, SKEIN_TOKEN: passes.sign(attempt) } : {};
+  }
+
+  async openPasses(): Promise<Passes | undefined> {
+    const key = this.#signing?.key;
+    if (key === undefined) return undefined;
+    const url = await this.#thread.calls.call("tunnel");
+    return {
+      url,
+      sign: (attempt) => makePass(this.#signing?.key ?? key, attempt, this.#signing?.pin),
+    };
   }
 
   readonly resolveInput: ResolveInput = (job, line, done) => {

@@ -1,7 +1,7 @@
-// The address behind a replica's `SKEIN_URL`: a port on loopback that leads to whichever master leads now.
+// The address behind the `SKEIN_URL` of a pass: a port on loopback that leads to whichever master leads now.
 //
-// A master's own address would not do. A replica outlives leaders, and `curl` and `fetch` neither take a list of
-// addresses nor trust the cluster's certificate. The port opens with the first replica.
+// A master's own address would not do. An attempt outlives leaders, and `curl` and `fetch` neither take a list of
+// addresses nor trust the cluster's certificate. The port opens when the first pass is needed.
 
 import { setMaxListeners } from "node:events";
 import { Dialer } from "../../lib/tls/dialer.ts";

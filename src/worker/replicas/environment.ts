@@ -3,6 +3,7 @@
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import type { IssuePass } from "../slots/parent/slot-support.ts";
+import { namesCluster } from "../slots/shared/kept-environment.ts";
 
 export interface ReplicaIdentity {
   readonly job: JobDescriptor;
@@ -16,11 +17,9 @@ export async function replicaEnvironment(
   issuePass: IssuePass,
 ): Promise<Labels> {
   const { serves, code } = job;
-  // One of the two alone would send the pass to another cluster, or the user's token to this one.
   const given = { ...(code.kind === "command" && code.env), ...serves?.env };
-  const hasOwn = "SKEIN_URL" in given || "SKEIN_TOKEN" in given;
   return {
-    ...(!hasOwn && (await issuePass({ job: job.number, task, attempt }))),
+    ...(!namesCluster(given) && (await issuePass({ job: job.number, task, attempt }))),
     ...serves?.env,
     PORT: String(port),
     SKEIN_SERVICE: serves?.service ?? "",

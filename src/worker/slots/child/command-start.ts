@@ -2,8 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import { keptEnvironment } from "../shared/kept-environment.ts";
+import { keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
 import { cookieName } from "../shared/process-tree.ts";
 import type { RunnerAttempt } from "./slot-runner.ts";
 
@@ -19,6 +20,7 @@ const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
  *   SKEIN_INPUT   a file with the input as JSON
  *   SKEIN_OUT     a folder whose files become outputs
  *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
+ *   SKEIN_URL, SKEIN_TOKEN, SKEIN_PASS_URL   the pass, unless the job or the worker sets one of the first two
  *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
  *   RANK, …       for a member of a gang (../gang/environment.ts; the job's `env` overrides them)
  */
@@ -26,10 +28,10 @@ export function commandEnvironment(
   job: string,
   env: Labels,
   attempt: Pick<RunnerAttempt, "task" | "attempt" | "fence" | "trace"> &
-    Partial<Pick<RunnerAttempt, "member">>,
+    Partial<Pick<RunnerAttempt, "member" | "pass">>,
   folder: string,
 ): Record<string, string> {
-  return {
+  const own: Record<string, string> = {
     PATH: defaultPath,
     LANG: "C.UTF-8",
     ...keptEnvironment(process.env),
@@ -45,6 +47,13 @@ export function commandEnvironment(
     SKEIN_OUT: join(folder, "out"),
     [cookieName]: process.env[cookieName] ?? "",
   };
+  const { pass } = attempt;
+  if (!pass || namesCluster(own)) return own;
+  return Object.assign(own, {
+    SKEIN_URL: pass.url,
+    SKEIN_TOKEN: pass.token,
+    [passUrlName]: pass.url,
+  });
 }
 
 interface StartFailure {

@@ -12,6 +12,7 @@ import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
 import { ProgressScanner, OutputTail } from "../shared/command-output.ts";
 import { cookieName, killGroup, killStrays, listPids } from "../shared/process-tree.ts";
+import { PassMask } from "../shared/pass-mask.ts";
 import { passOnPriority } from "../shared/priority.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../shared/real-pipes.ts";
 import { removeTree } from "../shared/remove-tree.ts";
@@ -163,6 +164,9 @@ class CommandRun {
       this.#percent = line.percent ?? this.#percent;
       sendProgress(this.#runner, this.#percent, line.message);
     });
+    const { pass } = this.#attempt;
+    // These listeners come first, so the others see the masked bytes.
+    if (pass) for (const stream of [stdout, stderr]) hidePass(stream, pass.token);
     stdout.on("data", (chunk: Buffer) => {
       this.#printed(stdout, "stdout", chunk);
       this.#stdout.push(chunk);
@@ -267,6 +271,11 @@ class CommandRun {
     const text = errorJson({ name: "CommandFailed", message, ...more });
     this.#runner.end(this.#attempt, reason.code, text);
   }
+}
+
+function hidePass(stream: Readable, pass: string): void {
+  const mask = new PassMask(pass);
+  stream.on("data", (chunk: Buffer) => mask.hide(chunk));
 }
 
 function removeFolder(folder: string): void {

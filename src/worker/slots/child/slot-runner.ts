@@ -11,6 +11,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { Member } from "../gang/member.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
+import type { AttemptPass } from "../shared/file-questions.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
@@ -33,6 +34,8 @@ export interface RunnerAttempt {
   readonly attempt: number;
   readonly fence: number;
   readonly input: string;
+  /** Only a command has its pass from the start. */
+  readonly pass?: AttemptPass | undefined;
   /** When the task's own code began, by performance.now(). */
   startedAt: number;
   /** Set once the worker has asked to abort the attempt. */
@@ -138,6 +141,7 @@ export class Runner {
         attempt: message.attempts[i] ?? 0,
         fence: message.fences[i] ?? 0,
         input: lines[i] ?? "",
+        pass: message.passes?.[i],
         startedAt: 0,
         abort: undefined,
         onAbort: undefined,

@@ -6,6 +6,7 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt } from "../executor.ts";
 import type { SlotGive } from "../shared/wire.ts";
+import type { Passes } from "./slot-support.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;
@@ -114,7 +115,7 @@ export class AttemptQueue {
   }
 
   /** The message with the next attempts, or undefined if the process has enough. */
-  next(job: JobDescriptor): SlotGive | undefined {
+  next(job: JobDescriptor, passes?: Passes): SlotGive | undefined {
     const window = this.#window();
     // Refill half a window at a time. One message per attempt would cost more than short tasks do.
     if (this.heldCount === 0 || this.#open > window / 2) return undefined;
@@ -125,7 +126,12 @@ export class AttemptQueue {
       this.#held = [];
       this.#heldHead = 0;
     }
-    return this.#message(taken, job);
+    const message = this.#message(taken, job);
+    if (!passes || !job.passes) return message;
+    const tokens = taken.map(({ task, attempt }) =>
+      passes.sign({ job: job.number, task, attempt }),
+    );
+    return { ...message, passes: tokens.map((token) => ({ url: passes.url, token })) };
   }
 
   /** Returns false if the attempt had already ended. Omit `micros` if it never ran. */

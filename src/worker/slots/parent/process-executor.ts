@@ -30,6 +30,7 @@ const recycleAgeMsDefault = 600_000;
 const retentionMs = 3_600_000;
 const closeMs = 10_000;
 const noPipes = "could not create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
+const noPasses = "could not open a port on loopback, so commands get no SKEIN_URL";
 
 export interface ExecutorOptions {
   readonly dataDir: string;
@@ -43,6 +44,7 @@ export interface ExecutorOptions {
   readonly onUnstored?: OnUnstored;
   readonly openFiles?: OpenTaskFiles;
   readonly issuePass?: IssuePass;
+  readonly openPasses?: SlotSupport["openPasses"];
   readonly log: Log;
   readonly clock?: Clock;
   readonly sandbox?: SandboxOptions | undefined;
@@ -111,6 +113,8 @@ class ProcessExecutor implements SlotExecutor {
       sandbox,
       openFiles: options.openFiles ?? noFiles,
       issuePass: options.issuePass ?? (async () => ({})),
+      openPasses: async () =>
+        options.openPasses?.().catch((error: unknown) => void log.warn(noPasses, { error })),
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),

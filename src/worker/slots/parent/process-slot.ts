@@ -27,7 +27,7 @@ import { sandboxCommand } from "./sandbox.ts";
 import { type ChildExit, SlotChild } from "./slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "./slot-folder.ts";
 import { SlotKiller } from "./slot-killer.ts";
-import type { SlotSupport } from "./slot-support.ts";
+import type { Passes, SlotSupport } from "./slot-support.ts";
 
 const stopMs = 5_000;
 /** The limit on results waiting for upload. More could fill the disk while no master takes them. */
@@ -56,6 +56,8 @@ export class ProcessSlot implements Slot {
   readonly #recycleFrom: number;
   #job: JobDescriptor;
   #code: SlotCode | undefined;
+  /** Only a slot for commands has this. A function asks for its pass when it needs one. */
+  #passes: Passes | undefined;
   #ready = false;
   #loading = false;
   /** The reason for a deliberate exit. If it is set, no attempt is blamed. */
@@ -143,6 +145,7 @@ export class ProcessSlot implements Slot {
 
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
+      if (job.code.kind === "command") this.#passes = await this.#support.openPasses();
       const code = await this.#support.codeOf(job, this.#folder);
       // The slot may have switched to another job with the same bundle, or with a different command.
       const now = this.#job;
@@ -209,7 +212,7 @@ export class ProcessSlot implements Slot {
 
   #sendNext(): void {
     if (!this.#ready || !this.#code || this.#uploads.size >= uploadsMax) return;
-    const message = this.#queue.next(this.#job);
+    const message = this.#queue.next(this.#job, this.#passes);
     if (message) this.#child.send(message);
   }
 

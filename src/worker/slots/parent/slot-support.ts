@@ -34,6 +34,12 @@ export type ForgetResults = (hashes: readonly string[]) => void;
 /** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt, or nothing if the masters gave this worker no key. */
 export type IssuePass = (attempt: PassAttempt) => Promise<Labels>;
 
+/** Makes passes without waiting, so that a short command does not start later for its pass. */
+export interface Passes {
+  readonly url: string;
+  sign(attempt: PassAttempt): string;
+}
+
 export interface SlotSupport {
   readonly dataDir: string;
   readonly workerId: string;
@@ -52,6 +58,8 @@ export interface SlotSupport {
   readonly onUnstored: OnUnstored;
   readonly openFiles: OpenTaskFiles;
   readonly issuePass: IssuePass;
+  /** Resolves to undefined if commands must do without passes. Never rejects. */
+  readonly openPasses: () => Promise<Passes | undefined>;
   readonly inputs: LocalInputs;
   /**
    * Fetches a job's code, and writes a command's stdin file into the slot's folder. Rejects if either is

@@ -23,6 +23,11 @@ export function keptEnvironment(env: NodeJS.ProcessEnv): Record<string, string> 
   return kept;
 }
 
+/** A pass beside one of these would go to another cluster, or the user's token to this one. */
+export function namesCluster(env: object): boolean {
+  return "SKEIN_URL" in env || "SKEIN_TOKEN" in env;
+}
+
 function isKept(name: string, value: string): boolean {
   if (names.has(name) || name.startsWith("NVIDIA_")) return true;
   // A proxy URL with credentials is a secret.

@@ -4,7 +4,7 @@
 
 import type { Round } from "../../../protocol/messages.ts";
 import type { Amounts, CommandCode, Labels } from "../../../protocol/model.ts";
-import type { SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
+import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
 
@@ -37,6 +37,8 @@ export interface SlotGive {
   readonly tasks: readonly number[];
   readonly attempts: readonly number[];
   readonly fences: readonly number[];
+  /** Only commands get their passes this way, one for each attempt. */
+  readonly passes?: readonly AttemptPass[];
   /** Lines of JSON, each ended by a newline, one per attempt. */
   readonly inputs: Uint8Array;
   /** Set for a member of a gang, which comes alone. */
