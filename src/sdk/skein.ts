@@ -395,7 +395,7 @@ export class Skein implements AsyncDisposable {
  * A task without an input gets null, because JSON has no undefined. A command that contains a literal `{}`
  * gets "{}" instead, so that even the oldest workers leave its braces unchanged.
  */
-function noInputFor({ command }: Task<never, unknown>): "{}" | null {
+export function noInputFor({ command }: Task<never, unknown>): "{}" | null {
   return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
 }
 

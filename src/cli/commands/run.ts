@@ -3,10 +3,13 @@
 import { constants } from "node:os";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { CommandResult, TaskError } from "../../protocol/model.ts";
-import type { TaskHandle } from "../../sdk/job-handle.ts";
+import type { Task } from "../../sdk/define-task.ts";
+import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
-import { Skein } from "../../sdk/skein.ts";
+import { noInputFor, Skein } from "../../sdk/skein.ts";
+import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
@@ -24,7 +27,7 @@ import {
   wasSkipped,
 } from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
-import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
 import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
@@ -37,13 +40,17 @@ type Succeeded = Pick<CommandResult, "outputs"> & { readonly job: string };
 interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly detach?: boolean;
   readonly stdin?: boolean;
+  readonly gang?: number;
 }
 
 const about = `Run a command on the cluster, stream its output, and exit with its exit code.
 
 It runs in a new, empty folder on a worker. Send files with --in or --dir.
 On a worker that shares your disk, absolute paths and --cwd work too.
-Piped stdin is sent to the command, and each attempt reads it from the start.`;
+Piped stdin is sent to the command, and each attempt reads it from the start.
+
+With --gang, several copies start together and restart together. Each gets RANK,
+WORLD_SIZE, MASTER_ADDR and the other variables of torchrun (docs/gangs.md).`;
 
 export function defineRun(run: Command, cli: Cli): void {
   described(run, about, [
@@ -54,12 +61,14 @@ export function defineRun(run: Command, cli: Cli): void {
     "skein run --dir . -- npm test",
     "tar c photos | skein run -- sh -c 'tar x && ls photos'",
     "skein run --detach --cwd . -- ./nightly.sh",
+    "skein run --gang 4 --attempts 3 --dir . -- python train.py",
   ]);
   run
     .summary("Run a command on the cluster, stream its output, and exit with its exit code.")
     .passThroughOptions()
     .argument("<command...>", "the program and its arguments; no shell is involved")
     .option("-d, --detach", "do not wait: print the job's id")
+    .option("--gang <n>", "run n copies at once, as one gang", wholeNumber(2, limits.gangMax))
     .option("--stdin", "always send stdin, however long it takes to arrive")
     .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops")
     .option("--out <dir>", "save the files that the command leaves in $SKEIN_OUT");
@@ -101,7 +110,7 @@ async function runCommand(
   const pieces = await sendStdin(cli, skein.client, { stdin, signal: starting });
   const task = commandTask([program, ...args], options, { pieces, files });
   const submitted = { ...wanted, signal: starting };
-  const handle = await skein.submit(task, undefined, submitted).catch(olderMaster);
+  const handle = await submit(skein, task, options.gang, submitted).catch(olderMaster);
   isSkipped = wasSkipped(handle, options);
   if (isSkipped) cli.say(skippedText(handle.id, options));
   if (options.detach) {
@@ -115,21 +124,43 @@ async function runCommand(
   if (isSkipped) cli.say("Its output follows. Ctrl-C leaves it running.");
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
   try {
-    // A task lends its processor while it waits for an outcome, and the child may need it to start.
-    const [, early] = await Promise.all([
-      followTask(skein.client, { job: handle.id, task: 0 }, cli, signal),
-      isInsideTask(options, cli) ? handle.outcome({ signal }) : undefined,
-    ]);
-    const outcome = early ?? (await handle.outcome({ signal }));
-    await conclude(skein.client, { handle, outcome }, cli, signal, stop.signal.aborted);
+    const outcome = await ("job" in handle
+      ? awaitTask(skein.client, handle, { options, cli, signal })
+      : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
+    const job = "job" in handle ? handle.job : handle;
+    await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);
     if (outcome.state !== "succeeded") return undefined;
     // An earlier job with the same name may be a function, whose result has no files.
-    const isCommand = !isSkipped || (await handle.job.view({ signal })).kind === "command";
+    const isCommand = !isSkipped || (await job.view({ signal })).kind === "command";
     return { job: handle.id, outputs: isCommand ? outcome.value.outputs : {} };
   } finally {
     // Let a pending cancellation reach the cluster before this process exits.
     if (!leave.signal.aborted) await skein.close();
   }
+}
+
+async function submit(
+  skein: Skein,
+  task: Task<unknown, CommandResult>,
+  size: number | undefined,
+  options: SubmitOptions,
+): Promise<TaskHandle<CommandResult> | JobHandle<CommandResult>> {
+  if (size === undefined) return skein.submit(task, undefined, options);
+  const inputs = Array.from({ length: size }, () => noInputFor(task));
+  return skein.map(task, inputs, { ...options, gang: true });
+}
+
+async function awaitTask(
+  client: Client,
+  handle: TaskHandle<CommandResult>,
+  { options, cli, signal }: { options: RunOptions; cli: Cli; signal: AbortSignal },
+): Promise<Outcome<CommandResult>> {
+  // A task lends its processor while it waits for an outcome, and the child may need it to start.
+  const [, early] = await Promise.all([
+    followTask(client, { job: handle.id, task: 0 }, cli, signal),
+    isInsideTask(options, cli) ? handle.outcome({ signal }) : undefined,
+  ]);
+  return early ?? handle.outcome({ signal });
 }
 
 function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
@@ -152,7 +183,7 @@ function printDetached(id: string, skipped: boolean, options: RunOptions, cli: C
 /** Reports the command's outcome and adopts its exit code. */
 async function conclude(
   client: Client,
-  { handle, outcome }: { readonly handle: TaskHandle<unknown>; readonly outcome: Outcome<unknown> },
+  { job, outcome }: { readonly job: JobHandle<unknown>; readonly outcome: Outcome<unknown> },
   cli: Cli,
   signal: AbortSignal,
   interrupted: boolean,
@@ -160,12 +191,13 @@ async function conclude(
   // A script needs no success message, because it has the exit code.
   if (outcome.state === "succeeded" && !cli.io.stderr.isTTY) return;
   const [view, { attempts }] = await Promise.all([
-    handle.job.view({ signal }),
-    client.task(handle.id, 0, { signal }),
+    job.view({ signal }),
+    client.task(job.id, outcome.task, { signal }),
   ]);
   const on = attempts.at(-1)?.worker;
-  const took = `${duration(outcome.runMs)}${on === undefined ? "" : ` on ${on}`}`;
-  const id = shortId(handle.id);
+  const where = on === undefined || (view.gang && outcome.state !== "failed") ? "" : ` on ${on}`;
+  const took = duration(outcome.runMs) + where;
+  const id = shortId(job.id);
   const { symbols } = cli.err;
   if (outcome.state === "succeeded") {
     const text = `${symbols.ok} job ${id} succeeded in ${took}`;
@@ -176,12 +208,17 @@ async function conclude(
   const started = isOwnExit(outcome.reason) || error.exitCode !== undefined;
   const own = started ? commandExit(error) : exitCodes.failed;
   cli.exitCode = interrupted ? exitCodes.interrupted : own;
-  const head = `${symbols.fail} job ${id} ${outcome.state}`;
+  const rank = view.gang && outcome.state === "failed" ? ` in rank ${outcome.task}` : "";
+  const head = `${symbols.fail} job ${id} ${outcome.state}${rank}`;
   const why = whyText(outcome);
   if (interrupted) return cli.say(`${head}${why}.`);
   if (outcome.reason === "replaced") return cli.say(`${symbols.fail} ${replacedText(id)}`);
   if (attempt === 0) return cli.sayNext(head + why, ["why", `skein why ${id}`]);
-  const after = ` after ${took} (attempt ${attempt}/${Math.max(attempt, view.attempts)})`;
+  // Rounds that were nobody's fault do not count as attempts.
+  const tries = view.gang
+    ? `round ${attempt}`
+    : `attempt ${attempt}/${Math.max(attempt, view.attempts)}`;
+  const after = ` after ${took} (${tries})`;
   // Other reasons are full sentences, which read better at the end.
   const text = isOwnExit(outcome.reason) ? head + why + after : head + after + why;
   cli.sayNext(text, ...failedSteps(view));

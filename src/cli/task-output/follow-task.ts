@@ -13,6 +13,11 @@ export interface TaskAddress {
   readonly task: number;
 }
 
+interface OutputRecord {
+  readonly stream: "stdout" | "stderr";
+  readonly bytes: Uint8Array;
+}
+
 const lookMsFirst = 10;
 const lookMsMax = 250;
 /** A task that asks may wait for days. */
@@ -66,6 +71,7 @@ export async function followAttempt(
   attempt: number,
   cli: Cli,
   signal: AbortSignal,
+  write = (record: OutputRecord) => writeRecord(record, cli),
 ): Promise<void> {
   for (let tries = 1; ;) {
     try {
@@ -73,7 +79,7 @@ export async function followAttempt(
         // The master may report missing output before it knows that the attempt never started.
         const nothing =
           record.missing && (await printedNothing(client, { job, task }, attempt, signal));
-        if (!nothing) await writeRecord(record, cli);
+        if (!nothing) await write(record);
       }
       return;
     } catch (error) {
@@ -124,17 +130,14 @@ function hasNoLog({ state, ended, log }: AttemptView): boolean {
   return state === "given_back" || (ended !== null && log === null);
 }
 
-export async function writeRecord(
-  { stream, bytes }: { readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array },
-  cli: Cli,
-): Promise<void> {
+export async function writeRecord({ stream, bytes }: OutputRecord, cli: Cli): Promise<void> {
   if (!cli.output(stream, bytes))
     await (stream === "stdout" ? cli.io.stdout : cli.io.stderr).drained();
 }
 
-async function sayWhy(
+export async function sayWhy(
   client: Client,
-  { job, task }: TaskDetailView,
+  { job, task }: TaskAddress,
   cli: Cli,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,0 +1,97 @@
+// Streams the output of all members of a gang, round after round, until the gang ends.
+
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { describeTaskError, taskError } from "../text/task-error.ts";
+import { followAttempt, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
+import { RankLines } from "./rank-lines.ts";
+import { askingNotice } from "./say-asking.ts";
+
+const lookMsFirst = 10;
+const lookMsMax = 250;
+/** While the gang waits, the progress line says why, and is renewed this often. */
+const whyEveryMs = 1_500;
+
+export async function followGang(
+  client: Client,
+  job: string,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  const noticeAsking = askingNotice(cli);
+  let shown = 0;
+  let lookMs = lookMsFirst;
+  let whyAt = performance.now() + whyEveryMs;
+  for (;;) {
+    const view = await client.job(job, { signal });
+    const ranks = Array.from({ length: view.tasks }, (_, task) => ({ job, task }));
+    if (shown < (view.gang?.round ?? 0)) {
+      cli.progress("");
+      if (shown > 0) cli.say(cli.err.dim(await restartText(client, ranks, shown, signal)));
+      const round = ++shown;
+      await Promise.all(
+        ranks.map((rank) => followMember(client, rank, { round, size: view.tasks }, cli, signal)),
+      );
+      lookMs = lookMsFirst;
+      whyAt = performance.now() + whyEveryMs;
+      continue;
+    }
+    if (view.ended !== null) return cli.progress("");
+    if (view.asks) cli.progress("");
+    noticeAsking(view.asks && view);
+    if (!view.asks && performance.now() >= whyAt) {
+      await sayWhy(client, { job, task: 0 }, cli, signal);
+      whyAt = performance.now() + whyEveryMs;
+    }
+    await delay(lookMs, signal);
+    lookMs = Math.min(lookMsMax, lookMs * 2);
+  }
+}
+
+async function followMember(
+  client: Client,
+  member: TaskAddress,
+  { round, size }: { readonly round: number; readonly size: number },
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<void> {
+  const lines = {
+    stdout: new RankLines(member.task, size),
+    stderr: new RankLines(member.task, size),
+  };
+  await followAttempt(client, member, round, cli, signal, ({ stream, bytes }) =>
+    writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli),
+  );
+  for (const stream of ["stdout", "stderr"] as const) {
+    await writeRecord({ stream, bytes: lines[stream].end() }, cli);
+  }
+}
+
+/** Names the member that ended a round. Without a charged one, its neighbours' failures are only effects. */
+async function restartText(
+  client: Client,
+  ranks: readonly TaskAddress[],
+  round: number,
+  signal: AbortSignal,
+): Promise<string> {
+  const tasks = await Promise.all(ranks.map(({ job, task }) => client.task(job, task, { signal })));
+  const ends = tasks.flatMap(({ task, attempts }) =>
+    attempts.filter(({ attempt }) => attempt === round).map((end) => ({ task, ...end })),
+  );
+  const cause =
+    ends.find(({ charged }) => charged) ?? ends.find(({ reason }) => setbacks.has(reason ?? ""));
+  const starts = `Round ${round + 1} starts`;
+  if (!cause) return `${starts}.`;
+  const error = taskError(cause.error);
+  const why = error ? describeTaskError(error, cause.reason) : setbacks.get(cause.reason ?? "");
+  return `${starts}, because rank ${cause.task} on ${cause.worker} ended: ${why ?? cause.reason}`;
+}
+
+/** The ends that are nobody's fault, and their texts. */
+const setbacks = new Map(
+  Object.values(endReasons)
+    .filter(({ state, retry, charged }) => state === "failed" && retry && !charged)
+    .map(({ name, text }) => [name, text]),
+);
