@@ -1,6 +1,7 @@
 // What the members of a gang need to reach each other (R3): their hosts, a port and a secret.
 
 import { createHmac } from "node:crypto";
+import { workerOf } from "../../core/columns.ts";
 import type { Job } from "../../core/state.ts";
 import { isLoopback } from "../../lib/tls/dialer.ts";
 import type { Round } from "../../protocol/messages.ts";
@@ -16,7 +17,15 @@ export function roundOf(clusterToken: string, job: Job, attempt: number): Round 
     secret: derive("secret").toString("hex"),
     hosts: job.gang?.hosts ?? [],
     port: ports.first + (derive("port").readUInt32BE() % ports.count),
+    workers: workersOf(job),
   };
+}
+
+/** A start order may be sent again after some members have ended, and must still say the same. */
+function workersOf(job: Job): number[] {
+  const workers = Array.from({ length: job.tasks.count }, (_, rank) => workerOf(job.tasks, rank));
+  for (const { task, worker } of job.gang?.ends ?? []) workers[task] = worker;
+  return workers;
 }
 
 export interface Whereabouts {
