@@ -17,6 +17,8 @@ import { isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { askText, sleepText } from "./flows.ts";
+import { allowanceTexts, brokenText, heldBackText, memberText } from "./gangs.ts";
+import { pauseText, roomText } from "./gangs.ts";
 import { rateSentences } from "./rates.ts";
 import { brakeText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
@@ -113,6 +115,11 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
   if (braked !== undefined) {
     return [reason("assigned", `It is with worker ${id}, which is silent. ${braked}`, [id])];
   }
+  const broken = brokenText(job);
+  if (broken !== undefined) {
+    const waits = silent ? `Its worker ${id} is silent.` : `It is being stopped on worker ${id}.`;
+    return [reason("gang", `${broken} ${waits}`, [id])];
+  }
   const sleeps = silent ? undefined : sleepText(state, job, task);
   if (sleeps !== undefined) return [reason("asleep", sleeps, [id])];
   const where = silent
@@ -124,7 +131,7 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
         : `It was sent to worker ${id} and is queued there.`;
   const there = reason("assigned", where, [id]);
   const why = chosen(state, job, task);
-  return why && !silent ? [there, why] : [there];
+  return why && !silent && !job.gang ? [there, why] : [there];
 }
 
 /** Explains why placement chose this worker, as far as the current state still shows it. */
@@ -172,6 +179,7 @@ function backoff(job: Job, task: number, time: number, absent: WorkerFacts["abse
       "It waits for an input that its worker could not get.";
     return reason("input", `${what} It tries again in ${seconds} s.`);
   }
+  if (job.gang) return reason("backoff", pauseText(job, seconds));
   return reason(
     "backoff",
     `It failed ${failures} of ${job.spec.retry.attempts} times and will be retried in ${seconds} s.`,
@@ -206,6 +214,8 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
     const seconds = Math.ceil((job.wakeTime - time) / 1000);
     reasons.push(reason("delay", `It was submitted with a delay, ${seconds} s of which are left.`));
   }
+  if (job.gang && (job.open || reasons.length === 0))
+    reasons.push(reason("gang", memberText(job, task)));
   if (reasons.length === 0)
     reasons.push(reason("waking", "Its wait is over, and it is about to become ready."));
   return reasons;
@@ -213,7 +223,8 @@ function waiting(state: State, job: Job, task: number, time: number): Reason[] {
 
 function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing"]): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
-  const reasons: Reason[] = [];
+  const tooFew = job.gang ? allowanceTexts(state, job) : [];
+  const reasons = tooFew.map((text) => reason("gang", text));
   if (queue.paused) {
     const why = queue.pausedReason === "" ? "" : `: ${queue.pausedReason}`;
     reasons.push(reason("queue", `Queue "${queue.name}" is paused${why}.`));
@@ -233,7 +244,16 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
     );
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
-  return [...reasons, ...byWorkers(state, job, ailing)];
+  const lacking = job.gang && roomText(state, job, time, ailing);
+  for (const text of [heldBackText(state, job), lacking]) {
+    if (text !== undefined) reasons.push(reason("gang", text));
+  }
+  // Room for one of its tasks does not make a gang the next in line.
+  const isNext = !reasons.some(({ rule }) => rule === "gang");
+  return [
+    ...reasons,
+    ...byWorkers(state, job, ailing).filter(({ rule }) => isNext || rule !== "order"),
+  ];
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */

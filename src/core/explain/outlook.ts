@@ -10,6 +10,7 @@ import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
 import { dueOf } from "./explain.ts";
 import { forecast, forecastAt, type Forecast } from "./forecast.ts";
+import { gangChange } from "./gangs.ts";
 import { inLine, type InLine } from "./in-line.ts";
 import { rateForecast } from "./rates.ts";
 
@@ -34,6 +35,8 @@ export function outlook(state: State, job: Job, task: number, time: number): Out
     return { ...nothing, forecast: forecastAt(job.wakeTime, time) };
   }
   if (byte !== taskState.ready) return nothing;
+  // A gang starts when enough has ended at the same moment, which no count of tasks foretells.
+  if (job.gang) return { ...nothing, change: gangChange(state, job) };
   const takers = [...state.workers.values()].filter((worker) => isSuitable(state, job, worker));
   const line = inLine(state, job, task, takers);
   const change = smallestChange(state, job, line);

@@ -1,9 +1,10 @@
 // Finds ready tasks that will never start without intervention, so that users can be warned. Placement does
 // not use this. There may be 10,000 classes, so the search has a budget.
 
-import type { Job, State, TaskClass, Worker } from "../state.ts";
+import type { Job, State, TaskClass } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
+import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
 type Ailing = ReadonlyMap<number, string>;
@@ -23,12 +24,14 @@ const looksMax = 50_000;
 /** Whether the job's queue is paused or no worker can take its tasks. */
 export function isStuck(state: State, job: Job, ailing: Ailing): boolean {
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
-  return paused || !workersOf(state, ailing).some((worker) => couldEverRun(state, job, worker));
+  const workers = liveWorkers(state, ailing);
+  if (job.gang) return paused || isTooLarge(state, job, roomEver(state, job, workers));
+  return paused || !workers.some((worker) => couldEverRun(state, job, worker));
 }
 
 /** The tasks in unpaused queues that no worker can take, largest group first. */
 export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] {
-  const workers = workersOf(state, ailing);
+  const workers = liveWorkers(state, ailing);
   const found = new Map<string, StuckTasks | null>();
   let looks = looksMax;
   let classes = classesMax;
@@ -37,6 +40,11 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
     const job = state.jobs.get(own.jobs[own.head] ?? 0);
     // A service explains its own replicas.
     if (!job || job.spec.serves || state.queues.get(own.queue)?.paused === true) continue;
+    if (job.gang) {
+      if ((looks -= workers.length) < 0) continue;
+      found.set(own.key, stuckGangs(state, own, roomEver(state, job, workers)));
+      continue;
+    }
     const known = found.get(own.shape);
     if (known === null) continue;
     if (known === undefined) {
@@ -53,11 +61,12 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
     .toSorted((a, b) => b.tasks - a.tasks || a.job.number - b.job.number);
 }
 
-/** The workers that take work now or are expected to shortly. */
-function workersOf(state: State, ailing: Ailing): Worker[] {
-  return [...state.workers.values()].filter(
-    ({ state: word, number }) => (word === "active" || word === "suspect") && !ailing.has(number),
-  );
+/** The gangs of a class that are larger than the cluster or their limits. Smaller ones pass them. */
+function stuckGangs(state: State, own: TaskClass, room: number): StuckTasks | null {
+  const jobs = own.jobs.slice(own.head).map((number) => present(state.jobs.get(number), "job"));
+  const stuck = jobs.filter((job) => isTooLarge(state, job, room));
+  const tasks = stuck.reduce((sum, job) => sum + job.tasks.count, 0);
+  return stuck[0] ? { job: stuck[0], jobs: stuck.length, tasks } : null;
 }
 
 function countOf({ jobs, head, ready }: TaskClass, job: Job): StuckTasks {
