@@ -7,6 +7,7 @@
 // - An address that must not get the token is skipped. The call fails at once only if all addresses are such.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
+// - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
 // - Silent masters: with several masters, one that goes silent is treated as disconnected, even by long polls
@@ -57,6 +58,7 @@ export interface CallerOptions {
   readonly accepts?: ((origin: string) => boolean) | undefined;
   readonly transport: Transport;
   readonly retryMs?: number | undefined;
+  readonly lifetime?: AbortSignal | undefined;
 }
 
 const silenceMsDefault = 15_000;
@@ -73,6 +75,8 @@ const noticeLookMs = 100;
 const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 
 export class Caller {
+  readonly hasPass: boolean;
+  readonly #lifetime: AbortSignal | undefined;
   readonly #masters: MasterList;
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
@@ -85,7 +89,9 @@ export class Caller {
   #isOlderCopy = false;
   #silent = { master: "", at: -Infinity };
 
-  constructor({ masters, token, accepts, transport, retryMs }: CallerOptions) {
+  constructor({ masters, token, accepts, transport, retryMs, lifetime }: CallerOptions) {
+    this.hasPass = parseToken(token ?? "")?.pass !== undefined;
+    this.#lifetime = lifetime;
     this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
@@ -106,12 +112,16 @@ export class Caller {
     options: CallOptions,
     read: (response: TransportResponse) => Promise<T>,
   ): Promise<T> {
-    const begin = performance.now();
+    if (this.hasPass && request.method === "GET") await this.#announceWait(request, options);
+    const lifetime = this.#lifetime;
+    const isPatient = lifetime !== undefined && options.retryMs === undefined;
+    let begin = performance.now();
     let retryMs = options.retryMs ?? this.#retryMs;
     let hops = 0;
     let refusing: Set<string> | undefined;
     for (let tries = 0; ; tries++) {
       if (options.signal?.aborted) throw abortReason(options.signal);
+      if (lifetime?.aborted) throw abortReason(lifetime);
       const tried = await this.#try(request, options, read);
       if (tried.ok) return tried.value;
       if (tried.refusal) {
@@ -123,14 +133,23 @@ export class Caller {
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
       const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(tried.error, tries));
+      if (isPatient && elsewhere.has(tried.error.code)) begin = performance.now();
       const spentMs = performance.now() - begin;
       // A long poll notices a dropped connection only after its wait, which must not use up the retries.
       if (tries === 0 && options.retryMs === undefined && retryMs > 0) {
         retryMs += Math.min(spentMs, request.waitMs ?? 0);
       }
       if (spentMs + waitMs > retryMs) throw gaveUp(tried.error, tries + 1, spentMs);
-      if (waitMs > 0) await pause(waitMs, options.signal);
+      if (waitMs > 0) await pause(waitMs, options.signal ?? lifetime);
     }
+  }
+
+  async #announceWait({ path }: CallRequest, options: CallOptions): Promise<void> {
+    // Only tasks have a pass, so other programs start without this module.
+    const { announceWait } = await import("./waiting.ts");
+    await announceWait(path, (waits) =>
+      this.call({ method: "PUT", path: waits }, options, (response) => response.text()),
+    );
   }
 
   async #try<T>(
@@ -164,6 +183,7 @@ export class Caller {
       return this.#refused(master, await readProblem(response, this.#masters.size > 1));
     } catch (error) {
       if (signal?.aborted) throw abortReason(signal);
+      if (this.#lifetime?.aborted) throw abortReason(this.#lifetime);
       const refusal = asRefusal(error);
       if (error instanceof SkeinError && !refusal) throw error;
       this.#masters.leave(master);
@@ -208,10 +228,14 @@ export class Caller {
   /** Creates a signal that aborts when the caller aborts or the master goes silent. */
   #guard(master: string, signal: AbortSignal | undefined): Guard {
     const liveness = this.#masters.size === 1 ? undefined : this.#liveness;
-    if (!liveness && !signal) return unguarded;
+    const lifetime = this.#lifetime;
+    if (!liveness && !signal && !lifetime) return unguarded;
     // The transport adds listeners, and a thousand calls may share the caller's signal, so use a new one.
     const own = new AbortController();
-    const unlink = signal ? onAbort(signal, () => own.abort(abortReason(signal))) : () => {};
+    const links = [lifetime, signal].map(
+      (one) => one && onAbort(one, () => own.abort(abortReason(one))),
+    );
+    const unlink = () => links.forEach((forget) => forget?.());
     if (!liveness) return { signal: own.signal, watch: undefined, lost: undefined, unlink };
     const lost = () => {
       this.#silent = { master, at: performance.now() };

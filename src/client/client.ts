@@ -56,6 +56,8 @@ export interface ClientOptions {
   readonly clientId?: string | undefined;
   /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
+  /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
+  readonly lifetime?: AbortSignal | undefined;
   /** Lets small submits share requests. The SDK passes the class, so that short commands do not load it. */
   readonly SubmitGroups?: typeof SubmitGroups | undefined;
 }
@@ -95,6 +97,8 @@ export interface SubmitOptions extends CallOptions {
   readonly waitMs?: number | undefined;
   /** On abort, cancel the job that may have been created, and then reject. */
   readonly cancelOnAbort?: boolean | undefined;
+  /** The idempotency key, for a caller that repeats the submit itself. */
+  readonly requestKey?: string | undefined;
   /** W3C trace context, which goes with the job to every attempt. */
   readonly traceparent?: string | undefined;
 }
@@ -135,6 +139,8 @@ export interface LogsOptions extends CallOptions {
 export interface Client
   extends PictureClient, PayloadClient, DataClient, ScheduleClient, ServiceClient, TokenClient {
   readonly clientId: string;
+  /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
+  readonly hasPass?: boolean;
   version(options?: CallOptions): Promise<VersionView>;
   /** Sends and receives padding, to test the network. */
   probe(body: RouteBody<"probe">, options?: CallOptions): Promise<{ readonly padding: string }>;
@@ -258,18 +264,13 @@ export interface Client
  * const { items } = await client.jobs({ filter: "state:failed created>2h" });
  */
 export function createClient(options: ClientOptions): Client {
-  const { masters, token, retryMs, clientId = newClientId() } = options;
-  const caller = new Caller({
-    masters,
-    accepts: options.accepts,
-    token,
-    retryMs,
-    transport: options.transport ?? fetchTransport,
-  });
+  const { clientId = newClientId(), transport = fetchTransport } = options;
+  const caller = new Caller({ ...options, transport });
   const keys = new IdempotencyKeys(clientId);
   const ask = makeAsk(caller);
   return {
     clientId,
+    ...(caller.hasPass && { hasPass: true }),
     ...readCalls(ask),
     ...pictureCalls(ask),
     ...tokenCalls(ask),
@@ -356,7 +357,8 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
       };
       // A user's key already makes the request safe to retry.
       const { key } = "head" in submit ? submit.head : submit;
-      return key === undefined ? keys.use(options.signal, send) : send();
+      if (key !== undefined) return send();
+      return options.requestKey ? send(options.requestKey) : keys.use(options.signal, send);
     },
     submitJobs: (body, options) => ask("submitJobs", { json: body }, options),
     part: (job, part, body, options = {}) => {

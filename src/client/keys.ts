@@ -43,13 +43,20 @@ export class IdempotencyKeys {
     const n = lane.next++;
     lane.pending.add(n);
     this.#inFlight++;
+    if (this.#waiting.size > 0 && this.#room()) this.#wakeNext();
     try {
       return await send(clientKeyText({ client: lane.id, n }));
     } finally {
       lane.pending.delete(n);
       this.#inFlight--;
-      for (const wake of this.#waiting) wake();
+      this.#wakeNext();
     }
+  }
+
+  /** Waking all would make each of 10,000 requests wake 10,000 others. One that finds room wakes the next. */
+  #wakeNext(): void {
+    const [wake] = this.#waiting;
+    wake?.();
   }
 
   #room(): Lane | undefined {

@@ -257,8 +257,8 @@ export const limits = {
   peerConnectionsMax: 4_096,
   /** The further connections that a worker forwards from gateways to its replicas. */
   forwardedConnectionsMax: 16_384,
-  /** The connections of a worker's tasks and replicas to `SKEIN_URL`. */
-  tunnelConnectionsMax: 1_024,
+  /** The connections of a worker's replicas and tasks to `SKEIN_URL`. */
+  tunnelConnectionsMax: 8_192,
   /** The lifetime of a one-time login code (`skein ui`), and how many may be valid at once. */
   loginCodeMs: 60_000,
   loginCodesMax: 64,
@@ -425,6 +425,8 @@ export const limits = {
   childDepthMax: 16,
   /** A worker gets no more tasks of a class while this many of them sleep there. */
   asleepMax: 32,
+  /** The connections of one slot's `ctx.skein`. Half of them may wait for children. */
+  slotConnectionsMax: 32,
   /** Tasks that ask end as failed this long after the first one of their job began to ask. */
   askMs: 7 * 86_400_000,
 

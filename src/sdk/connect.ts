@@ -36,7 +36,7 @@ const connectMs = 5_000;
 
 /**
  * Connects to a cluster. Without an address, it starts a local cluster of child processes, which stops on
- * `close` or at the end of `await using`.
+ * `close` or at the end of `await using`. Inside a task or a service, it returns `ctx.skein`.
  *
  * @example
  * await using skein = await connect();

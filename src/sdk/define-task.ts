@@ -1,85 +1,12 @@
-// Defines tasks. A definition is a plain object marked with a global symbol, so a slot can recognize it no
-// matter which copy of Skein created it. This file is part of every bundle, so keep its imports small.
+// Defines tasks. This file is part of every bundle, so keep its imports small.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
-import type { CommandFile, StdinPiece } from "../protocol/model.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
-import type { Duration, Size } from "./units.ts";
+import { taskMark, withModule, type Task, type TaskPolicy } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json, Sendable, WhenDecided } from "./values/types.ts";
-
-/** Marks a task definition; slots look for it. */
-const taskMark: unique symbol = Symbol.for("skein.task");
-const moduleMark: unique symbol = Symbol.for("skein.task.module");
-
-/** The resources that one attempt uses, and the workers that may run it. */
-export interface TaskNeeds {
-  /** Cores, which may be a fraction such as 0.5. Defaults to 1. */
-  readonly cpu?: number | undefined;
-  /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
-  readonly memory?: Size | number | undefined;
-  readonly gpu?: number | undefined;
-  /** Custom resources that workers offer, such as { license: 1 }. */
-  readonly custom?: Readonly<Record<string, number>> | undefined;
-  readonly labels?:
-    | {
-        /** The worker must have these. */
-        readonly required?: Readonly<Record<string, string>> | undefined;
-        /** Workers with these labels are preferred. */
-        readonly preferred?: Readonly<Record<string, string>> | undefined;
-      }
-    | undefined;
-}
-
-export interface TaskTimeouts {
-  /** The longest time that a ready task may wait to start. */
-  readonly queued?: Duration | undefined;
-  /** The longest run time of one attempt. */
-  readonly run?: Duration | undefined;
-  /** The longest time that an attempt may run without output or progress. */
-  readonly silence?: Duration | undefined;
-}
-
-export interface TaskRetry {
-  /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
-  readonly attempts?: number | undefined;
-  /** The delay before the second attempt, which doubles with each failure. Defaults to "1s". */
-  readonly backoff?: Duration | undefined;
-  /** The longest delay. Defaults to "1m". */
-  readonly backoffMax?: Duration | undefined;
-  /** Names of errors that are never retried. */
-  readonly finalErrors?: readonly string[] | undefined;
-}
-
-export interface TaskConcurrency {
-  readonly key: string;
-  /** At most this many attempts run at once. It may be left out if there is a rate. */
-  readonly limit?: number | undefined;
-  /** At most this many attempts start in a period, evenly spread: "500/1m". Retries count. */
-  readonly rate?: string | undefined;
-}
-
-/** The settings for running a task. A submit can override each of them. */
-export interface TaskPolicy {
-  readonly needs?: TaskNeeds | undefined;
-  readonly timeouts?: TaskTimeouts | undefined;
-  readonly retry?: TaskRetry | undefined;
-  /** Limits the attempts of all jobs that use the same key. */
-  readonly concurrency?: TaskConcurrency | undefined;
-  /**
-   * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
-   * cancels them. With "ask", the task waits up to 7 days for somebody to retry or cancel it.
-   */
-  readonly onFailure?: "continue" | "stop" | "ask" | undefined;
-  /** All tasks of the job start together and restart together. A task's number is its rank. */
-  readonly gang?: boolean | undefined;
-  /** Only the latest attempt's outcome counts. */
-  readonly fenced?: boolean | undefined;
-  /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
-  readonly scratch?: boolean | undefined;
-}
 
 export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
   /** Letters, digits and _ . : @ # -; unique within its module. */
@@ -89,36 +16,6 @@ export interface TaskOptions<Input, Output, Setup> extends TaskPolicy {
   readonly run: (input: Input, ctx: TaskContext<Setup>) => Output | Promise<Output>;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
   readonly module?: string | undefined;
-}
-
-declare const inputType: unique symbol;
-declare const outputType: unique symbol;
-
-/** A task definition from `defineTask` or `defineCommand`. Pass it to `submit`, `map`, or `run`. */
-export interface Task<in Input, out Output> {
-  readonly [taskMark]: true;
-  readonly kind: "function" | "command";
-  readonly name: string;
-  readonly policy: TaskPolicy;
-  readonly input?: StandardSchemaV1 | undefined;
-  /** Functions only. A slot calls `run` with the input as parsed by the schema. */
-  readonly run?: ((input: never, ctx: never) => unknown) | undefined;
-  readonly setup?: ((ctx: never) => unknown) | undefined;
-  /** Commands only. */
-  readonly command?: Command | undefined;
-  /** Types only; never set. */
-  readonly [inputType]?: (input: Input) => void;
-  readonly [outputType]?: Output;
-}
-
-export interface Command {
-  readonly argv: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-  readonly stdin: "none" | "input";
-  readonly fill?: "fields" | undefined;
-  readonly cwd?: string | undefined;
-  readonly pieces?: readonly StdinPiece[] | undefined;
-  readonly files?: readonly CommandFile[] | undefined;
 }
 
 /**
@@ -160,7 +57,15 @@ export function defineTask(
     run,
     setup,
   };
-  return withModule(withCodec(task), module ?? callerUrl(defineTask));
+  const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
+  // A slot notes the definitions of its bundle, so that it finds a child that is not exported.
+  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as SlotRegistry | undefined;
+  slot?.note?.(defined);
+  return defined;
+}
+
+interface SlotRegistry {
+  readonly note?: (task: Task<never, unknown>) => void;
 }
 
 export interface CommandOptions<Input> extends TaskPolicy {
@@ -194,22 +99,6 @@ export function defineCommand<Input = unknown>(
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
   return { [taskMark]: true, kind: "command", name: checkName(name), policy, input, command };
-}
-
-/** Whether a value is a task definition, from any copy of Skein. */
-export function isTask(value: unknown): value is Task<never, unknown> {
-  return typeof value === "object" && value !== null && Reflect.get(value, taskMark) === true;
-}
-
-/** The URL of the module that defines a task, if it is known. */
-export function moduleOf(task: Task<never, unknown>): string | undefined {
-  const module: unknown = Reflect.get(task, moduleMark);
-  return typeof module === "string" ? module : undefined;
-}
-
-/** Tags the task with its module. The tag is not enumerable, because it is not part of the definition. */
-export function withModule<T extends object>(task: T, module: string | undefined): T {
-  return Object.defineProperty(task, moduleMark, { value: module, configurable: true });
 }
 
 function checkName(name: string): string {

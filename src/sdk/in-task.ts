@@ -1,15 +1,37 @@
 // Replaces `import … from "skein"` inside a bundle. It exports task definitions and errors without the rest
-// of the SDK, so that bundles do not include a client.
+// of the SDK, so that bundles do not include a client. Add no name at the top level: it could rename a user's own.
 
 import { SkeinError } from "../protocol/errors.ts";
 
-export { defineCommand, defineTask, isTask } from "./define-task.ts";
+export { defineCommand, defineTask } from "./define-task.ts";
+export { isTask } from "./task.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export { parseDuration, parseSize } from "./units.ts";
 
-/** Always throws `inside_task`, because loading a module in a slot must not submit work. */
-export function connect(): never {
+// The errors of `ctx.skein` come from the slot's own copy of the class.
+Object.defineProperty(SkeinError, Symbol.hasInstance, {
+  value(this: { readonly prototype: object }, value: unknown): boolean {
+    if (!(value instanceof Error)) return false;
+    if (this === SkeinError && value.name === "SkeinError") return true;
+    return Object.prototype.isPrototypeOf.call(this.prototype, value);
+  },
+});
+
+interface Slot {
+  readonly loading: boolean;
+  readonly connect?: (options: unknown) => unknown;
+}
+
+/** Returns `ctx.skein`. At a module's top level it throws `inside_task`, because loading must not submit work. */
+export function connect(options: unknown = {}): unknown {
+  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as Slot | undefined;
+  if (slot?.connect && !slot.loading) return slot.connect(options);
+  if (slot && !slot.loading) {
+    throw new SkeinError("inside_task", "This worker is too old for connect() inside a task.", {
+      hint: "Upgrade it to Skein 0.5.0 or later.",
+    });
+  }
   throw new SkeinError(
     "inside_task",
     "connect() was called while a task's module was loaded on a worker.",

@@ -17,17 +17,17 @@
  */
 export { connect } from "./connect.ts";
 export type { ConnectOptions } from "./connect.ts";
-export { defineCommand, defineTask, isTask } from "./define-task.ts";
+export { defineCommand, defineTask } from "./define-task.ts";
+export { isTask } from "./task.ts";
+export type { CommandOptions, TaskOptions } from "./define-task.ts";
 export type {
-  CommandOptions,
   Task,
   TaskConcurrency,
   TaskNeeds,
-  TaskOptions,
   TaskPolicy,
   TaskRetry,
   TaskTimeouts,
-} from "./define-task.ts";
+} from "./task.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
 export type { SubmitOptions } from "./spec.ts";
@@ -59,4 +59,4 @@ export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-sch
 export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";
 export type { StoredPayload, TaskError } from "../protocol/model.ts";
-export type { JobView, LogRecord, WhyView } from "../client/index.ts";
+export type { JobView, LogRecord, TaskView, WhyView } from "../client/index.ts";

@@ -1,7 +1,14 @@
 // Handles for submitted jobs. A handle holds only an id, so any number of them, in any process, can refer to
 // the same job.
 
-import type { Client, JobView, LogRecord, OutcomeEvent, WhyView } from "../client/index.ts";
+import type {
+  Client,
+  JobView,
+  LogRecord,
+  OutcomeEvent,
+  TaskView,
+  WhyView,
+} from "../client/index.ts";
 import { onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
@@ -64,7 +71,7 @@ export class JobHandle<out Output> {
   readonly id: string;
   /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
   readonly outputs: OutputsRef<Output>;
-  /** False if the job existed before: it was found by its id, by a key, or by `overlap: "skip"`. */
+  /** False if the job existed before: it was found by its id or key, skipped to, or made by an earlier attempt. */
   readonly isNew: boolean;
   readonly #client: Client;
   readonly #onEnd: () => void;
@@ -206,6 +213,11 @@ export class JobHandle<out Output> {
     return new JobHandle(this.#client, job.id, { isNew: !job.id.startsWith(this.id) });
   }
 
+  /** Gives one task that asks another attempt, in this job. @throws SkeinError `conflict` if it does not ask */
+  retryTask(task: number, options: WaitOptions = {}): Promise<TaskView> {
+    return this.#client.retryTask(this.id, task, options);
+  }
+
   /** A job of the same task. */
   #other(id: string): JobHandle<Output> {
     return new JobHandle(this.#client, id);
@@ -242,7 +254,7 @@ export class TaskHandle<out Output> {
   readonly job: JobHandle<Output>;
   /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
-  /** False if the job existed before: it was found by a key, or by `overlap: "skip"`. */
+  /** False if the job existed before: it was found by its key, skipped to, or made by an earlier attempt. */
   readonly isNew: boolean;
 
   constructor(client: Client, id: string, submitted?: Submitted) {
@@ -275,6 +287,11 @@ export class TaskHandle<out Output> {
 
   cancel(reason?: string, options: WaitOptions = {}): Promise<JobView> {
     return this.job.cancel(reason, options);
+  }
+
+  /** Gives the task another attempt if it asks. @throws SkeinError `conflict` otherwise */
+  retry(options: WaitOptions = {}): Promise<TaskView> {
+    return this.job.retryTask(0, options);
   }
 
   why(options: WaitOptions = {}): Promise<WhyView> {

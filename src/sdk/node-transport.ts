@@ -15,12 +15,13 @@ export interface NodeTransport {
   readonly close: () => Promise<void>;
 }
 
-/** Connections per master. Further requests are queued. */
-const connectionsMax = 256;
 export const keepAliveMs = 30_000;
 
-/** Creates a transport with its own pools. The caller must close it. */
-export async function openNodeTransport(dialer: Dialer): Promise<NodeTransport> {
+/** Creates a transport that the caller must close. Requests beyond the connections to a master are queued. */
+export async function openNodeTransport(
+  dialer: Dialer,
+  connectionsMax = 256,
+): Promise<NodeTransport> {
   // Loaded lazily, so that modules that only define tasks do not pay for it.
   const undici = await import("undici");
   const all: Pool[] = [];

@@ -17,7 +17,8 @@ import { bundleTask } from "./bundling/bundle.ts";
 import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { PutOptions } from "./data/put.ts";
-import type { Task } from "./define-task.ts";
+import type { Task } from "./task.ts";
+import { submitsChildren, type Parent } from "./flows/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";
@@ -52,10 +53,17 @@ type AnyTask = Task<never, unknown>;
 type InputOf<T> = T extends Task<infer Input, unknown> ? Input : unknown;
 type OutputOf<T> = T extends Task<never, infer Output> ? Output : unknown;
 
+interface Setting {
+  /** `connect` had no address, and started a cluster. */
+  readonly isOwnCluster?: boolean;
+  /** This is the `ctx.skein` of an attempt. */
+  readonly parent?: Parent;
+}
+
 /** How long `run` waits on its submit before it follows the job's outcomes instead. */
 const runWaitMs = 10_000;
 
-/** A connection to a cluster. Made by `connect`; `await using` closes it. */
+/** A connection to a cluster. Made by `connect`; `await using` closes it. A task has one in `ctx.skein`. */
 export class Skein implements AsyncDisposable {
   /** The low-level client, which has a method for every API route. */
   readonly client: Client;
@@ -63,11 +71,13 @@ export class Skein implements AsyncDisposable {
   readonly #close: () => Promise<void>;
   readonly #cancels = new Cancels((job) => this.#cancel(job));
   readonly #isOwnCluster: boolean;
+  readonly #parent: Parent | undefined;
   #calling: Promise<Calling> | undefined;
   #closed = false;
 
-  constructor(client: Client, close: () => Promise<void>, { isOwnCluster = false } = {}) {
-    this.#isOwnCluster = isOwnCluster;
+  constructor(client: Client, close: () => Promise<void>, setting: Setting = {}) {
+    this.#isOwnCluster = setting.isOwnCluster ?? false;
+    this.#parent = setting.parent;
     this.client = client;
     this.#uploads = new Uploads(client);
     this.#close = close;
@@ -133,9 +143,10 @@ export class Skein implements AsyncDisposable {
   ): Promise<JobHandle<Output>> {
     const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
-    return traced(task.name, options.queue, (traceparent) =>
+    const mapping = traced(task.name, options.queue, (traceparent) =>
       this.#map(task, inputs, options, { traceparent, rejected }),
     );
+    return this.#tracked(mapping);
   }
 
   async #map<Input, Output>(
@@ -163,7 +174,8 @@ export class Skein implements AsyncDisposable {
         writer,
         signal,
         rejected,
-        keyed: options.key !== undefined,
+        over: this.#parent?.over,
+        keyed: options.key !== undefined || plan.mayBeClaimed === true,
       });
       let job: SubmittedView;
       if (writer.begun) {
@@ -288,7 +300,8 @@ export class Skein implements AsyncDisposable {
    * await skein.keep("genome", await skein.put({ path: "genome.fa" }), { for: "90d" });
    */
   async keep(name: string, value: unknown, options: KeepOptions = {}): Promise<void> {
-    await (await import("./data/names.ts")).keep(this.client, name, value, options);
+    const loading = import("./data/names.ts");
+    await this.#tracked(loading.then(({ keep }) => keep(this.client, name, value, options)));
   }
 
   /** Returns the value that is kept under a name, or undefined. Its type is not checked. */
@@ -328,7 +341,7 @@ export class Skein implements AsyncDisposable {
   }
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions, waitMs?: number) {
-    return traced(task.name, options.queue, async (traceparent) => {
+    const submitting = traced(task.name, options.queue, async (traceparent) => {
       const plan = await this.#plan(task, options, { traceparent });
       const builder = new PartBuilder(task, fileMaker(this.client));
       const late = builder.add(input === undefined ? noInputFor(task) : input);
@@ -336,6 +349,15 @@ export class Skein implements AsyncDisposable {
       const writer = new JobWriter(this.client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
     });
+    return this.#tracked(submitting);
+  }
+
+  #tracked<T>(change: Promise<T>): Promise<T> {
+    return this.#parent?.track(change) ?? change;
+  }
+
+  #mayBeClaimed({ outlive }: SubmitOptions): boolean {
+    return !outlive && submitsChildren(this.client);
   }
 
   /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */
@@ -344,9 +366,10 @@ export class Skein implements AsyncDisposable {
     return { isNew: this.#isNew(job, options), onEnd };
   }
 
-  /** Without a key, an existing job is our own: the response to the first try was lost. */
-  #isNew(job: SubmittedView, { key }: SubmitOptions): boolean {
-    return !job.skipped && (job.isNew !== false || key === undefined);
+  /** An existing job that no key and no claim explains is our own: the response to the first try was lost. */
+  #isNew(job: SubmittedView, options: SubmitOptions): boolean {
+    const mayExist = options.key !== undefined || this.#mayBeClaimed(options);
+    return !job.skipped && (job.isNew !== false || !mayExist);
   }
 
   async #plan(
@@ -354,10 +377,11 @@ export class Skein implements AsyncDisposable {
     options: SubmitOptions,
     more: Partial<Pick<JobPlan, "dependencies" | "onJob" | "traceparent">>,
   ): Promise<JobPlan> {
-    const { code, bundle } = await codeOf(task);
+    const { code, bundle } = await codeOf(task, this.#parent);
     const spec = toSpec(task, code, options);
     const { dependencies = [], onJob, traceparent } = more;
-    return { spec, options, bundle, dependencies, onJob, traceparent };
+    const mayBeClaimed = this.#mayBeClaimed(options);
+    return { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };
   }
 
   async #pairs(job: string, signal: AbortSignal | undefined): Promise<Iterable<unknown>> {
@@ -403,6 +427,7 @@ const noBundle: Payloads = new Map();
 
 async function codeOf(
   task: Task<never, unknown>,
+  parent: Parent | undefined,
 ): Promise<{ readonly code: JobSpecInput["code"]; readonly bundle: Payloads }> {
   if (task.command) {
     const { argv, env, stdin, fill, cwd, pieces, files } = task.command;
@@ -415,6 +440,8 @@ async function codeOf(
     };
     return { code: { kind: "command", argv: [...argv], env, stdin, ...more }, bundle: noBundle };
   }
+  if (parent)
+    return { code: { kind: "function", bundle: parent.bundleOf(task) }, bundle: noBundle };
   const { hash, bytes } = await bundleTask(task);
   return { code: { kind: "function", bundle: hash }, bundle: new Map([[hash, bytes]]) };
 }

@@ -4,7 +4,7 @@ import { parseRate } from "../protocol/data/rate.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Concurrency, Dependency, Overlap } from "../protocol/model.ts";
-import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./define-task.ts";
+import type { Task, TaskConcurrency, TaskNeeds, TaskPolicy } from "./task.ts";
 import { parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */

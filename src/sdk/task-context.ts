@@ -3,6 +3,7 @@
 import type { PutSource, SourceOptions } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../lib/log.ts";
+import type { Skein } from "./skein.ts";
 
 /** Writes lines to the attempt's log: debug, info, warn, error. */
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
@@ -34,6 +35,15 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
   readonly put: (source: PutSource, options?: SourceOptions) => Promise<StoredFile>;
   /** The other tasks of a job with `gang: true`. Any other task is rank 0 of a gang of one. */
   readonly gang: Gang;
+  /**
+   * The task's connection to its cluster. What it submits are children: a later attempt finds them again, and
+   * they are cancelled if this task fails for good. While the task waits for one, others use its cpu and memory.
+   *
+   * @example
+   * const frames = await ctx.skein.map(shade, shot.frames);
+   * return ctx.skein.run(encode, { frames: frames.outputs });
+   */
+  readonly skein: Skein;
   /** The job's id. */
   readonly job: string;
   /** Labels of the job. */

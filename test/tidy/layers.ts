@@ -49,6 +49,9 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
 };
 
+/** A task's `ctx.skein` is the SDK. No other file of the worker may import it. */
+const slotSkein = "src/worker/slots/child/slot-skein.ts";
+
 /** The basic modules of `protocol`. They import only each other. */
 const words = ["ids", "model", "limits"];
 /** The pure modules of `protocol` that the core may import. */
@@ -113,6 +116,7 @@ function relativeBreach(path: string, name: string, one: Import): string | undef
     return `${moduleOf(path)} may import nothing but ${words.join(", ")}, not ${target}.`;
   }
   if (other === name) return undefined;
+  if (path === slotSkein && (other === "sdk" || other === "client")) return undefined;
   if (!layers[name]?.layers.includes(other)) return `${name} may not import ${other} (${target}).`;
   return name === "core" ? coreBreach(target, one) : undefined;
 }

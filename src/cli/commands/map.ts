@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import type { Task } from "../../sdk/define-task.ts";
+import type { Task } from "../../sdk/task.ts";
 import { loadTasks } from "../../sdk/bundling/load-tasks.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";

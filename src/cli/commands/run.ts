@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandResult, TaskError } from "../../protocol/model.ts";
-import type { Task } from "../../sdk/define-task.ts";
+import type { Task } from "../../sdk/task.ts";
 import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { noInputFor, Skein } from "../../sdk/skein.ts";

@@ -3,7 +3,7 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseRate } from "../../protocol/data/rate.ts";
 import { failureModes, overlaps, type Overlap } from "../../protocol/model.ts";
-import type { TaskConcurrency, TaskNeeds } from "../../sdk/define-task.ts";
+import type { TaskConcurrency, TaskNeeds } from "../../sdk/task.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, jobArgument, oneOf, pairs, wholeNumber } from "../invocation/options.ts";

@@ -3,7 +3,7 @@
 import { delay } from "../../lib/abort.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
-import type { Task } from "../../sdk/define-task.ts";
+import type { Task } from "../../sdk/task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";

@@ -14,7 +14,7 @@ import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "e
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { withClassNames } from "./class-names.ts";
-import { moduleOf, type Task } from "../define-task.ts";
+import { moduleOf, type Task } from "../task.ts";
 
 export interface Bundle {
   /** SHA-256 of the bytes, 64 hex digits. */

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { bundleFile } from "./bundle.ts";
-import { isTask, withModule, type Task } from "../define-task.ts";
+import { isTask, withModule, type Task } from "../task.ts";
 
 /**
  * The tasks that a file exports, by export name. Runs the module's top level in this process.

@@ -6,10 +6,19 @@ import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import type { DownloadOptions } from "./download.ts";
 
+const makers = new WeakMap<Client, (ref: FileRef) => StoredFile>();
+
+/** Inside a task, files are read through the worker, which may have a copy and can give a `path()`. */
+export function makeFilesWith(client: Client, make: (ref: FileRef) => StoredFile): void {
+  makers.set(client, make);
+}
+
 export function filesOf(
   client: Client,
   options: DownloadOptions = {},
 ): (ref: FileRef) => StoredFile {
+  const maker = makers.get(client);
+  if (maker) return maker;
   const access: FileAccess = {
     async *read(ref, from, to) {
       yield* (await import("./download.ts")).download(client, ref, { from, to }, options);

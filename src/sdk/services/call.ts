@@ -9,7 +9,7 @@ import { encodeValue } from "../../protocol/data/encode.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
-import type { Task } from "../define-task.ts";
+import type { Task } from "../task.ts";
 import { checkNames } from "../spec.ts";
 import { parseDuration, type Duration } from "../units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";

@@ -5,7 +5,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { parseRoute } from "../../protocol/services/names.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
-import type { TaskNeeds } from "../define-task.ts";
+import type { TaskNeeds } from "../task.ts";
 import { amountsOf, defined, ms } from "../spec.ts";
 import type { Duration } from "../units.ts";
 

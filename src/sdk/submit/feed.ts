@@ -13,10 +13,12 @@ export interface Feeding {
   readonly builder: PartBuilder;
   readonly writer: JobWriter;
   readonly signal: AbortSignal | undefined;
-  /** With a key, the same inputs must produce the same parts, so parts are cut by size and never by time. */
+  /** A job with a key, or a child, may be sent again. Its parts are then cut by size and never by time. */
   readonly keyed: boolean;
   /** What `watchPromises` returned for these inputs. */
   readonly rejected?: AbortSignal | undefined;
+  /** Aborted when the attempt that submits is over. */
+  readonly over?: AbortSignal | undefined;
 }
 
 /**
@@ -71,7 +73,7 @@ async function* awaited(first: PromiseLike<unknown>, rest: Iterator<unknown>) {
 
 async function feedSlowly(
   inputs: AsyncIterable<unknown>,
-  { builder, writer, signal, keyed, rejected }: Feeding,
+  { builder, writer, signal, keyed, rejected, over: attemptOver }: Feeding,
 ): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   let lingering: Promise<void> | undefined;
@@ -84,7 +86,7 @@ async function feedSlowly(
       .catch((error: unknown) => void (failure ??= error));
   };
   const over = new AbortController();
-  const unlink = [signal, writer.failed, rejected].map((one) => {
+  const unlink = [signal, writer.failed, rejected, attemptOver].map((one) => {
     if (one?.aborted) over.abort(one.reason);
     return one && onAbort(one, () => over.abort(one.reason));
   });

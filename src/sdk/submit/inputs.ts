@@ -14,7 +14,7 @@ import { fileTag, isTooLong, mayHaveTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { OutputRef } from "../../protocol/lines.ts";
-import type { Task } from "../define-task.ts";
+import type { Task } from "../task.ts";
 import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
 

@@ -6,6 +6,8 @@
 // - After `finish`, every input is durable. After a failure, the job is cancelled.
 // - A key may match an existing job. All inputs are still sent, because only the master can tell whether they
 //   are the same. It refuses different, extra, or missing parts.
+// - The same holds for a child that an earlier attempt submitted (F2). Its results are for inputs that may
+//   differ, so `onJob` is called only after the last part has been confirmed.
 // - With `overlap: "skip"` the answer may be somebody else's job. Nothing more is sent, and it is never cancelled.
 // - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
 //   detects a cancellation without waiting for the next input.
@@ -31,6 +33,8 @@ export interface JobPlan {
   readonly onJob?: ((job: SubmittedView) => void) | undefined;
   /** The W3C trace context to propagate. */
   readonly traceparent: string | undefined;
+  /** The job may be a child of an earlier attempt. */
+  readonly mayBeClaimed?: boolean;
   /** The clock for polling an open job. */
   readonly clock?: Clock;
 }
@@ -124,6 +128,7 @@ export class JobWriter {
     const closed = await this.#close(job);
     // The master cannot check the parts of a retired job, so compare the task count.
     if (closed.tasks !== this.#tasks) throw this.#keyReused(job);
+    if (this.#isClaimed(job)) this.#plan.onJob?.(job);
     return { ...job, ...closed };
   }
 
@@ -188,7 +193,7 @@ export class JobWriter {
     if (job.skipped) throw new Skipped(job);
     // A job whose dependency failed is cancelled from the start and accepts no inputs.
     if (job.state === "cancelled") throw this.#cancelled(job);
-    onJob?.(job);
+    if (!this.#isClaimed(job)) onJob?.(job);
     this.#lookLater(job);
     return job;
   }
@@ -220,7 +225,8 @@ export class JobWriter {
     if (!isLooking) return;
     if (now.state === "cancelled") return this.#failed.abort(this.#cancelled(now));
     // With a key, another program may have completed the job. Sending the parts will show whether it matches.
-    if (now.open || this.#plan.options.key !== undefined) return this.#lookLater(job);
+    const mayBeWhole = this.#plan.options.key !== undefined || this.#isClaimed(job);
+    if (now.open || mayBeWhole) return this.#lookLater(job);
     const message = `Job ${job.id} was closed before it had all its inputs.`;
     this.#failed.abort(new SkeinError("job_closed", message));
   }
@@ -260,6 +266,10 @@ export class JobWriter {
   /** Without a user key, an existing job is our own: the response to the first try was lost. */
   #wasThere(job: SubmittedView): boolean {
     return this.#plan.options.key !== undefined && job.isNew === false;
+  }
+
+  #isClaimed(job: SubmittedView): boolean {
+    return this.#plan.mayBeClaimed === true && job.isNew === false;
   }
 
   #cancelled({ id }: JobView): SkeinError {

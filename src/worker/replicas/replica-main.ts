@@ -23,6 +23,7 @@ async function prepare(): Promise<void> {
     import("./child/fetch-handler.ts"),
     import("./child/function-calls.ts"),
     import("../slots/child/slot-files.ts"),
+    import("../slots/child/slot-skein.ts"),
   ]);
 }
 

@@ -11,6 +11,7 @@ import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { silentLog } from "../../lib/log.ts";
 import { startExport } from "../../lib/tracing.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { MemoryRoom } from "./child/memory-room.ts";
@@ -18,6 +19,7 @@ import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
 import { Unanswered } from "./child/slot-files.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
+import { offerConnect } from "./child/slot-module.ts";
 import { SlotOutbox } from "./child/slot-outbox.ts";
 import { captureOutput, createPrint } from "./child/slot-print.ts";
 import { type AttemptPerformer, Runner } from "./child/slot-runner.ts";
@@ -59,6 +61,7 @@ const pipes = new RealPipes();
 const reader = new SlotFrameReader();
 
 captureOutput(print);
+offerConnect(runningSkein);
 socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
 });
@@ -100,10 +103,20 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
   return new CommandPerformer(job, code, of, { print, pipes, onGroup, onBroken: leave });
 }
 
+function runningSkein(): unknown {
+  const { running } = runner;
+  if (running && !runner.isInSetup) return runner.skeinOf(running).skein;
+  throw new SkeinError("inside_task", "connect() was called outside the `run` of a task.", {
+    hint: "A connection belongs to one attempt. Use ctx.skein in `run`.",
+  });
+}
+
 /** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // The attempt that asked has its outcome from the worker, and the next one is not to blame.
   if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
+  // The same holds for a call of `ctx.skein` that nobody awaits.
+  if (error instanceof SkeinError && error.code === "attempt_over") return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;

@@ -3,8 +3,15 @@
 import type { Labels } from "../../../protocol/model.ts";
 import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
+import type { SlotSkein } from "../../slots/child/slot-skein.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";
 import type { ReplicaOrder } from "../shared/wire.ts";
+
+/** A replica's ways to stored files and to the masters. */
+export interface ReplicaAccess {
+  readonly files: SlotFiles;
+  readonly skein: SlotSkein["skein"];
+}
 
 export class CallContext {
   readonly job: string;
@@ -16,12 +23,19 @@ export class CallContext {
   readonly setup: unknown;
   readonly traceparent: string | undefined;
   readonly log: SlotTaskLog = taskLog;
+  /** All calls share the replica's connection. */
+  readonly skein: SlotSkein["skein"];
   readonly #files: SlotFiles;
   /** Most calls never look at their signal, so it is made late. */
   #controller: AbortController | undefined;
   #gang: SlotGang | undefined;
 
-  constructor(order: ReplicaOrder, files: SlotFiles, setup: unknown, traceparent: unknown) {
+  constructor(
+    order: ReplicaOrder,
+    { files, skein }: ReplicaAccess,
+    setup: unknown,
+    traceparent: unknown,
+  ) {
     this.job = order.job;
     this.task = order.task;
     this.attempt = order.attempt;
@@ -31,6 +45,7 @@ export class CallContext {
     this.setup = setup;
     this.traceparent = typeof traceparent === "string" ? traceparent : undefined;
     this.#files = files;
+    this.skein = skein;
   }
 
   /** Aborted when the caller leaves, or `timeouts.run` is over. */

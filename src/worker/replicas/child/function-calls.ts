@@ -11,7 +11,6 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ServedFunction } from "../../../protocol/model.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
 import { slotEnd, taskLog } from "../../slots/child/slot-context.ts";
-import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import {
   issuesText,
   ModuleProblem,
@@ -21,9 +20,8 @@ import {
 import { serialise } from "../../slots/child/slot-result.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
 import type { ReplicaOrder } from "../shared/wire.ts";
-import { CallContext } from "./call-context.ts";
+import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
-import type { ReplicaHost } from "./replica-host.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;
@@ -34,12 +32,12 @@ interface Prepared {
 
 export class FunctionCalls {
   readonly #order: ReplicaOrder;
-  readonly #files: SlotFiles;
+  readonly #access: ReplicaAccess;
   readonly #prepared = new Map<string, Prepared>();
 
   /** Runs the `setup` of every task, so that a replica is ready only when its models are loaded. */
   static async setUp(
-    host: ReplicaHost,
+    access: ReplicaAccess,
     order: ReplicaOrder,
     tasks: readonly TaskDefinition[],
   ): Promise<FunctionCalls> {
@@ -48,9 +46,8 @@ export class FunctionCalls {
       const problem = `it exports ${names.size} tasks, and a service has at most ${limits.functionsMax}`;
       throw new ModuleProblem(problem, false);
     }
-    const files = await host.files();
-    const calls = new FunctionCalls(order, files);
-    const kept = (name: string) => files.kept(name);
+    const calls = new FunctionCalls(order, access);
+    const kept = (name: string) => access.files.kept(name);
     const context = { worker: order.worker, signal: slotEnd.signal, log: taskLog, kept };
     for (const task of [...names].map((name) => taskNamed(name, tasks))) {
       const runMs = parseDuration(task.policy?.timeouts?.run ?? 0, "timeouts.run");
@@ -59,9 +56,9 @@ export class FunctionCalls {
     return calls;
   }
 
-  private constructor(order: ReplicaOrder, files: SlotFiles) {
+  private constructor(order: ReplicaOrder, access: ReplicaAccess) {
     this.#order = order;
-    this.#files = files;
+    this.#access = access;
   }
 
   get functions(): ServedFunction[] {
@@ -100,7 +97,7 @@ export class FunctionCalls {
     let input: unknown;
     try {
       const codec = task[codecMark];
-      input = codec ? codec.decode(text, this.#files.makeFile) : JSON.parse(text);
+      input = codec ? codec.decode(text, this.#access.files.makeFile) : JSON.parse(text);
     } catch (error) {
       throw new SkeinError(
         "bad_input",
@@ -122,7 +119,7 @@ export class FunctionCalls {
   ): Promise<void> {
     const context = new CallContext(
       this.#order,
-      this.#files,
+      this.#access,
       setup,
       request.headers["traceparent"],
     );

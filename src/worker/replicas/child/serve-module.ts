@@ -5,11 +5,17 @@
 //   neither                                   it is a server, and listens on $PORT itself
 
 import { endReasons } from "../../../protocol/model.ts";
-import { loadModule, ModuleProblem, tasksAmong } from "../../slots/child/slot-module.ts";
+import {
+  loadModule,
+  ModuleProblem,
+  offerConnect,
+  tasksAmong,
+} from "../../slots/child/slot-module.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
 import { cookieName } from "../../slots/shared/process-tree.ts";
 import { toTaskError } from "../../slots/shared/task-errors.ts";
 import type { ReplicaOrder } from "../shared/wire.ts";
+import type { ReplicaAccess } from "./call-context.ts";
 import type { Fetch } from "./fetch-handler.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
@@ -30,6 +36,9 @@ export async function serveModule(
     fail(host, endReasons.error, `${what}: `, error);
   });
   host.onStop = () => stop(host, Promise.resolve());
+  let opening: Promise<ReplicaAccess> | undefined;
+  const access = () => (opening ??= openAccess(host, order));
+  offerConnect(async () => (await access()).skein);
   host.send({ kind: "step", step: "load" });
   try {
     const exported = await loadModule(file);
@@ -44,7 +53,9 @@ export async function serveModule(
     const calls =
       tasks.length === 0
         ? undefined
-        : await (await import("./function-calls.ts")).FunctionCalls.setUp(host, order, tasks);
+        : await (
+            await import("./function-calls.ts")
+          ).FunctionCalls.setUp(await access(), order, tasks);
     const http = fetch && (await import("./fetch-handler.ts")).fetchHandler(fetch);
     const server = new ModuleServer(order.serves, { http, calls: calls?.handle });
     await server.listen(order.socket);
@@ -60,6 +71,20 @@ export async function serveModule(
     const reason = error.insideTask ? endReasons.insideTask : endReasons.load;
     fail(host, reason, "its module could not be loaded: ", error.cause ?? error);
   }
+}
+
+async function openAccess(host: ReplicaHost, { serves }: ReplicaOrder): Promise<ReplicaAccess> {
+  const [files, { SlotSkein }] = await Promise.all([
+    host.files(),
+    import("../../slots/child/slot-skein.ts"),
+  ]);
+  const { skein } = new SlotSkein({
+    name: serves.service,
+    traceparent: undefined,
+    files,
+    isReplica: true,
+  });
+  return { files, skein };
 }
 
 /** A CommonJS bundle has its exports under `default`, so its own default export lies one step deeper. */

@@ -8,6 +8,7 @@ import type { Labels } from "../../../protocol/model.ts";
 import { SlotGang } from "../gang/gang.ts";
 import { abortError, type RunnerAttempt, type Runner } from "./slot-runner.ts";
 import type { SlotJob } from "../shared/wire.ts";
+import type { SlotSkein } from "./slot-skein.ts";
 
 const progressMs = 50;
 
@@ -62,6 +63,10 @@ export class SlotTaskContext {
   /** Outside a gang, this is a gang of one. */
   get gang(): SlotGang {
     return this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
+  }
+
+  get skein(): SlotSkein["skein"] {
+    return this.#runner.skeinOf(this.#attempt).skein;
   }
 
   /** Reports progress from 0 to 100 and resets the silence timeout. */

@@ -41,6 +41,8 @@ export class SlotFiles implements FileAccess, Asker {
   isOffered = false;
   readonly #host: FilesHost;
   readonly #pending = new Map<number, Pending>();
+  /** The hashes of the files that each attempt has put. */
+  readonly #puts = new WeakMap<object, Set<string>>();
   #lastId = 0;
 
   constructor(host: FilesHost) {
@@ -67,7 +69,16 @@ export class SlotFiles implements FileAccess, Asker {
     const asker = this.#ofThisAttempt();
     // A Node stream that fails during the import would end the process. Reading it reports the error.
     (source as Partial<NodeJS.EventEmitter> | undefined)?.on?.("error", () => {});
-    return this.makeFile(await (await import("./file-io.ts")).putSource(asker, source, options));
+    const ref = await (await import("./file-io.ts")).putSource(asker, source, options);
+    const { running } = this.#host;
+    if (running)
+      this.#puts.set(running, (this.#puts.get(running) ?? new Set<string>()).add(ref.hash));
+    return this.makeFile(ref);
+  }
+
+  hasPut(hash: string): boolean {
+    const { running } = this.#host;
+    return running !== undefined && this.#puts.get(running)?.has(hash) === true;
   }
 
   async kept(name: string): Promise<unknown> {

@@ -135,8 +135,9 @@ export class FunctionPerformer implements AttemptPerformer {
       return this.#refuseResult(attempt, error);
     }
     const leaving = attempt.member?.leave?.();
-    if (!leaving) return endWithText(runner, attempt, text);
-    leaving.then(
+    const settling = attempt.skein?.settle();
+    if (!leaving && !settling) return endWithText(runner, attempt, text);
+    Promise.all([leaving, settling]).then(
       () => endWithText(runner, attempt, text),
       (error: unknown) => this.#fail(attempt, error),
     );

@@ -1,8 +1,12 @@
 // Finds a task in the bundle of user code. The SDK's `defineTask` marks what it returns with
 // Symbol.for("skein.task"), so that a bundle with its own copy of the SDK is recognised as well.
+//
+// An exported task goes first. Others are found among the definitions that the top level has made, which is
+// how a child runs without being exported. A slot loads only one bundle.
 
 import { pathToFileURL } from "node:url";
 import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 const taskMark = Symbol.for("skein.task");
 
@@ -16,6 +20,10 @@ export interface SlotMark {
   loading: boolean;
   /** Tells a definition that this slot calls its codec. */
   readonly codecs: true;
+  /** `defineTask` calls this. */
+  readonly note: (task: TaskDefinition) => void;
+  /** `connect` calls this. */
+  connect?: (options: { readonly url?: string; readonly token?: string }) => Promise<unknown>;
 }
 
 /** A schema of any library that follows https://standardschema.dev. */
@@ -56,18 +64,72 @@ export class ModuleProblem extends Error {
   }
 }
 
-const mark: SlotMark = { loading: false, codecs: true };
+let exportedTasks: readonly TaskDefinition[] = [];
+const definedTasks: TaskDefinition[] = [];
+
+const mark: SlotMark = {
+  loading: false,
+  codecs: true,
+  // Another slot would not find a definition that is made later.
+  note: (task) => void (mark.loading && definedTasks.push(task)),
+};
 (globalThis as Record<symbol, unknown>)[slotMark] = mark;
 
+/** Sets what `connect()` returns in this slot once the bundle is loaded. */
+export function offerConnect(skein: () => unknown): void {
+  mark.connect = async ({ url, token }) => {
+    const { SKEIN_URL, SKEIN_TOKEN } = process.env;
+    if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN) return skein();
+    throw new SkeinError("inside_task", "Inside a task, connect() takes no address or token.", {
+      hint: 'Leave them out to reach the task\'s own cluster. For another one, use "skein/client".',
+    });
+  };
+}
+
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
-  return taskNamed(name, tasksAmong(await loadModule(file)));
+  await loadModule(file);
+  const found = foundByName(name);
+  return taskNamed(name, found.length > 0 ? found : exportedTasks);
+}
+
+function foundByName(name: string): TaskDefinition[] {
+  const named = (tasks: readonly TaskDefinition[]) => tasks.filter((task) => task.name === name);
+  const exported = named(exportedTasks);
+  return [...new Set(exported.length > 0 ? exported : named(definedTasks))];
+}
+
+type Functions = { readonly [Name in "run" | "setup" | "input"]?: unknown };
+
+/** Makes sure that another slot with this bundle would find this very task. @throws SkeinError `unknown_task` */
+export function checkInBundle(task: Functions & { readonly name: string }, parent: string): void {
+  const { name } = task;
+  // A copy with other settings, such as `{ ...task, policy }`, has the same code.
+  const isSame = (other: Functions) =>
+    other.run === task.run && other.setup === task.setup && other.input === task.input;
+  const found = foundByName(name);
+  if (found.length === 1 && found.every(isSame)) return;
+  if (found.length > 0 && [...found, ...definedTasks].some(isSame)) {
+    throw new SkeinError(
+      "unknown_task",
+      `The bundle of ${parent} has several tasks named ${name}.`,
+      {
+        hint: "Give each task a name of its own.",
+      },
+    );
+  }
+  const message = `Task ${name} is not in the bundle of ${parent}: import it there.`;
+  throw new SkeinError("unknown_task", message, {
+    hint: "Call defineTask at the top level of a module, and import that module at the top level too.",
+  });
 }
 
 /** Returns the module's exports. @throws ModuleProblem */
 export async function loadModule(file: string): Promise<Record<string, unknown>> {
   mark.loading = true;
   try {
-    return (await import(pathToFileURL(file).href)) as Record<string, unknown>;
+    const exported = (await import(pathToFileURL(file).href)) as Record<string, unknown>;
+    exportedTasks = tasksAmong(exported);
+    return exported;
   } catch (error) {
     throw loadProblem(file, error);
   } finally {
@@ -82,7 +144,9 @@ export function taskNamed(name: string, tasks: readonly TaskDefinition[]): TaskD
   if (!task) throw new ModuleProblem(missing(name, tasks), false);
   if (others.length > 0) {
     const count = others.length + 1;
-    const problem = `the module exports ${count} tasks named "${name}": give each a name of its own`;
+    const has =
+      definedTasks.includes(task) && !exportedTasks.includes(task) ? "defines" : "exports";
+    const problem = `the module ${has} ${count} tasks named "${name}": give each a name of its own`;
     throw new ModuleProblem(problem, false);
   }
   if (!task.run) {

@@ -11,6 +11,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { Member } from "../gang/member.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
+import { SlotSkein } from "./slot-skein.ts";
 import type { AttemptPass } from "../shared/file-questions.ts";
 import { cell, phase, type RowBuffer } from "../shared/rows.ts";
 import { errorJson } from "../shared/task-errors.ts";
@@ -47,6 +48,8 @@ export interface RunnerAttempt {
   /** Both are set for a member of a gang, the second before it is performed. */
   readonly round: SlotRound | undefined;
   member: Member | undefined;
+  /** Set once the task has asked for `ctx.skein`. */
+  skein: SlotSkein | undefined;
 }
 
 /** Runs one attempt and calls one of the runner's `end…` exactly once, now or later. */
@@ -70,6 +73,7 @@ export class Runner {
   readonly #performerOf: (job: SlotJob, runner: Runner) => AttemptPerformer;
   readonly #between: () => void;
   #performer: AttemptPerformer | undefined;
+  #name = "";
   #queue: RunnerAttempt[] = [];
   #head = 0;
   #running: RunnerAttempt | undefined;
@@ -119,7 +123,17 @@ export class Runner {
     this.#betweenAt = 0;
   }
 
+  /** The attempt's way to the masters. `skeinOf(attempt).client()` is a client with its pass. */
+  skeinOf(attempt: RunnerAttempt): SlotSkein {
+    if (attempt.skein) return attempt.skein;
+    const traceparent = attempt.trace?.traceparent;
+    const skein = new SlotSkein({ name: this.#name, traceparent, files: this.files });
+    if (attempt.abort || attempt !== this.#running) skein.end(attempt.abort?.reason);
+    return (attempt.skein = skein);
+  }
+
   serve(job: SlotJob): void {
+    this.#name = job.name;
     this.files.isOffered = job.answers === true;
     this.#job = job.job;
     this.#runsCommands = job.code.kind === "command";
@@ -148,6 +162,7 @@ export class Runner {
         trace: undefined,
         round: message.round,
         member: undefined,
+        skein: undefined,
       });
     }
     this.#turn();
@@ -164,6 +179,8 @@ export class Runner {
     if (running?.seq === message.seq) {
       if (running.abort) return;
       running.abort = message;
+      // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
+      running.skein?.end(message.reason);
       running.onAbort?.(message);
       running.member?.abort?.(abortError(message));
       this.files.aborted(message);
@@ -233,6 +250,7 @@ export class Runner {
   #ended(now: number, code: number): void {
     this.#running?.trace?.end(code);
     this.#running?.member?.close?.();
+    this.#running?.skein?.end();
     this.#lastSeq = this.#running?.seq ?? 0;
     this.#running = undefined;
     this.#now = now;

@@ -157,7 +157,8 @@ export class FileAnswers {
     const issued =
       isAccepted && (await this.#support.issuePass({ job: job.number, task, attempt }));
     const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
-    if (url !== undefined && token !== undefined) return { url, token };
+    const bundle = job.code.kind === "function" ? job.code.bundle : undefined;
+    if (url !== undefined && token !== undefined) return { url, token, bundle };
     throw new SkeinError(
       "not_yet",
       "The masters of this cluster do not take calls from tasks yet.",

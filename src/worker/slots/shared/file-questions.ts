@@ -31,6 +31,8 @@ export interface AttemptPass {
   /** An address on this machine that leads to the leader. */
   readonly url: string;
   readonly token: string;
+  /** The hash of a function's bundle, from which its children run. */
+  readonly bundle?: string | undefined;
 }
 
 export type Question = {

@@ -1,0 +1,24 @@
+// Tells the masters that an attempt waits for a job, so that the attempt lends its cpu and memory (F5).
+//
+// Every request that waits has `wait` or `follow=1` in its query. So the rule is stated here once, and holds
+// for the SDK, the command line and the plain client alike. A submit with `wait` says so by itself.
+
+import { SkeinError } from "../protocol/errors.ts";
+import { pathOf } from "./paths.ts";
+
+const waitingRead = /^\/v1\/jobs\/([^/?]+)[^?]*\?(?:.*&)?(?:wait=[1-9]|follow=1)/;
+
+/** Call it before each read of a client whose token is a pass. @throws SkeinError `cannot_wait` */
+export async function announceWait(
+  path: string,
+  put: (path: string) => Promise<unknown>,
+): Promise<void> {
+  const [, job] = waitingRead.exec(path) ?? [];
+  if (job === undefined) return;
+  try {
+    await put(pathOf("waits", { job: decodeURIComponent(job) }));
+  } catch (error) {
+    // An older master lacks the route. If the job is missing instead, the read reports that.
+    if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
+  }
+}

@@ -1,0 +1,120 @@
+// Opens the SDK for one attempt. A slot loads this file when a task first uses `ctx.skein`.
+//
+// - The connections and the idempotency keys belong to the slot. A warm slot thus dials nothing, and the
+//   masters remember one client for it, not one for each parent.
+// - All calls fail once the attempt is over, also those that would cancel a child. The core decides what
+//   becomes of children (F3), and a next attempt claims them (F2).
+
+import { createClient, type Client, type SubmittedView } from "../../client/index.ts";
+import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
+import { SubmitGroups } from "../../client/submit-groups.ts";
+import { abortReason, onAbort } from "../../client/wait.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import { limits } from "../../protocol/limits.ts";
+import { makeFilesWith } from "../data/files.ts";
+import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
+import { Skein } from "../skein.ts";
+import { submitsChildren, type Parent } from "./parent.ts";
+import { PutFiles } from "./put-files.ts";
+import { Seats } from "./seats.ts";
+
+type Submit = Parameters<Client["submit"]>[0];
+type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
+
+const keys = new IdempotencyKeys(newClientId());
+/** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
+const transports = new Map<string | undefined, Promise<NodeTransport>>();
+
+export async function openForAttempt(parent: Parent): Promise<Skein> {
+  const { url, token, over } = parent;
+  const plain = createClient({
+    masters: [url],
+    // The worker knows the way to the leader, which this process may not be able to dial.
+    accepts: () => false,
+    token,
+    transport: (await transportFor(token)).transport,
+    lifetime: over,
+    SubmitGroups,
+  });
+  const client = submitsChildren(plain) ? forChildren(plain, parent) : plain;
+  makeFilesWith(client, parent.makeFile);
+  over.throwIfAborted();
+  const skein = new Skein(client, async () => {}, { parent });
+  onAbort(over, () => void skein.close());
+  return skein;
+}
+
+function transportFor(token: string): Promise<NodeTransport> {
+  const pin = parseToken(token)?.pin;
+  // A replica is alone in its slot, and answers many calls at once.
+  const connections = process.env["SKEIN_SERVICE"] ? undefined : limits.slotConnectionsMax;
+  const opened = transports.get(pin) ?? openNodeTransport(new Dialer({ pin }), connections);
+  transports.set(pin, opened);
+  return opened;
+}
+
+function forChildren(client: Client, parent: Parent): Client {
+  const seats = new Seats(client);
+  const files = new PutFiles(client, parent);
+  const send = async (submit: Submit, options: SubmitOptions) => {
+    const leave = options.waitMs ? seats.take() : undefined;
+    if (!leave) return client.submit(submit, { ...options, waitMs: undefined });
+    return submitAndWait(client, submit, options, parent.returned).finally(leave);
+  };
+  return {
+    ...client,
+    submit: (submit, given = {}) => {
+      const options = { ...given, traceparent: given.traceparent ?? parent.traceparent };
+      const lines = "head" in submit ? submit.lines : "";
+      return keys.use(options.signal, (requestKey) =>
+        files.sendWith(lines, () => send(submit, { ...options, requestKey })),
+      );
+    },
+    part: (job, part, lines, options) =>
+      files.sendWith(lines, () => client.part(job, part, lines, options)),
+    keep: (name, line, options) => files.sendWith(line, () => client.keep(name, line, options)),
+    cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
+    job: (job, options) => seats.job(job, options),
+    outcomes: (job, options = {}) =>
+      seats.stream(job, options, () => client.outcomes(job, options)),
+    results: (job, options = {}) => seats.stream(job, options, () => client.results(job, options)),
+    logs: (job, task, options = {}) =>
+      seats.stream(job, options, () => client.logs(job, task, options)),
+  };
+}
+
+/**
+ * The answer to a submit that waits may take seconds. A task that has returned, as after `Promise.race`, needs
+ * to know only that the job exists. So the submit is repeated at once, with its key and without the wait.
+ */
+async function submitAndWait(
+  client: Client,
+  submit: Submit,
+  options: SubmitOptions,
+  returned: AbortSignal,
+): Promise<SubmittedView> {
+  const { signal } = options;
+  const enough = new AbortController();
+  const unlink = [signal, returned].map((one) => {
+    if (one?.aborted) enough.abort();
+    return one && onAbort(one, () => enough.abort());
+  });
+  try {
+    return await client.submit(submit, { ...options, signal: enough.signal, cancelOnAbort: false });
+  } catch (error) {
+    if (!enough.signal.aborted) throw error;
+  } finally {
+    for (const forget of unlink) forget?.();
+  }
+  const atOnce = { ...options, waitMs: undefined };
+  if (!signal?.aborted) return client.submit(submit, atOnce);
+  // The caller gets the abort error whether or not the job could be cancelled.
+  if (options.cancelOnAbort) await revoke(client, submit, atOnce).catch(() => {});
+  throw abortReason(signal);
+}
+
+async function revoke(client: Client, submit: Submit, options: SubmitOptions): Promise<void> {
+  const job = await client.submit(submit, { ...options, signal: undefined });
+  if (!job.skipped) await client.cancelJob(job.id, { reason: "its parent aborted the submit" });
+}

@@ -1,0 +1,31 @@
+// What the SDK knows about the attempt that it runs in, when it is that attempt's `ctx.skein`.
+
+import type { Client } from "../../client/index.ts";
+import type { StoredFile } from "../../files/stored-file.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
+import type { Task } from "../task.ts";
+
+/** A slot provides this. */
+export interface Parent {
+  /** The address that leads to the leader, and the attempt's pass. */
+  readonly url: string;
+  readonly token: string;
+  readonly traceparent: string | undefined;
+  /** Aborted, with `attempt_over`, when the attempt ends or is aborted. */
+  readonly over: AbortSignal;
+  /** Aborted when the task has returned, and only its unanswered submits delay its success. */
+  readonly returned: AbortSignal;
+  /** Delays the attempt's success until the change has been made or has failed. */
+  readonly track: <T>(change: Promise<T>) => Promise<T>;
+  /** Returns the hash of the parent's bundle. @throws SkeinError `unknown_task` */
+  readonly bundleOf: (task: Task<never, unknown>) => string;
+  /** Makes files that are read through the worker, as those of the task's own input are. */
+  readonly makeFile: (ref: FileRef) => StoredFile;
+  /** Whether the attempt has stored this file with `ctx.put`. */
+  readonly hasPut: (hash: string) => boolean;
+}
+
+/** Whether a later attempt may claim what this client submits (F2). A replica's jobs are never children. */
+export function submitsChildren(client: Client): boolean {
+  return client.hasPass === true && !process.env["SKEIN_SERVICE"];
+}

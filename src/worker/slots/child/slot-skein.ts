@@ -1,0 +1,162 @@
+// An attempt's `ctx.skein`. The first call loads the SDK and asks the worker for the attempt's pass, so a task
+// that makes no call pays nothing. This is the only file of a worker that imports the SDK.
+//
+// - A task that returns succeeds only after its submits have been answered. So one without `await` loses nothing.
+// - Once the attempt has ended or is aborted, every call fails with `attempt_over`.
+
+import { setImmediate } from "node:timers/promises";
+import type { Client } from "../../../client/index.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobHandle } from "../../../sdk/job-handle.ts";
+import { allOutputs } from "../../../sdk/refs.ts";
+import type { Skein } from "../../../sdk/skein.ts";
+import type { SlotFiles } from "./slot-files.ts";
+import { checkInBundle } from "./slot-module.ts";
+import { standIn } from "./stand-in.ts";
+
+export interface SlotSkeinOptions {
+  /** The name of the task or the service, for messages. */
+  readonly name: string;
+  readonly traceparent: string | undefined;
+  readonly files: SlotFiles;
+  /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
+  readonly isReplica?: boolean;
+}
+
+export class SlotSkein {
+  readonly #o: SlotSkeinOptions;
+  readonly #over = new AbortController();
+  readonly #returned = new AbortController();
+  #skein: Skein | undefined;
+  #opening: Promise<Skein> | undefined;
+  #changes = 0;
+  #onQuiet: (() => void) | undefined;
+  /** An abort has cut off a change, which may or may not have been made. */
+  #isCutOff = false;
+
+  constructor(options: SlotSkeinOptions) {
+    this.#o = options;
+  }
+
+  get skein(): Skein {
+    return (this.#skein ??= this.#standIn());
+  }
+
+  /** Returns a client that has the attempt's pass. Its calls wait for a leader for as long as the attempt runs. */
+  client(): Promise<Client> {
+    return this.#use(({ client }) => client);
+  }
+
+  /** Delays the attempt's success until the change has been made or has failed. */
+  readonly track = async <T>(change: Promise<T>): Promise<T> => {
+    this.#changes++;
+    try {
+      return await change;
+    } catch (error) {
+      this.#isCutOff ||= this.#over.signal.aborted;
+      throw error;
+    } finally {
+      if (--this.#changes === 0) this.#onQuiet?.();
+    }
+  };
+
+  /** Call this when the task has returned. It rejects if the task must not count as succeeded. */
+  async settle(): Promise<void> {
+    this.#returned.abort();
+    do {
+      if (this.#changes > 0) await new Promise<void>((resolve) => (this.#onQuiet = resolve));
+      // Node reports an unhandled rejection only now. It must fail this attempt, and not the next one.
+      await setImmediate();
+    } while (this.#changes > 0);
+    if (this.#isCutOff) this.#over.signal.throwIfAborted();
+  }
+
+  end(why = "it has ended"): void {
+    if (this.#over.signal.aborted) return;
+    const message = `This attempt of ${this.#o.name} can no longer use ctx.skein: ${why}.`;
+    const hint = "Use ctx.skein only while its attempt runs, and do not keep it for the next one.";
+    this.#over.abort(new SkeinError("attempt_over", message, { hint }));
+  }
+
+  async #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+    try {
+      return await act(await this.track(this.#opened()));
+    } catch (error) {
+      // The slot knows by this error that a call without `await` is not the next attempt's fault.
+      this.#over.signal.throwIfAborted();
+      throw error;
+    }
+  }
+
+  async #opened(): Promise<Skein> {
+    this.#over.signal.throwIfAborted();
+    return (this.#opening ??= this.#open());
+  }
+
+  async #open(): Promise<Skein> {
+    const { name, traceparent, files } = this.#o;
+    const [{ url, token, bundle = "" }, { openForAttempt }] = await Promise.all([
+      files.ask({ kind: "pass" }),
+      import("../../../sdk/flows/attempt-client.ts"),
+    ]);
+    return openForAttempt({
+      url,
+      token,
+      traceparent,
+      over: this.#over.signal,
+      returned: this.#returned.signal,
+      track: this.track,
+      bundleOf: (task) => {
+        checkInBundle(task, name);
+        return bundle;
+      },
+      makeFile: files.makeFile,
+      hasPut: (hash) => files.hasPut(hash),
+    });
+  }
+
+  #standIn(): Skein {
+    const { files, isReplica } = this.#o;
+    const whileRunning = async <T>(act: () => Promise<T>) => {
+      this.#over.signal.throwIfAborted();
+      return act();
+    };
+    const put: Skein["put"] = (source, options) => whileRunning(() => files.put(source, options));
+    const close = async () => {};
+    return standIn<Skein>(
+      {
+        client: standIn<Client>(
+          { clientId: "", hasPass: true },
+          { outcomes: true, results: true, logs: true, events: true, payloadStream: true },
+          (act) => this.#use(({ client }) => act(client)),
+        ),
+        job: (id) => this.#handle(id),
+        map: (task, inputs, options) => {
+          markHandled(inputs);
+          return this.#use((skein) => skein.map(task, inputs, options));
+        },
+        ...(!isReplica && { put }),
+        // The type of a kept value is not checked.
+        kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
+        close,
+        [Symbol.asyncDispose]: close,
+      },
+      {},
+      (act) => this.#use(act),
+    );
+  }
+
+  #handle<Output>(id: string): JobHandle<Output> {
+    return standIn<JobHandle<Output>>(
+      { id, isNew: false, outputs: allOutputs(id) },
+      { outcomes: true, resultsInOrder: true, progress: true, logs: true },
+      (act) => this.#use((skein) => act(skein.job(id))),
+    );
+  }
+}
+
+/** An input may be rejected while the SDK loads. `map` reports that later, so Node must not. */
+function markHandled(inputs: unknown): void {
+  if (!Array.isArray(inputs) && !(inputs instanceof Set)) return;
+  for (const input of inputs) if (input instanceof Promise) input.catch(() => {});
+}
