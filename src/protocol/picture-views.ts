@@ -158,6 +158,9 @@ export const jobGraphSchema = z.object({
       tasks: z.int(),
       ended: z.int(),
       failed: z.int(),
+      /** The job that submitted this one as a child. It may be missing from `nodes`. */
+      parent: z.string().optional(),
+      asks: z.literal(true).optional(),
     }),
   ),
   /** `to` waits for `from`. */

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
+import { openStuckFlow } from "./flows.fixture.ts";
 import { openServices } from "./studio-services.ts";
 import { openStudio, type Studio } from "./studio.ts";
 
@@ -48,11 +49,22 @@ const ofServices: readonly Screen[] = [
   ["service", "/services/gallery", "is being deployed"],
 ];
 
+const ofFlow = (parent: string, asking: string): readonly Screen[] => [
+  ["flow-jobs", "/jobs", "and 2 children"],
+  ["flow-children", `/jobs/${parent}?tab=children`, "asking"],
+  ["flow-graph", `/jobs/${parent}?tab=graph`, "upload"],
+  ["flow-asking", `/jobs/${asking}`, "Task 11"],
+  ["flow-tasks", `/jobs/${asking}?tab=tasks`, "Attempt"],
+];
+
 async function main(wanted: readonly string[]): Promise<void> {
   if (wanted.length === 0) await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { recursive: true });
   const isOfServices = (name: string) => ofServices.some(([one]) => one === name);
-  if (wanted.length === 0 || !wanted.every(isOfServices)) await takeStudio(wanted);
+  const isOfFlow = (name: string) => name.startsWith("flow-");
+  const isOfStudio = (name: string) => !isOfServices(name) && !isOfFlow(name);
+  if (wanted.length === 0 || wanted.some(isOfStudio)) await takeStudio(wanted);
+  if (wanted.length === 0 || wanted.some(isOfFlow)) await takeFlow(wanted);
   if (wanted.length === 0 || wanted.some(isOfServices)) await takeServices(wanted);
 }
 
@@ -69,6 +81,12 @@ async function takeServices(wanted: readonly string[]): Promise<void> {
   await using skein = await dashboard.cluster.connect();
   await using _calls = await openServices(dashboard.cluster, skein);
   await take(dashboard, ofServices, wanted);
+}
+
+async function takeFlow(wanted: readonly string[]): Promise<void> {
+  await using dashboard = await Dashboard.open({ workers: 1 });
+  const { parent, asking } = await openStuckFlow(dashboard);
+  await take(dashboard, ofFlow(parent, asking), wanted);
 }
 
 async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: readonly string[]) {

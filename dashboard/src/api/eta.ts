@@ -3,10 +3,11 @@
 import type { JobView } from "../../../src/client/index.ts";
 import { sinceMs } from "./clock.ts";
 
-export function etaOf(job: Pick<JobView, "counts" | "tasks" | "started">): number | null {
+export function etaOf(job: Pick<JobView, "counts" | "tasks" | "started" | "asks">): number | null {
   const { succeeded, failed, cancelled } = job.counts;
   const done = succeeded + failed + cancelled;
-  if (job.started === null || done === 0) return null;
+  // Nobody can tell when a person will answer.
+  if (job.started === null || done === 0 || job.asks) return null;
   return (sinceMs(job.started) / done) * (job.tasks - done);
 }
 

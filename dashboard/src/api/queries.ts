@@ -45,11 +45,12 @@ export const useSeries = (span: "15m" | "24h") =>
 
 const pageSize = 200;
 
-export const useJobs = (filter: string) =>
+export const useJobs = (filter: string | undefined) =>
   useInfiniteQuery({
     queryKey: ["jobs", filter],
+    enabled: filter !== undefined,
     queryFn: ({ signal, pageParam }): Promise<Page<JobView>> =>
-      client.jobs(listQuery(filter, pageSize, pageParam), { signal }),
+      client.jobs(listQuery(filter ?? "", pageSize, pageParam), { signal }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last) => last.nextCursor ?? undefined,
     refetchInterval: unlessRefused,
@@ -63,9 +64,10 @@ export const useJob = (job: string) =>
     refetchInterval: fallbackMs,
   });
 
-export const useTasks = (job: string, filter: string) =>
+export const useTasks = (job: string, filter: string, enabled = true) =>
   useInfiniteQuery({
     queryKey: ["tasks", job, filter],
+    enabled,
     queryFn: ({ signal, pageParam }): Promise<Page<TaskView>> =>
       client.tasks(job, listQuery(filter, pageSize, pageParam), { signal }),
     initialPageParam: undefined as string | undefined,

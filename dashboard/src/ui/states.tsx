@@ -17,6 +17,8 @@ const looks: Readonly<Record<string, Look>> = {
   running: { tone: "run", sign: "▶" },
   assigned: { tone: "run", sign: "▷" },
   backoff: { tone: "retry", sign: "↻" },
+  asking: { tone: "warn", sign: "?" },
+  asleep: { tone: "block", sign: "‖" },
   ready: { tone: "idle", sign: "○" },
   waiting: { tone: "block", sign: "◌" },
   open: { tone: "block", sign: "…" },
@@ -66,6 +68,15 @@ export function TaskState(props: { readonly state: string; readonly isReplica: b
   return <State state={props.isReplica && props.state === "waiting" ? "unused" : props.state} />;
 }
 
+/** The API keeps the usual state for what asks or sleeps, and that would hide what it waits for. */
+export function shownState(view: {
+  readonly state: string;
+  readonly asks?: unknown;
+  readonly asleep?: unknown;
+}): string {
+  return view.asks ? "asking" : view.asleep ? "asleep" : view.state;
+}
+
 export function State(props: { readonly state: string; readonly look?: Look | undefined }) {
   const { state, look: { tone, sign } = lookOf(state) } = props;
   return (
@@ -79,49 +90,54 @@ export function State(props: { readonly state: string; readonly look?: Look | un
 }
 
 /** The order of a progress bar's segments, from done to pending. */
-const barOrder = [...endStates, ...taskStates.filter((state) => !isEndState(state)).toReversed()];
+const barOrder = [
+  ...endStates,
+  "asking" as const,
+  ...taskStates.filter((state) => !isEndState(state)).toReversed(),
+];
 
 const barWord = (key: string): string => (key === "assigned" ? "running" : wordOf(key));
 
-function countsText(counts: TaskCounts): string {
-  const parts = barOrder.flatMap((key) =>
-    counts[key] > 0 ? [`${count(counts[key])} ${barWord(key)}`] : [],
-  );
-  return parts.length === 0 ? "no tasks yet" : parts.join(", ");
+interface Counted {
+  readonly counts: TaskCounts;
+  readonly asks?: { readonly tasks: number } | undefined;
+}
+
+/** The counts, with the tasks that ask apart from those in backoff. */
+export function shownCounts({ counts, asks }: Counted) {
+  const asking = asks?.tasks ?? 0;
+  return { ...counts, backoff: counts.backoff - asking, asking };
+}
+
+function segmentsOf(counted: Counted) {
+  const counts = shownCounts(counted);
+  return barOrder.map((key) => ({ key, n: counts[key] })).filter(({ n }) => n > 0);
 }
 
 /** Shows task counts by state as one stacked bar. */
-export function StateBar({
-  counts,
-  thick,
-}: {
-  readonly counts: TaskCounts;
-  readonly thick?: boolean;
-}) {
-  const text = countsText(counts);
+export function StateBar(props: Counted & { readonly thick?: boolean }) {
+  const segments = segmentsOf(props);
+  const words = segments.map(({ key, n }) => `${count(n)} ${barWord(key)}`);
+  const text = words.length === 0 ? "no tasks yet" : words.join(", ");
   return (
-    <span className={thick ? "bar thick" : "bar"} role="img" aria-label={text} title={text}>
-      {barOrder.map((key) =>
-        counts[key] > 0 ? (
-          <span key={key} className={`seg seg-${key}`} style={{ flexGrow: counts[key] }} />
-        ) : null,
-      )}
+    <span className={props.thick ? "bar thick" : "bar"} role="img" aria-label={text} title={text}>
+      {segments.map(({ key, n }) => (
+        <span key={key} className={`seg seg-${key}`} style={{ flexGrow: n }} />
+      ))}
     </span>
   );
 }
 
 /** The bar's legend, with each state's count. */
-export function StateLegend({ counts }: { readonly counts: TaskCounts }) {
+export function StateLegend(props: Counted) {
   return (
     <ul className="legend">
-      {barOrder.map((key) =>
-        counts[key] > 0 ? (
-          <li key={key}>
-            <span className={`swatch seg-${key}`} aria-hidden="true" />
-            <b>{count(counts[key])}</b> {barWord(key)}
-          </li>
-        ) : null,
-      )}
+      {segmentsOf(props).map(({ key, n }) => (
+        <li key={key}>
+          <span className={`swatch seg-${key}`} aria-hidden="true" />
+          <b>{count(n)}</b> {barWord(key)}
+        </li>
+      ))}
     </ul>
   );
 }

@@ -1,11 +1,11 @@
-// The Graph tab: job dependencies, laid out from left to right.
+// The Graph tab: dependencies, parents and children, laid out from left to right.
 
 import { Link } from "@tanstack/react-router";
 import type { JobGraphView, JobView } from "../../../../src/client/index.ts";
 import { useGraph } from "../../api/queries.ts";
 import { count, shortId } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
-import { State } from "../../ui/states.tsx";
+import { shownState, State } from "../../ui/states.tsx";
 
 const [boxWidth, boxHeight, gapX, gapY] = [190, 62, 70, 16];
 
@@ -31,14 +31,15 @@ interface Placed {
 }
 
 function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here: string }) {
-  const places = placed(graph);
+  const lines = linesOf(graph);
+  const places = placed(graph, lines);
   const width = Math.max(...[...places.values()].map(({ x }) => x)) + boxWidth + 2;
   const height = Math.max(...[...places.values()].map(({ y }) => y)) + boxHeight + 2;
   return (
     <div className="graph" tabIndex={0} role="region" aria-label="Jobs that depend on each other">
       <div style={{ width, height, position: "relative" }}>
         <svg width={width} height={height} aria-hidden="true">
-          {graph.edges.map(({ from, to, mode }) => {
+          {lines.map(({ from, to, mode }) => {
             const [a, b] = [places.get(from), places.get(to)];
             if (!a || !b) return null;
             const [x1, y1, x2, y2] = [
@@ -49,11 +50,11 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
             ];
             const bend = Math.max(30, (x2 - x1) / 2);
             const d = `M${x1},${y1}C${x1 + bend},${y1} ${x2 - bend},${y2} ${x2 - 2},${y2}`;
-            return <path key={`${from} ${to}`} d={d} className={mode === "each" ? "each" : ""} />;
+            return <path key={`${from} ${to} ${mode}`} d={d} className={mode} />;
           })}
         </svg>
         <ul>
-          {graph.nodes.map(({ job, task, state, tasks, ended }) => (
+          {graph.nodes.map(({ job, task, state, asks, tasks, ended }) => (
             <li
               key={job}
               className={job === here ? "here" : ""}
@@ -72,7 +73,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
                 <bdi dir="auto">{task}</bdi> <code>{shortId(job)}</code>
               </Link>
               <span className="line">
-                <State state={state} />
+                <State state={shownState({ state, asks })} />
                 <span className="num dim">
                   {count(ended)}/{count(tasks)}
                 </span>
@@ -81,17 +82,34 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
           ))}
         </ul>
       </div>
-      <p className="note">A solid line waits for the whole job, and a dashed line task by task.</p>
+      <p className="note">
+        A solid line waits for the whole job, and a dashed line task by task.
+        {lines.some(({ mode }) => mode === "child") ? " A dotted line leads to a child." : ""}
+      </p>
     </div>
   );
 }
 
-/** Places each job one column after its rightmost dependency. */
-function placed({ nodes, edges }: JobGraphView): Map<string, Placed> {
+interface Line {
+  readonly from: string;
+  readonly to: string;
+  readonly mode: "all" | "each" | "child";
+}
+
+function linesOf({ nodes, edges }: JobGraphView): readonly Line[] {
+  const shown = new Set(nodes.map(({ job }) => job));
+  const toChildren = nodes.flatMap(({ job: to, parent: from = "" }): Line[] =>
+    shown.has(from) ? [{ from, to, mode: "child" }] : [],
+  );
+  return [...edges, ...toChildren];
+}
+
+/** Places each job one column after its parent and its rightmost dependency. */
+function placed({ nodes }: JobGraphView, lines: readonly Line[]): Map<string, Placed> {
   const column = new Map(nodes.map(({ job }) => [job, 0]));
   for (let round = 0; round < nodes.length; round++) {
     let moved = false;
-    for (const { from, to } of edges) {
+    for (const { from, to } of lines) {
       const least = (column.get(from) ?? 0) + 1;
       if ((column.get(to) ?? 0) >= least || least > nodes.length) continue;
       column.set(to, least);

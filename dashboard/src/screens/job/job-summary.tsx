@@ -6,7 +6,9 @@ import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { count, percent, plural } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
+import { AskingCard } from "./asking.tsx";
 import { Stream } from "./job-stream.tsx";
 
 export function Summary({ job }: { readonly job: JobView }) {
@@ -21,6 +23,7 @@ export function Summary({ job }: { readonly job: JobView }) {
   if (versionOfJob(job)) return stream;
   return (
     <div className="stack">
+      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
       <JobWhy job={job} />
       <Card
         title="Errors"
@@ -31,7 +34,9 @@ export function Summary({ job }: { readonly job: JobView }) {
         }
         wide
       >
-        {failed === 0 ? <Empty why="No task has failed." /> : null}
+        {failed === 0 ? (
+          <Empty why={job.asks ? "No task has ended as failed." : "No task has failed."} />
+        ) : null}
         {errors.error && !errors.data ? <Trouble error={errors.error} what="The errors" /> : null}
         {failed > 0 && errors.isPending ? <Loading what="errors" /> : null}
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
@@ -72,18 +77,19 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
 
 /** Explains why none of the job's tasks is running, using its first waiting task. */
 function JobWhy({ job }: { readonly job: JobView }) {
-  const { waiting, ready, backoff, assigned } = job.counts;
+  const { waiting, ready, backoff, assigned } = shownCounts(job);
   if (assigned > 0 || waiting + ready + backoff === 0) return null;
   return (
     <Card title="Why it waits" wide>
-      <OfFirst job={job.id} />
+      <OfFirst job={job} />
     </Card>
   );
 }
 
-function OfFirst({ job }: { readonly job: string }) {
-  const first = useTasks(job, "state:ready,backoff,waiting").data?.pages[0]?.items[0];
-  return first ? <Reason job={job} task={first.task} /> : <Loading what="the reasons" />;
+function OfFirst({ job }: { readonly job: JobView }) {
+  const filter = `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}`;
+  const first = useTasks(job.id, filter).data?.pages[0]?.items[0];
+  return first ? <Reason job={job.id} task={first.task} /> : <Loading what="the reasons" />;
 }
 
 function Reason({ job, task }: { readonly job: string; readonly task: number }) {

@@ -1,48 +1,39 @@
-// The Tasks tab: a job's tasks as a table that can be filtered by state.
+// The Tasks tab: a job's tasks as a table that can be filtered by state. Tasks that ask can be chosen.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
+import { useMemo, useState } from "react";
 import type { JobView, TaskView } from "../../../../src/client/index.ts";
 import { taskStates } from "../../../../src/protocol/model.ts";
+import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
 import { useTasks } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
-import { count, duration, percent } from "../../ui/format.ts";
+import { count, duration, percent, plural } from "../../ui/format.ts";
 import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
-import { TaskState } from "../../ui/states.tsx";
+import { shownCounts, shownState, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
+import { Answers } from "../task/answers.tsx";
 
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
   const navigate = useNavigate();
-  const tasks = useTasks(job.id, filter);
-  const { rows, total, more } = usePages(tasks, keyOf);
-  const chosen = valuesOf(filter, "state");
-  const isReplica = versionOfJob(job) !== undefined;
-  const set = (next: string) =>
-    void navigate({
-      to: "/jobs/$job",
-      params: { job: job.id },
-      search: { tab: "tasks", ...(next === "" ? {} : { filter: next }) },
-      replace: true,
-    });
+  const { tasks, rows, total, more } = useRows(job, filter);
+  const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
+  // A task that somebody else has answered drops out of the selection.
+  const chosen = rows.filter((row) => row.asks && picked.has(keyOf(row)));
+  const flip = (row: TaskView) => {
+    const next = new Set(picked);
+    if (!next.delete(keyOf(row))) next.add(keyOf(row));
+    setPicked(next);
+  };
+  const mayAnswer = useAccess().mayChange(job) && job.asks !== undefined;
+  const choice = { chosen: new Set(chosen.map(keyOf)), onChoose: flip, mayChoose: isAsking };
+  const clear = () => setPicked(new Set());
   return (
     <>
-      <div className="chips" role="group" aria-label="Filter">
-        {taskStates.map((state) => (
-          <button
-            key={state}
-            type="button"
-            className="chip"
-            aria-pressed={chosen.includes(state)}
-            onClick={() => set(withValues(filter, "state", chosen.includes(state) ? [] : [state]))}
-          >
-            <TaskState state={state} isReplica={isReplica} />{" "}
-            <span className="num dim">{count(job.counts[state])}</span>
-          </button>
-        ))}
-      </div>
+      <Chips job={job} filter={filter} />
       {isRefused(tasks.error) ? <Refused error={tasks.error} /> : null}
       {tasks.error && !tasks.data && !isRefused(tasks.error) ? (
         <Trouble error={tasks.error} what="The tasks" />
@@ -53,17 +44,83 @@ export function Tasks({ job }: { readonly job: JobView }) {
         <Table
           key={filter}
           label="Tasks"
-          columns={columnsOf(isReplica)}
+          columns={columnsOf(versionOfJob(job) !== undefined)}
           rows={rows}
           keyOf={keyOf}
+          nameOf={({ task }) => `task ${task}`}
           onOpen={({ task }) =>
             void navigate({ to: "/jobs/$job/$task", params: { job: job.id, task: String(task) } })
           }
           more={more}
           total={total}
+          {...(mayAnswer && choice)}
         />
       ) : null}
+      {chosen.length === 0 ? null : (
+        <div className="bulk" role="region" aria-label="Chosen tasks">
+          <b>{plural(chosen.length, "task")} chosen</b>
+          <span className="grow" />
+          <Answers job={job.id} tasks={chosen.map(({ task }) => task)} onDone={clear} />
+          <button type="button" className="plain" onClick={clear}>
+            Clear
+          </button>
+        </div>
+      )}
     </>
+  );
+}
+
+const isAsking = ({ asks }: TaskView): boolean => asks === true;
+
+/** Without a filter, the tasks that ask come first. The others follow once those are all loaded. */
+function useRows({ id, asks }: JobView, filter: string) {
+  const splits = asks !== undefined && filter === "";
+  const asking = useTasks(id, "asks:true", splits);
+  const tasks = useTasks(id, splits ? "asks:false" : filter);
+  const [first, rest] = [usePages(asking, keyOf), usePages(tasks, keyOf)];
+  const isCut = asking.hasNextPage;
+  const both = useMemo(() => {
+    // The two lists are read at different moments, so a task may be in both.
+    const known = new Set(first.rows.map(keyOf));
+    return [...first.rows, ...(isCut ? [] : rest.rows.filter((row) => !known.has(keyOf(row))))];
+  }, [first.rows, rest.rows, isCut]);
+  if (!splits) return { tasks, ...rest };
+  const more = isCut ? first.more : rest.more;
+  return { tasks: asking.data ? tasks : asking, rows: both, total: first.total + rest.total, more };
+}
+
+function Chips({ job, filter }: { readonly job: JobView; readonly filter: string }) {
+  const navigate = useNavigate();
+  const counts = shownCounts(job);
+  const chosen = valuesOf(filter, "asks").includes("true") ? ["asking"] : valuesOf(filter, "state");
+  const choose = (state: string) => {
+    const wanted = chosen.includes(state) ? undefined : state;
+    const states = wanted === undefined || wanted === "asking" ? [] : [wanted];
+    const asks = wanted === "asking" ? ["true"] : wanted === "backoff" && job.asks ? ["false"] : [];
+    const next = withValues(withValues(filter, "state", states), "asks", asks);
+    void navigate({
+      to: "/jobs/$job",
+      params: { job: job.id },
+      search: { tab: "tasks", ...(next === "" ? {} : { filter: next }) },
+      replace: true,
+    });
+  };
+  const asking = job.asks || chosen.includes("asking") ? (["asking"] as const) : [];
+  return (
+    <div className="chips" role="group" aria-label="Filter">
+      {[...asking, ...taskStates].map((state) => (
+        <button
+          key={state}
+          type="button"
+          className="chip"
+          aria-pressed={chosen.includes(state)}
+          onClick={() => choose(state)}
+        >
+          <TaskState state={state} isReplica={versionOfJob(job) !== undefined} />{" "}
+          <span className="num dim">{count(counts[state])}</span>
+        </button>
+      ))}
+    </div>
   );
 }
 
@@ -85,7 +142,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     id: "state",
     head: "State",
     width: "120px",
-    cell: ({ state }) => <TaskState state={state} isReplica={isReplica} />,
+    cell: (task) => <TaskState state={shownState(task)} isReplica={isReplica} />,
   },
   { id: "attempt", head: "Attempt", width: "72px", end: true, cell: ({ attempt }) => attempt },
   {
@@ -122,10 +179,10 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     from: 560,
     head: "Message",
     width: "minmax(120px, 3fr)",
-    cell: ({ progress, message, reason }) =>
+    cell: ({ progress, message, reason, asleep }) =>
       progress === null ? (
         <bdi dir="auto" title={message ?? ""}>
-          {message?.split("\n", 1)[0] ?? reason ?? ""}
+          {message?.split("\n", 1)[0] ?? reason ?? (asleep ? "waits for its children" : "")}
         </bdi>
       ) : (
         <bdi dir="auto">

@@ -26,7 +26,8 @@ import {
   Name,
   Trouble,
 } from "../../ui/parts.tsx";
-import { State, StateBar, StateLegend } from "../../ui/states.tsx";
+import { shownState, State, StateBar, StateLegend } from "../../ui/states.tsx";
+import { Children } from "./job-children.tsx";
 import { Graph } from "./job-graph.tsx";
 import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
@@ -36,7 +37,7 @@ import { Tasks } from "./job-tasks.tsx";
 import { VersionHead } from "./version-head.tsx";
 
 /** The tabs, as they appear in the URL. */
-export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "logs"] as const;
+export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "children", "logs"] as const;
 export type JobTab = (typeof jobTabs)[number];
 
 /** The other tabs show progress, and the job of a service's version makes none. */
@@ -48,6 +49,7 @@ const tabNames: Readonly<Record<JobTab, string>> = {
   grid: "Grid",
   graph: "Graph",
   tasks: "Tasks",
+  children: "Children",
   logs: "Logs",
 };
 
@@ -59,12 +61,17 @@ export function Job() {
   const id = job.data?.id ?? asked;
   useLiveJob(job.data?.id);
   const version = job.data && versionOfJob(job.data);
-  const tabs = version ? versionTabs : jobTabs;
+  const tabs = version
+    ? versionTabs
+    : jobTabs.filter((one) => one !== "children" || job.data?.children);
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
   const ofJob = [
     { does: "Its results", command: `skein results ${id}` },
     { does: "Retry the tasks that did not succeed", command: `skein job retry ${id}` },
+    ...(job.data?.children
+      ? [{ does: "Its children", command: `skein job list --filter parent:${id}` }]
+      : []),
     { does: "Cancel it", command: `skein job cancel ${id}` },
   ];
   useCli([
@@ -76,7 +83,7 @@ export function Job() {
   if (!job.data) return <Loading what={`job ${id}`} />;
   const { data } = job;
   return (
-    <div className={tab === "tasks" || tab === "logs" ? "page full" : "page"}>
+    <div className={["tasks", "children", "logs"].includes(tab) ? "page full" : "page"}>
       {version ? <VersionHead job={data} {...version} /> : <JobHead job={data} />}
       <Tabs job={data} tabs={tabs} tab={tab} />
       <div className="tab-panel" role="tabpanel" aria-label={tabNames[tab]}>
@@ -98,6 +105,8 @@ function Panel({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
       return <Graph job={job} />;
     case "tasks":
       return <Tasks job={job} />;
+    case "children":
+      return <Children job={job} />;
     case "logs":
       return <JobLogs job={job} />;
   }
@@ -142,6 +151,7 @@ function Tabs(props: {
         >
           {tabNames[one]}
           {one === "tasks" ? <span className="badge">{count(job.tasks)}</span> : null}
+          {one === "children" ? <span className="badge">{count(job.children ?? 0)}</span> : null}
         </button>
       ))}
     </div>
@@ -177,7 +187,7 @@ function JobHead({ job }: { readonly job: JobView }) {
         <h1>
           <Name text={job.task} />
         </h1>
-        <State state={job.state} />
+        <State state={shownState(job)} />
         <span className="dim">{sentence(job)}</span>
         {job.reason === null ? null : <span>{job.reason}</span>}
         <span className="grow" />
@@ -186,8 +196,8 @@ function JobHead({ job }: { readonly job: JobView }) {
         </Allowed>
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
-      <StateBar counts={job.counts} thick />
-      <StateLegend counts={job.counts} />
+      <StateBar counts={job.counts} asks={job.asks} thick />
+      <StateLegend counts={job.counts} asks={job.asks} />
       <dl className="facts">
         <Fact name="Queue">
           <Link to="/jobs" search={{ filter: isTerm("queue", job.queue) }}>
@@ -221,15 +231,38 @@ function JobHead({ job }: { readonly job: JobView }) {
             <Name text={job.env.join(", ")} />
           </Fact>
         )}
-        {job.retryOf === null ? null : (
-          <Fact name="Retry of">
-            <Link to="/jobs/$job" params={{ job: job.retryOf }}>
-              <code>{shortId(job.retryOf)}</code>
-            </Link>
-          </Fact>
-        )}
+        <Origin job={job} />
       </dl>
     </header>
+  );
+}
+
+/** The facts that say where the job came from. */
+function Origin({ job: { retryOf, childOf, unique } }: { readonly job: JobView }) {
+  return (
+    <>
+      {retryOf === null ? null : (
+        <Fact name="Retry of">
+          <Link to="/jobs/$job" params={{ job: retryOf }}>
+            <code>{shortId(retryOf)}</code>
+          </Link>
+        </Fact>
+      )}
+      {childOf === undefined ? null : (
+        <Fact name="Child of">
+          <Link to="/jobs/$job/$task" params={{ job: childOf.job, task: String(childOf.task) }}>
+            <code>{`${shortId(childOf.job)}/${childOf.task}`}</code>
+          </Link>
+        </Fact>
+      )}
+      {unique === undefined ? null : (
+        <Fact name="Unique name">
+          <Link to="/jobs" search={{ filter: isTerm("unique", unique) }}>
+            <Name text={unique} />
+          </Link>
+        </Fact>
+      )}
+    </>
   );
 }
 
@@ -241,6 +274,7 @@ function Actions({ job }: { readonly job: JobView }) {
   const navigate = useNavigate();
   const again = job.counts.failed + job.counts.cancelled;
   const left = job.tasks - again - job.counts.succeeded;
+  const retried = job.ended === null ? (job.asks?.tasks ?? 0) : again;
   const attempt = async (what: () => Promise<void>) => {
     setTrouble(undefined);
     setBusy(true);
@@ -250,7 +284,8 @@ function Actions({ job }: { readonly job: JobView }) {
   const retry = () =>
     attempt(async () => {
       const next = await client.retryJob(job.id, untilDone);
-      await navigate({ to: "/jobs/$job", params: { job: next.id } });
+      if (next.id === job.id) await queries.invalidateQueries({ queryKey: ["job", job.id] });
+      else await navigate({ to: "/jobs/$job", params: { job: next.id } });
     });
   const cancel = () =>
     attempt(async () => {
@@ -265,9 +300,9 @@ function Actions({ job }: { readonly job: JobView }) {
           {trouble}
         </span>
       )}
-      {job.ended !== null && again > 0 ? (
+      {retried > 0 ? (
         <button type="button" className="primary" disabled={isBusy} onClick={() => void retry()}>
-          Retry {plural(again, "task")}
+          Retry {plural(retried, "task")}
         </button>
       ) : null}
       {job.ended === null ? (

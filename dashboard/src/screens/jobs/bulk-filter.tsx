@@ -6,6 +6,7 @@ import { useState } from "react";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
+import { useStatus } from "../../api/queries.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
@@ -36,6 +37,7 @@ export function ConfirmFilter(props: {
   const bulk = useBulk(verb, filter);
   const { matched, outcome, trouble, differed } = bulk;
   const close = () => onClose(bulk.isBusy || outcome !== undefined);
+  const someAsk = useStatus().data?.asks !== undefined && filter !== everything.retry;
   const jobs = plural(matched ?? 0, "job");
   return (
     <Dialog title={verbNames[verb]} open onClose={close}>
@@ -48,7 +50,7 @@ export function ConfirmFilter(props: {
             {matched === undefined
               ? "Counting …"
               : verb === "retry"
-                ? `Submit ${plural(matched, "new job")} of the tasks that did not succeed?`
+                ? retryQuestion(matched, someAsk)
                 : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start.`}
           </p>
           <p className="dim">
@@ -78,6 +80,11 @@ export function ConfirmFilter(props: {
       </footer>
     </Dialog>
   );
+}
+
+export function retryQuestion(jobs: number, someAsk: boolean): string {
+  if (!someAsk) return `Submit ${plural(jobs, "new job")} of the tasks that did not succeed?`;
+  return `Retry ${plural(jobs, "job")}? Tasks that ask run again in their own job. A job that has ended is retried as a new one.`;
 }
 
 function Outcome({ outcome }: { readonly outcome: BulkView }) {

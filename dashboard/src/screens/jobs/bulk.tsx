@@ -10,10 +10,11 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { count, plural, shortId } from "../../ui/format.ts";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
-import { ConfirmFilter, verbNames, type Verb } from "./bulk-filter.tsx";
+import { ConfirmFilter, retryQuestion, verbNames, type Verb } from "./bulk-filter.tsx";
 
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
-  retry: (job) => job.ended !== null && job.counts.failed + job.counts.cancelled > 0,
+  retry: ({ ended, counts, asks }) =>
+    ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
   cancel: (job) => job.ended === null,
 };
 const does: Readonly<Record<Verb, (id: string) => Promise<JobView>>> = {
@@ -122,9 +123,10 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   };
   const close = () => onClose(isBusy || outcomes !== undefined);
   const failed = outcomes?.filter(({ trouble }) => trouble !== undefined) ?? [];
+  const asking = jobs.reduce((sum, { asks }) => sum + (asks?.tasks ?? 0), 0);
   const question =
     verb === "retry"
-      ? `Submit ${plural(jobs.length, "new job")} of the tasks that did not succeed?`
+      ? retryQuestion(jobs.length, asking > 0)
       : `Cancel ${plural(jobs.length, "job")}? Running tasks are stopped, and waiting tasks never start.`;
   return (
     <Dialog title={verbNames[verb]} open onClose={close}>
@@ -135,7 +137,7 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
       ) : (
         <>
           <p>{question}</p>
-          <StateLegend counts={summed(jobs)} />
+          <StateLegend counts={summed(jobs)} asks={{ tasks: asking }} />
           {left > 0 ? (
             <p className="dim">{plural(left, "chosen job")} left out: nothing to do there.</p>
           ) : null}

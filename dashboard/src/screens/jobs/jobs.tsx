@@ -8,6 +8,7 @@ import { jobStates } from "../../../../src/protocol/model.ts";
 import { useAccess } from "../../api/access.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { filterOption, termsOf, valuesOf, without, withValues } from "../../api/filter.ts";
+import { useFolding } from "../../api/folding.ts";
 import { isRefused } from "../../api/lists.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
@@ -25,7 +26,7 @@ import {
   Refused,
   Trouble,
 } from "../../ui/parts.tsx";
-import { State, StateBar } from "../../ui/states.tsx";
+import { shownState, State, StateBar } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
@@ -35,7 +36,8 @@ export function Jobs() {
   const navigate = useNavigate();
   const setFilter = (next: string) =>
     void navigate({ to: "/jobs", search: next === "" ? {} : { filter: next }, replace: true });
-  const jobs = useJobs(filter);
+  const { shown, folded } = useFolding(filter);
+  const jobs = useJobs(shown);
   const pages = usePages(jobs, idOf);
   const { rows, total } = pages;
   useCli(cliOf(filter));
@@ -44,25 +46,35 @@ export function Jobs() {
       <div className="head-line">
         <h1>Jobs</h1>
         <Loaded rows={rows.length} total={total} />
+        {folded > 0 ? (
+          <Link
+            className="folded"
+            to="/jobs"
+            search={{ filter: `${filter} child:true,false`.trim() }}
+          >
+            and {plural(folded, "child", "children")}
+          </Link>
+        ) : null}
       </div>
       <Chips filter={filter} setFilter={setFilter} />
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}
       {jobs.error && !jobs.data && !isRefused(jobs.error) ? (
         <Trouble error={jobs.error} what="The jobs" />
       ) : null}
-      {jobs.data && rows.length === 0 ? (
+      {jobs.data && rows.length === 0 && folded > 0 ? <Empty why="Only children match." /> : null}
+      {jobs.data && rows.length === 0 && folded === 0 ? (
         <NoJobs filter={filter} onClear={() => setFilter("")} />
       ) : null}
       {jobs.data ? null : jobs.error ? null : <Loading what="jobs" />}
-      <JobRows key={filter} filter={filter} {...pages} />
+      <JobRows key={filter} filter={shown ?? filter} {...pages} />
     </div>
   );
 }
 
-const idOf = ({ id }: JobView): string => id;
+export const idOf = ({ id }: JobView): string => id;
 
 /** Keyed by the filter, so that a new filter resets the selection and the held rows. */
-function JobRows(props: {
+export function JobRows(props: {
   readonly filter: string;
   readonly rows: readonly JobView[];
   readonly total: number;
@@ -124,13 +136,27 @@ const doneOf = ({ counts }: JobView): number => counts.succeeded + counts.failed
 /** The job of a service's version has no end, and most of its tasks may be unused. */
 function Progress({ job }: { readonly job: JobView }) {
   const version = versionOfJob(job);
-  if (!version) return <StateBar counts={job.counts} />;
+  if (!version) return <StateBar counts={job.counts} asks={job.asks} />;
   if (job.ended !== null) return <span className="dim">no longer kept</span>;
   return (
     <span className="dim version-of">
       <Link to="/services/$service" params={{ service: version.service }}>
         {plural(job.counts.assigned, "replica")}
       </Link>
+    </span>
+  );
+}
+
+function Title({ job }: { readonly job: JobView }) {
+  const link = (
+    <Link to="/jobs/$job" params={{ job: job.id }}>
+      <Name text={jobTitle(job)} />
+    </Link>
+  );
+  if (!job.children) return link;
+  return (
+    <span className="with-children">
+      {link} <span className="badge">{plural(job.children, "child", "children")}</span>
     </span>
   );
 }
@@ -149,17 +175,13 @@ const columns: readonly Column<JobView>[] = [
     id: "state",
     head: "State",
     width: "104px",
-    cell: (job) => <State state={versionOfJob(job) ? "version" : job.state} />,
+    cell: (job) => <State state={versionOfJob(job) ? "version" : shownState(job)} />,
   },
   {
     id: "task",
     head: "Task",
     width: "minmax(110px, 1.4fr)",
-    cell: (job) => (
-      <Link to="/jobs/$job" params={{ job: job.id }}>
-        <Name text={jobTitle(job)} />
-      </Link>
-    ),
+    cell: (job) => <Title job={job} />,
   },
   {
     id: "id",

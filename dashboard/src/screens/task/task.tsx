@@ -8,12 +8,14 @@ import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
+import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, count, duration, exactTime, shortId } from "../../ui/format.ts";
 import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Loading, Name, Trouble } from "../../ui/parts.tsx";
-import { lookOf, State, TaskState } from "../../ui/states.tsx";
+import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
+import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
@@ -37,7 +39,7 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
     { does: "This task", command: `skein task get ${id}` },
     { does: "Why it is where it is", command: `skein why ${id}` },
     { does: "What it printed", command: `skein logs ${id}` },
-    ...(isReplica ? [] : [{ does: "Cancel it alone", command: `skein task cancel ${id}` }]),
+    ...(isReplica ? [] : changesOf(id)),
   ]);
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
@@ -89,6 +91,13 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   );
 }
 
+function changesOf(id: string) {
+  return [
+    { does: "Retry it, if it asks", command: `skein task retry ${id}` },
+    { does: "Cancel it alone", command: `skein task cancel ${id}` },
+  ];
+}
+
 function Head(props: {
   readonly job: string;
   readonly task: TaskDetailView;
@@ -123,7 +132,7 @@ function Head(props: {
       </p>
       <div className="head-line">
         <h1>Task {count(task.task)}</h1>
-        <TaskState state={task.state} isReplica={version !== undefined} />
+        <TaskState state={shownState(task)} isReplica={version !== undefined} />
         {version ? (
           <span className="dim version-of">
             a replica of <ServiceLink name={version.service} />
@@ -137,6 +146,12 @@ function Head(props: {
             </Link>
           </span>
         )}
+        {task.asks && view ? (
+          <Allowed job={view}>
+            <span className="grow" />
+            <Answers job={job} tasks={[task.task]} />
+          </Allowed>
+        ) : null}
       </div>
       {why ? <p className="sentence small">{why.verdict}</p> : null}
       {task.command === undefined ? null : <Command text={task.command} />}

@@ -117,7 +117,7 @@ test("tasks that ask are named, with the command that goes on", async () => {
   expect((await overview()).attention).toMatchObject([{ hint: `skein task retry ${id}/1` }]);
   await world.report(worker, job, [{ task: 0, ...failed }]);
   expect(await verdict()).toBe(`2 tasks of job ${id} (echo) failed and ask what to do.`);
-  expect((await world.get("/v1/status")).json["asks"]).toEqual({ tasks: 2 });
+  expect((await world.get("/v1/status")).json["asks"]).toEqual({ tasks: 2, jobs: [job] });
   await world.post(`/v1/jobs/${job}/cancel`);
   await expect.poll(verdict).toMatch(/^Healthy/);
 });

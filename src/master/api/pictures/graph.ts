@@ -1,27 +1,64 @@
-// GET /v1/jobs/:job/graph: the jobs that are connected to this one by dependencies.
+// GET /v1/jobs/:job/graph: the jobs that are connected to this one by dependencies, the jobs above it, and its
+// children.
 
-import { unended } from "../../../core/columns.ts";
-import { countsOf, jobStateOf } from "../../../core/explain/job-status.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { isTerm } from "../../../protocol/filter.ts";
 import type { JobGraphView } from "../../../protocol/picture-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { listJobs } from "../jobs/list.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
-import { viewOfRow } from "../jobs/view.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
 
 type Node = JobGraphView["nodes"][number];
 
 const nodesMax = 500;
+const childrenMax = 100;
 
 export async function handleGraph(context: ApiContext, call: Call<"graph">): Promise<JobGraphView> {
   const number = await findJob(context, call.params.job);
-  return seeJob(
+  const { view, graph } = await seeJob(
     context,
     number,
-    (job, state) => around(state, job),
-    // A retired job is shown alone, because its dependencies have left the state too.
-    (row) => ({ nodes: [nodeOfView(viewOfRow(row))], edges: [], partial: null }),
+    (job, state) => ({ view: jobView(job), graph: around(state, job) }),
+    (row) => {
+      const retired = viewOfRow(row);
+      // The dependencies of a retired job have left the state too.
+      return { view: retired, graph: { nodes: [nodeOf(retired)], edges: [], partial: null } };
+    },
   );
+  return view.childOf || view.children ? withFamily(context, view, graph) : graph;
+}
+
+/** Adds the jobs above this one, and its first children. They may be retired. */
+async function withFamily(
+  context: ApiContext,
+  view: JobView,
+  graph: JobGraphView,
+): Promise<JobGraphView> {
+  const query = { filter: isTerm("parent", view.id), limit: childrenMax, sort: "created" };
+  const children = await listJobs(context, query);
+  const known = new Set(graph.nodes.map(({ job }) => job));
+  const family = [...(await ancestors(context, view)), ...children.items];
+  const added = family.filter(({ id }) => !known.has(id));
+  const shown = new Set([...known, ...added.map(({ id }) => id)]);
+  const edges = added.flatMap(({ id: to, after }) =>
+    after.filter(({ job }) => shown.has(job)).map(({ job: from, mode }) => ({ from, to, mode })),
+  );
+  const cut = `Only the first ${childrenMax} of its ${children.total} children are shown.`;
+  return {
+    nodes: [...graph.nodes, ...added.map(nodeOf)],
+    edges: [...graph.edges, ...edges],
+    partial: children.total > childrenMax ? `${graph.partial ?? ""} ${cut}`.trim() : graph.partial,
+  };
+}
+
+/** Ends at the top of the flow, or at a job that the archive has pruned. */
+async function ancestors(context: ApiContext, { childOf }: JobView): Promise<JobView[]> {
+  const [row] = childOf ? await context.master.archive.job(childOf.job) : [];
+  if (!row) return [];
+  const parent = await seeJob(context, row.number, jobView, viewOfRow);
+  return [parent, ...(await ancestors(context, parent))];
 }
 
 /** Walks the edges breadth-first, in both directions. */
@@ -41,7 +78,7 @@ function around(state: State, start: Job): JobGraphView {
       else cut = true;
     }
   }
-  const nodes = [...found.values()].map(nodeOf);
+  const nodes = [...found.values()].map(jobView).map(nodeOf);
   const shown = new Set(nodes.map(({ job }) => job));
   const partial = cut ? `Only the ${nodesMax} nearest jobs are shown.` : null;
   return { nodes, edges: edges.filter(({ from }) => shown.has(from)), partial };
@@ -60,21 +97,8 @@ function waitingFor(state: State): Map<string, Job[]> {
   return waiting;
 }
 
-function nodeOf(job: Job): Node {
-  const { failed, cancelled } = countsOf(job);
-  const { count } = job.tasks;
-  return {
-    job: job.id,
-    task: job.spec.task,
-    state: jobStateOf(job),
-    tasks: count,
-    ended: count - unended(job),
-    failed: failed + cancelled,
-  };
-}
-
-function nodeOfView({ id, task, state, tasks, counts }: JobView): Node {
-  const { succeeded, failed, cancelled } = counts;
-  const ended = succeeded + failed + cancelled;
-  return { job: id, task, state, tasks, ended, failed: failed + cancelled };
+function nodeOf({ id, task, state, tasks, counts, childOf, asks }: JobView): Node {
+  const failed = counts.failed + counts.cancelled;
+  const node = { job: id, task, state, tasks, ended: counts.succeeded + failed, failed };
+  return { ...node, ...(childOf && { parent: childOf.job }), ...(asks && { asks: true }) };
 }

@@ -1,0 +1,27 @@
+// Leaves children out of the list of jobs, since one flow could fill it.
+
+import { useQuery } from "@tanstack/react-query";
+import { client } from "./client.ts";
+import { termsOf } from "./filter.ts";
+
+/** Whoever filters by one of these looks for children, too. */
+const unfolding = ["child", "parent", "asks", "label.flow"];
+
+export interface Folding {
+  /** The filter to list by. Undefined until it is known whether any child matches. */
+  readonly shown: string | undefined;
+  readonly folded: number;
+}
+
+export function useFolding(filter: string): Folding {
+  const folds = !termsOf(filter).some(({ name }) => unfolding.includes(name));
+  const { data, isPending, errorUpdateCount } = useQuery({
+    queryKey: ["jobs", "children", filter],
+    enabled: folds,
+    queryFn: ({ signal }) => client.jobs({ filter: `${filter} child:true`, limit: 1 }, { signal }),
+  });
+  if (folds && isPending && errorUpdateCount === 0) return { shown: undefined, folded: 0 };
+  // The list itself reports an error. An older master refuses the term, and has no children.
+  const folded = folds ? (data?.total ?? 0) : 0;
+  return { shown: folded > 0 ? `${filter} child:false`.trim() : filter, folded };
+}

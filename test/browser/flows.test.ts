@@ -1,0 +1,87 @@
+// Flows in the dashboard: children, a parent that sleeps, and tasks that ask.
+
+import type { Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import { openStuckFlow, type StuckFlow } from "./flows.fixture.ts";
+
+let dashboard: Dashboard;
+let flow: StuckFlow;
+
+const patiently = { timeout: 120_000 };
+const go = (page: Page, path: string) => page.goto(dashboard.cluster.url + path);
+const rowsOf = (page: Page) => page.getByRole("rowgroup").getByRole("row");
+const click = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+
+describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)", () => {
+  beforeAll(async () => {
+    dashboard = await Dashboard.open({ workers: 1 });
+    flow = await openStuckFlow(dashboard);
+  });
+  afterAll(() => dashboard[Symbol.asyncDispose]());
+  afterEach(async () => {
+    await dashboard.closePages();
+    expect(await dashboard.complained()).toEqual([]);
+  });
+
+  test.each([
+    ["light", {}],
+    ["dark", { dark: true }],
+    ["narrow", { width: 390 }],
+  ])("their screens pass axe: %s", async (_name, look) => {
+    const page = await dashboard.page(look);
+    for (const [path, shown] of [
+      ["/jobs", "and 2 children"],
+      [`/jobs/${flow.parent}?tab=children`, "asking"],
+      [`/jobs/${flow.asking}`, "Task 11"],
+      [`/jobs/${flow.asking}?tab=graph`, "release"],
+      [`/jobs/${flow.asking}?tab=tasks`, "Attempt"],
+    ] as const) {
+      await go(page, path);
+      await page.getByText(shown, { exact: true }).first().waitFor();
+      if (path.endsWith("tasks")) await page.getByLabel("Choose task 3").check();
+      expect([path, await violations(page), await scrollsSideways(page)]).toEqual([
+        path,
+        [],
+        false,
+      ]);
+    }
+  });
+
+  test("the list folds children into a count, and a child leads to the task that sleeps", async () => {
+    const page = await dashboard.page();
+    await go(page, "/jobs");
+    await expect.poll(() => rowsOf(page).count(), patiently).toBe(1);
+    await page.getByRole("link", { name: "and 2 children" }).click();
+    await expect.poll(() => rowsOf(page).count(), patiently).toBe(3);
+    await rowsOf(page).filter({ hasText: "asking" }).getByRole("link").click();
+    await page.getByRole("link", { name: `${flow.parent.slice(0, 8)}/0` }).click();
+    await page.locator(".head-line").getByText("asleep").waitFor();
+  });
+
+  test("a viewer sees which tasks ask, and cannot answer", async () => {
+    const page = await dashboard.pageOf(await dashboard.token("vic", "viewer"));
+    await go(page, `/jobs/${flow.asking}?tab=tasks`);
+    await rowsOf(page).filter({ hasText: "asking" }).nth(2).waitFor();
+    expect(await page.getByRole("checkbox").count()).toBe(0);
+    expect(await page.getByRole("button", { name: /^Retry/ }).count()).toBe(0);
+  });
+
+  test("tasks that ask come first, and can be retried and cancelled until the flow goes on", async () => {
+    const page = await dashboard.page();
+    await go(page, `/jobs/${flow.asking}?tab=tasks`);
+    const order = async () => (await rowsOf(page).getByRole("link").allInnerTexts()).slice(0, 4);
+    await expect.poll(order, patiently).toEqual(["3", "7", "11", "0"]);
+    flow.mend();
+    await page.getByLabel("Choose task 7").check();
+    await click(page, "Retry");
+    await page.getByRole("region", { name: "Chosen tasks" }).waitFor({ state: "detached" });
+    await page.getByLabel("Choose task 3").check();
+    await page.getByRole("region", { name: "Chosen tasks" }).getByText("Cancel").click();
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel 1 task" }).click();
+    await click(page, "Retry 1 task");
+    await dashboard.ended(flow.parent);
+    const { counts } = await dashboard.client.job(flow.asking);
+    expect(counts).toMatchObject({ succeeded: 11, cancelled: 1 });
+  });
+});
