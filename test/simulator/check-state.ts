@@ -6,6 +6,7 @@ import {
   bytesOfPart,
   bytesPerJob,
   bytesOfName,
+  bytesPerChild,
   bytesPerCopies,
   bytesPerLack,
   bytesPerPayload,
@@ -14,9 +15,12 @@ import {
   stateBytesPerTask,
 } from "../../src/core/columns.ts";
 import { createDigestMemory, digest } from "../../src/core/digest.ts";
+import { isAsking } from "../../src/core/marks/asks.ts";
+import { nextStartAt } from "../../src/core/marks/pace.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
 import { sumAnew } from "../../src/core/sums.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
+import type { Pace } from "../../src/core/work/pace.ts";
 import { taskState } from "../../src/protocol/model.ts";
 
 /** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
@@ -26,6 +30,7 @@ export function digestOf(state: State): string {
     workers: new Set(state.workers.keys()),
     names: new Set(state.names.keys()),
     tokens: new Set(state.tokens.keys()),
+    schedules: new Set(state.schedules.keys()),
   };
   return digest({ ...state, touched }, createDigestMemory());
 }
@@ -35,7 +40,10 @@ interface Counted {
   /** worker → job → attempts assigned or held. */
   readonly onWorkers: Map<number, Map<number, number>>;
   readonly keys: Map<string, { active: number; jobs: number }>;
-  readonly queues: Map<string, { jobs: number; waiting: number; assigned: number; held: number }>;
+  readonly queues: Map<
+    string,
+    { jobs: number; waiting: number; assigned: number; held: number; asleep: number }
+  >;
   readonly classes: Map<string, { ready: number; jobs: number[] }>;
   readonly payloads: Map<string, number>;
   bytes: number;
@@ -142,7 +150,8 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   const over = !job.open && unended === 0;
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
-  const retirable = over && job.tasks.held === 0 && job.dependents.size === 0;
+  const isNeeded = job.tasks.held > 0 || job.dependents.size > 0 || hasFamily(state, job);
+  const retirable = over && !isNeeded;
   holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);
   if (over) {
     holds(!state.sweeping.has(job.number), `job ${job.number} has ended and is swept`);
@@ -153,16 +162,33 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   }
 }
 
+/** Whether the job has children, or is one that its parent's task may still claim. */
+function hasFamily(state: State, { flow, spec, number }: Job): boolean {
+  const parent = state.jobs.get(state.jobNumbers.get(spec.childOf?.job ?? "") ?? 0);
+  const family = parent?.flow?.families.get(spec.childOf?.task ?? 0);
+  return (flow?.families.size ?? 0) > 0 || family?.children.has(number) === true;
+}
+
 function countJob(job: Job, counts: readonly number[], held: number, counted: Counted): void {
   const { spec, tasks } = job;
   counted.bytes += bytesPerJob;
+  for (const { children } of job.flow?.families.values() ?? []) {
+    counted.bytes += children.size * bytesPerChild;
+  }
   counted.bytes += tasks.count * (stateBytesPerTask + (tasks.run === null ? 0 : runBytesPerTask));
-  const queue = counted.queues.get(spec.queue) ?? { jobs: 0, waiting: 0, assigned: 0, held: 0 };
+  const queue = counted.queues.get(spec.queue) ?? {
+    jobs: 0,
+    waiting: 0,
+    assigned: 0,
+    held: 0,
+    asleep: 0,
+  };
   counted.queues.set(spec.queue, queue);
   if (job.ended === "") queue.jobs++;
   queue.waiting += (counts[0] ?? 0) + (counts[1] ?? 0) + (counts[2] ?? 0);
   queue.assigned += counts[3] ?? 0;
   queue.held += held;
+  queue.asleep += sleepersOf(job).length;
   const ready = counts[1] ?? 0;
   if (ready > 0) {
     const own = counted.classes.get(job.classKey) ?? { ready: 0, jobs: [] };
@@ -204,37 +230,65 @@ function checkWorker(state: State, worker: Worker, counted: Counted): void {
   let active = 0;
   for (const [number, count] of worker.active) {
     active += count;
-    for (const [amount, each] of state.jobs.get(number)?.amounts ?? []) {
-      used.set(amount, (used.get(amount) ?? 0) + each * count);
-    }
+    const job = state.jobs.get(number);
+    if (job) addUsed(used, worker, job);
   }
   same(worker.activeCount, active, `${name} activeCount`);
   const ahead = worker.ahead.reduce((sum, run) => sum + run.count, 0);
   same(worker.aheadCount, ahead, `${name} aheadCount`);
   for (const [amount, value] of worker.used) {
     same(value, used.get(amount) ?? 0, `${name} used ${amount}`);
+    if (isLent(amount) && [...state.jobs.values()].some(({ flow }) => flow?.hasSlept)) continue;
     holds(value <= (worker.total.get(amount) ?? 0), `capacity: ${name} uses ${value} ${amount}`);
   }
   for (const [amount, value] of used) same(worker.used.get(amount) ?? 0, value, `${name} used`);
 }
 
+/** Only these can be used above a worker's total, by tasks that have woken. */
+function isLent(amount: string): boolean {
+  return amount === "cpu" || amount === "memory";
+}
+
+function addUsed(used: Map<string, number>, worker: Worker, job: Job): void {
+  const active = worker.active.get(job.number) ?? 0;
+  const asleep = sleepersOf(job).filter((task) => workerOf(job.tasks, task) === worker.number);
+  holds(
+    asleep.length <= active,
+    `job ${job.number} sleeps on ${worker.info.id} without being active`,
+  );
+  for (const [amount, each] of job.amounts) {
+    const count = isLent(amount) ? active - asleep.length : active;
+    used.set(amount, (used.get(amount) ?? 0) + each * count);
+  }
+}
+
+function sleepersOf({ flow }: Job): number[] {
+  if (!flow) return [];
+  return [...flow.families.values()].filter(({ waits }) => waits.size > 0).map(({ task }) => task);
+}
+
 function checkQueue(state: State, queue: Queue, counted: Counted): void {
-  const own = counted.queues.get(queue.name) ?? { jobs: 0, waiting: 0, assigned: 0, held: 0 };
+  const own = counted.queues.get(queue.name) ?? {
+    jobs: 0,
+    waiting: 0,
+    assigned: 0,
+    held: 0,
+    asleep: 0,
+  };
   const name = `queue ${queue.name}`;
   same(queue.jobs, own.jobs, `${name} jobs`);
   same(queue.waiting, own.waiting, `${name} waiting`);
   same(queue.assigned, own.assigned, `${name} assigned`);
   same(queue.held, own.held, `${name} held`);
+  same(queue.asleep, own.asleep, `${name} asleep`);
   const used = new Map<string, number>();
   for (const worker of state.workers.values()) {
-    for (const [number, count] of worker.active) {
+    for (const number of worker.active.keys()) {
       const job = state.jobs.get(number);
-      if (job?.spec.queue !== queue.name) continue;
-      for (const [amount, each] of job.amounts) {
-        used.set(amount, (used.get(amount) ?? 0) + each * count);
-      }
+      if (job?.spec.queue === queue.name) addUsed(used, worker, job);
     }
   }
+  checkWaits(state, queue.pace, queue.name);
   for (const [amount, value] of queue.used) same(value, used.get(amount) ?? 0, `${name} ${amount}`);
   for (const [amount, value] of used) same(queue.used.get(amount) ?? 0, value, `${name} ${amount}`);
 }
@@ -283,11 +337,21 @@ function openOf(state: State, jobs: readonly number[]): number[] {
     if (seen.has(key)) return false;
     seen.add(key);
     const use = state.concurrency.get(key);
-    return use !== undefined && use.active < use.limit;
+    return use !== undefined && use.active < use.limit && !state.keyPaces.get(key)?.waits;
   });
 }
 
+/** What waits for a rate needs a timer. */
+function checkWaits(state: State, pace: Pace | null, name: string): void {
+  if (!pace?.waits) return;
+  const isArmed = state.timers.heap.some(
+    (timer) => timer.kind === "rate" && timer.name === name && timer.at === nextStartAt(pace),
+  );
+  holds(isArmed, `${name} waits for its rate without a timer`);
+}
+
 function checkKeys(state: State, counted: Counted): void {
+  for (const [key, pace] of state.keyPaces) checkWaits(state, pace, key);
   for (const [key, use] of state.concurrency) {
     const own = counted.keys.get(key) ?? { active: 0, jobs: 0 };
     same(use.active, own.active, `key ${key} active`);
@@ -370,6 +434,11 @@ function checkProgress(state: State, job: Job): void {
   const { heap } = state.timers;
   for (let task = 0; task < job.tasks.count; task++) {
     if (stateOf(job.tasks, task) !== taskState.backoff) continue;
+    if (isAsking(job, task)) {
+      const isArmed = heap.some((timer) => timer.kind === "asks" && timer.job === job.number);
+      holds(isArmed, `task ${job.number}/${task} asks without a timer`);
+      continue;
+    }
     const due = job.createdTime + (job.tasks.run?.since[task] ?? 0);
     const armed = heap.some(
       (timer) =>

@@ -17,7 +17,7 @@ import { createState, type Job, type State } from "../../src/core/state.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
-import { endReason, endReasons, taskState } from "../../src/protocol/model.ts";
+import { endReason, endReasons, taskState, type Dependency } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { SlotAttempt } from "../../src/worker/slots/executor.ts";
 import { assertState } from "./check-state.ts";
@@ -119,7 +119,9 @@ export class Checker {
       this.#before(entry);
       this.#world.tokens.before(entry);
       this.#world.services?.checker.before(entry, entries);
+      this.#world.work?.checker.before(entry, entries);
       apply(shadow, entry, effects);
+      this.#world.work?.checker.after(entry);
       this.#after(entry, batch);
       this.#world.data?.checker.applied(entry);
       for (const effect of effects.splice(0)) this.#effect(effect);
@@ -128,6 +130,7 @@ export class Checker {
     this.#world.replicas.committed(shadow, batch);
     this.#world.services?.checker.committed();
     this.#world.traceBatch(batch.index, entries);
+    this.#world.work?.checker.committed(entries);
     if (this.#world.replicas.isWorthCounting(batch.index)) {
       this.sound(shadow, `the state at ${batch.index}`);
     }
@@ -196,14 +199,20 @@ export class Checker {
     this.#check(sent <= attemptsMax, `${key} is sent back and forth: attempt ${attempt}`);
     this.#dispatched.set(`${key}#${attempt}`, { worker: id, incarnation });
     const failures = this.#failures.get(key) ?? 0;
-    this.#check(failures < job.spec.retry.attempts, `retries: ${key} has failed ${failures} times`);
-    for (const { job: id, mode } of job.spec.after) this.#dependency(key, id, mode, task);
+    this.#check(failures < this.#triesOf(job, key), `retries: ${key} has failed ${failures} times`);
+    for (const dependency of job.spec.after) this.#dependency(key, dependency, task);
   }
 
-  #dependency(key: string, id: string, mode: "all" | "each", task: number): void {
+  /** Each answer to a task that asks gives it one more attempt. */
+  #triesOf(job: Job | undefined, key: string): number {
+    return (job?.spec.retry.attempts ?? 0) + (this.#world.work?.checker.answersOf(key) ?? 0);
+  }
+
+  #dependency(key: string, { job: id, mode, on }: Dependency, task: number): void {
     const upstream = this.jobs.get(this.numbers.get(id) ?? 0);
-    const whole = upstream?.ended === "succeeded";
-    const own = mode === "each" && upstream?.outcomes.get(task) === 0;
+    const code = mode === "each" ? upstream?.outcomes.get(task) : undefined;
+    const whole = on === "ended" ? Boolean(upstream?.ended) : upstream?.ended === "succeeded";
+    const own = on === "ended" ? code !== undefined : code === 0;
     this.#check(whole || own, `dependencies: ${key} is assigned before ${id} (${mode}) is done`);
   }
 
@@ -213,8 +222,11 @@ export class Checker {
     const key = `${entry.job}/${entry.task}`;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
-    const retry = this.shadow.jobs.get(entry.job)?.spec.retry;
-    this.#check(failures < (retry?.attempts ?? 0), `retries: ${key} tries again after ${failures}`);
+    const job = this.shadow.jobs.get(entry.job);
+    const retry = job?.spec.retry;
+    // The last failure of a task that asks is recorded like the others.
+    const tries = this.#triesOf(job, key) + (job?.spec.onFailure === "ask" ? 1 : 0);
+    this.#check(failures < tries, `retries: ${key} tries again after ${failures}`);
     const wait = entry.until - this.shadow.time;
     const most = retry?.backoffMaxMs ?? 0;
     this.#check(wait >= 0 && wait <= most, `${key} backs off for ${wait} of at most ${most} ms`);
@@ -232,6 +244,10 @@ export class Checker {
         this.#check(!this.refusedKeys.has(key), `refusals: ${key} was refused and appears`);
         this.keys.set(key, entry.job);
       }
+    } else if (entry.kind === "keyNoted") {
+      const key = keyText(entry.key);
+      this.#check(!this.keys.has(key), `idempotency: key ${key} is answered twice`);
+      this.keys.set(key, entry.job);
     } else if (entry.kind === "assigned") {
       const job = shadow.jobs.get(entry.job);
       const queue = shadow.queues.get(job?.spec.queue ?? "");
@@ -255,6 +271,7 @@ export class Checker {
       if (!memory) return this.#world.fail(`job ${effect.job} ends and never began`);
       this.#check(memory.ended === "", `job ${effect.job} ends twice`);
       memory.ended = job?.ended ?? "gone";
+      this.#world.work?.jobEnded(effect.job, memory.ended);
     } else if (effect.kind === "attempt") this.#mayNotBeLost(effect);
     else if (effect.kind === "outcomes") {
       const columns = decodeOutcomes(effect.block);
@@ -306,8 +323,10 @@ export class Checker {
     this.#check(code === 0 || attempt === last, `K5: ${key} ends by attempt ${attempt} of ${last}`);
     const own = reason.state !== "cancelled";
     this.#check(own, `K3: ${key} is called ${reason.name} by a worker, nobody ended it`);
-    if (code === 0 || !reason.charged || !reason.retry) return;
     const stopped = this.shadow.jobs.get(number)?.stopping;
+    const asks = code !== 0 && spec?.onFailure === "ask" && !stopped;
+    this.#check(!asks, `F9: ${key} fails for good without asking`);
+    if (code === 0 || !reason.charged || !reason.retry) return;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     const spent = failures >= (spec?.retry.attempts ?? 1) || stopped;
     this.#check(Boolean(spent), `retries: ${key} failed for good after ${failures} tries`);

@@ -77,7 +77,8 @@ export class SimClient {
     const { random, knobs } = this.#world;
     const known = this.#world.clients.flatMap((client) => client.acked.map(({ id }) => id));
     const plain = drawPlan(random.clients, knobs, known.slice(-6));
-    const plan = this.#world.data?.withBlobs(plain) ?? plain;
+    const plan =
+      this.#world.data?.withBlobs(plain) ?? this.#world.work?.withOptions(plain) ?? plain;
     const key = this.#key(plan);
     const id = random.ids.hex(16);
     const made = this.#world.submitted(id, plan);
@@ -90,6 +91,7 @@ export class SimClient {
           if (answer.ok) this.#world.checker.submitAcked(answer.job, key);
         },
         (answer, tries) => {
+          if (answer.ok && answer.skipped) return this.#skipped();
           if (answer.ok) return this.#created(answer.job, plan, i > 0);
           this.#busy--;
           this.#world.timeline.trace(`${this.name} was refused ${keyText(key)}: ${answer.code}`);
@@ -98,6 +100,13 @@ export class SimClient {
         },
       );
     }
+  }
+
+  /** The answer names an earlier job with the same unique name. */
+  #skipped(): void {
+    const { work } = this.#world;
+    if (work) work.counts.skipped++;
+    this.#busy--;
   }
 
   #key(plan: JobPlan): RequestKey {
@@ -181,7 +190,7 @@ function numberOf({ isLost, number }: AckedJob): number {
   return isLost ? 0 : number;
 }
 
-function submitRequest(
+export function submitRequest(
   world: World,
   { loop, life }: Taker,
   id: string,
@@ -205,7 +214,7 @@ function submitRequest(
   };
 }
 
-function partInput(inputs: readonly SimInput[]): PartInput {
+export function partInput(inputs: readonly SimInput[]): PartInput {
   const bytes = partBytes(inputs);
   const payloads = [...new Set(inputs.flatMap(({ reads }) => reads ?? []))];
   return { bytes, count: inputs.length, sum: crc32(bytes), payloads };

@@ -22,6 +22,8 @@ export interface SimInput {
   /** The hashes of a file in the input, and of a file in the result. */
   readonly reads?: string | undefined;
   readonly makes?: string | undefined;
+  /** The task is a parent, and this is the seed of what it does before it runs for `run`. */
+  readonly tree?: string;
 }
 
 const text = new TextEncoder();
@@ -50,7 +52,8 @@ export class SimExecutor implements Executor {
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    const { services } = this.world;
+    const { services, work } = this.world;
+    if (work) this.checkAmounts(job);
     const slot =
       services && job.serves
         ? new SimReplica(services, this, { job, id, handlers })
@@ -64,16 +67,22 @@ export class SimExecutor implements Executor {
     this.slots.clear();
   }
 
-  /** The tasks that actually run must fit in the worker's resources. */
-  checkAmounts(): void {
-    const used = new Map<string, number>();
+  /**
+   * The tasks that actually run must fit in the worker's resources. One that has woken may overfill the worker,
+   * so it counts only against a job that gets a new slot (F5).
+   */
+  checkAmounts(starting?: JobDescriptor): void {
+    const used = new Map(Object.entries(starting?.needs.amounts ?? {}));
     for (const slot of this.slots) {
       if (!slot.running) continue;
+      const lends = slot instanceof SimSlot && (starting ? slot.isAsleep : slot.hasSlept);
       for (const [name, amount] of Object.entries(slot.job.needs.amounts)) {
+        if (lends && (name === "cpu" || name === "memory")) continue;
         used.set(name, (used.get(name) ?? 0) + amount);
       }
     }
     for (const [name, amount] of used) {
+      if (starting && !(name in starting.needs.amounts)) continue;
       const total = this.plan.amounts[name] ?? 0;
       this.world.check(
         amount <= total,
@@ -94,6 +103,9 @@ export class SimSlot implements Slot {
   readonly pid = undefined;
   job: JobDescriptor;
   running: Running | undefined;
+  isAsleep = false;
+  /** An attempt has slept since the slot was last idle. */
+  hasSlept = false;
   #queue: SlotAttempt[] = [];
   #done: OutcomeItem[] = [];
   /** The attempts whose results wait for their copies, each with the function that gives up. */
@@ -126,6 +138,7 @@ export class SimSlot implements Slot {
 
   give(attempts: readonly SlotAttempt[]): void {
     this.#check(this.#alive && this.#ready, "a slot that is not ready is given work");
+    if (this.#isIdle) this.hasSlept = false;
     this.#queue.push(...attempts);
     this.#soon(0, "begins", () => this.#begin());
   }
@@ -156,6 +169,11 @@ export class SimSlot implements Slot {
       this.#queue.splice(at, 1);
       this.#report(task, attempt, code, 0, `"cancelled"`);
     });
+  }
+
+  sleep(_task: number, _attempt: number, on: boolean): void {
+    this.isAsleep = on;
+    this.hasSlept ||= on;
   }
 
   stop(force: boolean): void {
@@ -189,6 +207,10 @@ export class SimSlot implements Slot {
     this.#alive = false;
   }
 
+  get #isIdle(): boolean {
+    return !this.running && this.#queue.length + this.#done.length === 0;
+  }
+
   #soon(ms: number, label: string, fire: () => void): void {
     this.#executor.process.later(ms, `slot ${label}`, () => {
       if (this.#alive) fire();
@@ -214,6 +236,7 @@ export class SimSlot implements Slot {
     }
     const { running } = this;
     const { data } = this.#executor;
+    if (input.tree !== undefined) return this.#runParent(running, input.tree, input);
     if (!data || input.reads === undefined) return this.#run(next, input);
     running.releaseInput = data.read(input.reads, (isHere) =>
       this.#soon(0.3, "has its input", () => {
@@ -222,6 +245,28 @@ export class SimSlot implements Slot {
         else this.#end(endReasons.noInput.code);
       }),
     );
+  }
+
+  #runParent(running: Running, tree: string, input: SimInput): void {
+    const { world, process, plan } = this.#executor;
+    const { task, attempt } = running;
+    const { runMs } = this.job.timeouts;
+    const timeOut = () => this.#end(endReasons.runTimeout.code);
+    this.#cancelEnd = runMs > 0 ? process.clock.after(runMs, timeOut) : () => {};
+    world.work?.runParent({
+      name: { job: this.job.number, task, attempt },
+      tree,
+      node: plan.id,
+      process,
+      isRunning: () => this.#alive && this.running === running,
+      fails: codeOf(input, attempt) !== 0,
+      done: (throws) => {
+        if (running.cancelCode !== undefined) return;
+        this.#cancelEnd();
+        if (throws) this.#end(endReasons.error.code);
+        else this.#run(running, input);
+      },
+    });
   }
 
   #run(next: SlotAttempt, input: SimInput): void {

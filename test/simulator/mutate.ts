@@ -8,6 +8,7 @@ import { Worker } from "node:worker_threads";
 import { firstDataSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
+import { firstWorkSeed } from "./work/knobs.ts";
 import { workedMs } from "./worked.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -27,7 +28,8 @@ const lookMs = 500;
  */
 export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
   const code = await bundle(mutant);
-  const first = [firstServiceSeed, firstDataSeed].find((one) => one <= (mutant.seed ?? 1)) ?? 1;
+  const first =
+    [firstWorkSeed, firstServiceSeed, firstDataSeed].find((one) => one <= (mutant.seed ?? 1)) ?? 1;
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
   const numbers = Array.from({ length: seeds }, (_, i) => first + i);
   if (mutant.seed !== undefined) numbers.unshift(mutant.seed);

@@ -105,7 +105,7 @@ export function partBytes(inputs: readonly SimInput[]): Uint8Array {
   return new TextEncoder().encode(inputs.map(inputLine).join(""));
 }
 
-const plainSpec: JobSpec = {
+export const plainSpec: JobSpec = {
   task: "plain",
   code: { kind: "function", bundle },
   queue: "films",

@@ -24,6 +24,8 @@ export interface RunResult {
   readonly blobs: Readonly<Record<string, number>>;
   /** The same for services. */
   readonly services: Readonly<Record<string, number>>;
+  /** The same for flows, rates, gangs and schedules. */
+  readonly work: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
 }
 
@@ -59,6 +61,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     staleOrders: world.obedience.refused,
     blobs: world.data?.counts ?? {},
     services: world.services?.counts ?? {},
+    work: world.work?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };
 }

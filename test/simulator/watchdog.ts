@@ -28,7 +28,7 @@ export class Watchdog {
 
   #lookAt(worker: SimWorker): void {
     const { timeline } = this.#world;
-    const vain = this.#isSound(worker) ? this.#inVain(worker) : new Set<string>();
+    const vain = this.#world.reachesJournal(worker) ? this.#inVain(worker) : new Set<string>();
     for (const key of this.#since.keys()) {
       if (key.startsWith(`${worker.plan.id} `) && !vain.has(key)) this.#since.delete(key);
     }
@@ -37,14 +37,6 @@ export class Watchdog {
       this.#since.set(key, since);
       this.#world.check(timeline.now - since < patienceMs, `K6: ${key} goes on in vain`);
     }
-  }
-
-  /** Whether the whole path from the worker through the leader to the journal works. */
-  #isSound({ life, node }: SimWorker): boolean {
-    const { leader, store, timeline, network } = this.#world;
-    if (life?.process.stopped !== false || leader?.life?.process.stopped !== false) return false;
-    const wire = network.between(node, leader.node);
-    return life.leader === leader && wire.isSound && leader.engine.isSound(timeline.now, store);
   }
 
   #inVain({ life, plan }: SimWorker): Set<string> {

@@ -29,17 +29,19 @@ import { SimStore } from "./store.ts";
 import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
+import { drawWorkKnobs, firstWorkSeed, withLicenses, withWork } from "./work/knobs.ts";
+import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 
-export type { SimData, SimServices };
+export type { SimData, SimServices, SimWork };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
 /** After the faults, everything has this long to end. */
 const settleMs = 1_200_000;
-/** After that, blobs have this long to be repaired and freed. */
-const blobsSettleMs = 300_000;
+/** After that, blobs have this long to be repaired and freed, and rates to be forgotten. */
+const restSettleMs = 300_000;
 
 export class SimulationFailure extends Error {
   override readonly name = "SimulationFailure";
@@ -61,6 +63,7 @@ const streams = [
   "tokens",
   "data",
   "services",
+  "work",
 ] as const;
 
 export class World {
@@ -81,6 +84,8 @@ export class World {
   readonly data: SimData | undefined;
   /** Set in the seeds that have services. */
   readonly services: SimServices | undefined;
+  /** Set in the seeds that have flows, rates, gangs and schedules. */
+  readonly work: SimWork | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -96,10 +101,13 @@ export class World {
     const forks = streams.map((stream) => [stream, root.fork(stream)] as const);
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = drawKnobs(this.random.knobs);
-    const { data, services } = this.random;
-    const serving = seed < firstServiceSeed ? undefined : drawServiceKnobs(services, knobs);
-    const hasData = seed >= firstDataSeed && !serving;
+    const { data, services, work } = this.random;
+    const working = seed < firstWorkSeed ? undefined : drawWorkKnobs(work);
+    const serving =
+      seed < firstServiceSeed || working ? undefined : drawServiceKnobs(services, knobs);
+    const hasData = seed >= firstDataSeed && seed < firstServiceSeed;
     if (serving) this.knobs = withServices(knobs, serving, services);
+    else if (working) this.knobs = withWork(knobs, working, work);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
@@ -110,11 +118,13 @@ export class World {
     for (let i = 1; i <= this.knobs.masters; i++) this.masters.push(new SimMaster(this, `m${i}`));
     if (this.random.knobs.chance(0.2)) this.dispatchMax = this.random.knobs.between(1, 5);
     for (const plan of drawWorkers(this.random.knobs, this.knobs.workers)) {
-      this.workers.push(new SimWorker(this, serving ? withCards(plan, services) : plan));
+      const own = working ? withLicenses(plan, working, work) : plan;
+      this.workers.push(new SimWorker(this, serving ? withCards(plan, services) : own));
     }
     this.operator = new Operator(this);
     this.data = hasData ? new SimData(this) : undefined;
     this.services = serving && new SimServices(this, serving);
+    this.work = working && new SimWork(this, working);
   }
 
   /** Runs the seed to its end, and throws on a violation. */
@@ -126,8 +136,8 @@ export class World {
     beginFaults(this);
     if (this.knobs.damage) planDamage(this);
     if (this.knobs.corruption) planCorruption(this);
-    // An older journal names blobs that were rightly deleted since. The checker of services cannot go back.
-    if (!this.data && !this.services) planOlderCopy(this);
+    // An older journal names blobs that were rightly deleted since. The other checkers cannot go back.
+    if (!this.data && !this.services && !this.work) planOlderCopy(this);
     this.tokens.begin();
     this.#snapshots();
     this.#supervise();
@@ -142,9 +152,9 @@ export class World {
     const settled = this.#until(this.timeline.now + settleMs, () => isSettled(this));
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
-    const { data } = this;
-    if (data && !this.#until(this.timeline.now + blobsSettleMs, () => data.settle() === "")) {
-      this.fail(`liveness: ${data.settle()}`);
+    const rest = this.data ?? this.work;
+    if (rest && !this.#until(this.timeline.now + restSettleMs, () => rest.settle() === "")) {
+      this.fail(`liveness: ${rest.settle()}`);
     }
   }
 
@@ -221,6 +231,14 @@ export class World {
         life?.identity.incarnation === leader?.incarnation &&
         life?.parts?.loop.peek((state) => state.term) === term,
     );
+  }
+
+  /** Whether the whole path from the worker through the leader to the journal works. */
+  reachesJournal({ life, node }: SimWorker): boolean {
+    const { leader, store, timeline, network } = this;
+    if (life?.process.stopped !== false || leader?.life?.process.stopped !== false) return false;
+    const wire = network.between(node, leader.node);
+    return life.leader === leader && wire.isSound && leader.engine.isSound(timeline.now, store);
   }
 
   masterAt(address: string): SimMaster {
