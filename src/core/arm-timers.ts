@@ -1,7 +1,7 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
-import { freeAt } from "./commands/payloads.ts";
+import { freeAt } from "./marks/payload-uses.ts";
 import { isAsking } from "./marks/asks.ts";
 import { armRates } from "./marks/rates.ts";
 import type { Job, State } from "./state.ts";

@@ -15,7 +15,7 @@ import { sumPayload } from "../sums.ts";
 import { emit, type Turn } from "../turn.ts";
 import { keepsAudit, type Asker } from "./audit.ts";
 import { checkDataLevel } from "./feature-level.ts";
-import { unuse } from "./payloads.ts";
+import { unuse } from "../marks/payload-uses.ts";
 
 const sliceMax = limits.sliceTasksMax;
 

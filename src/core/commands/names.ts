@@ -14,7 +14,7 @@ import { keepsAudit } from "./audit.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { checkDataLevel } from "./feature-level.ts";
 import { findKey, rememberKey } from "./keys.ts";
-import { unuse, usePayload } from "./payloads.ts";
+import { unuse, usePayload } from "../marks/payload-uses.ts";
 
 interface NameRequest {
   readonly name: string;

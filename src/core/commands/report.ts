@@ -43,7 +43,7 @@ import { askTasks, mayAsk } from "./asking.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { dataLevel } from "./feature-level.ts";
-import { useStored } from "./payloads.ts";
+import { useStored } from "../marks/payload-uses.ts";
 import { replicaEnded } from "./replica-ends.ts";
 import { settlePaired, settlePairedLater, stopJob } from "./stop.ts";
 

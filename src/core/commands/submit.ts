@@ -37,7 +37,7 @@ import { checkDataLevel, checkWorkLevel, isWorkSpec } from "./feature-level.ts";
 import { rememberKey } from "./keys.ts";
 import { ensureQueue } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
-import { useStored } from "./payloads.ts";
+import { useStored } from "../marks/payload-uses.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";

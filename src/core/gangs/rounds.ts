@@ -7,7 +7,7 @@ import { unbook } from "../accounting.ts";
 import { reserve } from "../classes.ts";
 import { workerOf } from "../columns.ts";
 import { markBlobs } from "../commands/blobs.ts";
-import { unuseStored, useStored } from "../commands/payloads.ts";
+import { unuseStored, useStored } from "../marks/payload-uses.ts";
 import { applyOutcomes } from "../commands/report.ts";
 import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";

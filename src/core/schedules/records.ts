@@ -4,7 +4,7 @@
 import { keepsAudit } from "../commands/audit.ts";
 import { markBlobs } from "../commands/blobs.ts";
 import { rememberKey } from "../commands/keys.ts";
-import { unuse, usePayload } from "../commands/payloads.ts";
+import { unuse, usePayload } from "../marks/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";

@@ -3,7 +3,7 @@
 
 import { bytesPerUse } from "../../core/columns.ts";
 import { readersOfResults } from "../../core/commands/free-results.ts";
-import { unuse } from "../../core/commands/payloads.ts";
+import { unuse } from "../../core/marks/payload-uses.ts";
 import { blobUsers, isBlob } from "../../core/data/users.ts";
 import type { State } from "../../core/state.ts";
 import { sumPayload } from "../../core/sums.ts";
