@@ -117,6 +117,8 @@ function dataCallsOf(client: Client) {
     kept: () => client.kept("genome"),
     nameInfo: () => client.nameInfo("genome"),
     keep: () => client.keep("genome", "1"),
+    save: () => client.save(1, "1"),
+    saved: () => client.saved(),
     removeName: () => client.removeName("genome"),
     freeResults: () => client.freeResults("4f2a"),
   };

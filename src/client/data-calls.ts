@@ -3,6 +3,7 @@
 import type { BlobsView, CopiesView, FreedView } from "../protocol/data/data-views.ts";
 import type { NameDetailView, NameView } from "../protocol/data/data-views.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { stepHeader } from "../protocol/headers/position-text.ts";
 import type { AskRoute, Query } from "./ask.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
@@ -24,6 +25,12 @@ export interface DataClient {
   ): Promise<NameView>;
   /** The line of a kept value, or undefined if the name does not exist. */
   kept(name: string, options?: CallOptions): Promise<string | undefined>;
+  /** Saves a step of the task whose pass this client has. The line is as for `keep`. */
+  save(step: number, line: Uint8Array | string, options?: CallOptions): Promise<void>;
+  /** The step from which that task goes on, or undefined if there is none. */
+  saved(
+    options?: CallOptions,
+  ): Promise<{ readonly step: number; readonly line: string } | undefined>;
   names(query?: Partial<Query<"names">>, options?: CallOptions): Promise<NamesPage>;
   /** Where the copies of a kept value are, and which jobs use it. */
   nameInfo(name: string, options?: CallOptions): Promise<NameDetailView>;
@@ -53,6 +60,16 @@ export function dataCalls(askAny: AskRoute, caller: Caller, keys: IdempotencyKey
         if (code === "not_found" || code === "older_copy") return undefined;
         throw error;
       }
+    },
+    save: async (step, lines, options) => {
+      await ask("save", { params: { step }, query: { as: "line" }, lines }, options);
+    },
+    saved: (options = {}) => {
+      const request = { method: "GET", path: pathOf("saved", {}, { as: "line" }) };
+      return caller.call(request, options, async (response) => {
+        const [step, line] = [response.header(stepHeader), (await response.text()).trimEnd()];
+        return line === "" ? undefined : { step: Number(step), line };
+      });
     },
     names: (query, options) => ask("names", { query: queryValues(query) }, options),
     nameInfo: async (name, options) => ask("nameInfo", { params: inPath(name) }, options),

@@ -48,6 +48,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   kept: ["GET", "/v1/data/:name"],
   nameInfo: ["GET", "/v1/data/:name/info"],
   keep: ["PUT", "/v1/data/:name"],
+  saved: ["GET", "/v1/attempt/saves"],
+  save: ["PUT", "/v1/attempt/saves/:step"],
   removeName: ["DELETE", "/v1/data/:name"],
   services: ["GET", "/v1/services"],
   service: ["GET", "/v1/services/:service"],

@@ -33,9 +33,11 @@ import { applyAssigned, applyReserved } from "./placement/place.ts";
 import { applyFlow } from "./flows/apply.ts";
 import { applyGang } from "./gangs/rounds.ts";
 import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts";
+import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
+import type { StepSaved } from "./work/saves.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -107,6 +109,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
 type Rest =
   | FlowEntry
   | GangEntry
+  | StepSaved
   | ServiceSet
   | ReplicaChanged
   | Extract<Entry, { kind: `schedule${string}` }>
@@ -138,6 +141,8 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
       return applyScheduleChanged(state, entry, effects);
     case "scheduleFired":
       return applyScheduleFired(state, entry, effects);
+    case "stepSaved":
+      return applyStepSaved(state, entry, effects);
     case "renewed":
     case "digest":
       return;

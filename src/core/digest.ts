@@ -144,6 +144,7 @@ function describeJob(job: Job): string {
     job.runCount,
     [...job.deaths].toSorted(([x], [y]) => x - y),
     ...(job.gang ? [describeGang(job.gang)] : []),
+    ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),
     ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
     ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.asking, flow.askUntil] : []),
   ]);

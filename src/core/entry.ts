@@ -9,6 +9,7 @@ import type { ScheduleChanged, ScheduleFired } from "./work/schedule.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
 import type { RequestKey } from "./work/request-key.ts";
+import type { StepSaved } from "./work/saves.ts";
 
 export type { RequestKey };
 
@@ -460,6 +461,7 @@ export type Entry =
   | ResultsFreed
   | FlowEntry
   | GangEntry
+  | StepSaved
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

@@ -36,6 +36,7 @@ import { compared } from "./flows/parts.ts";
 import { submit } from "./flows/submit.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
 import type { Answer } from "./refusal.ts";
+import { save, type SaveRequest } from "./saves/save.ts";
 import { decideSchedule } from "./schedules/requests.ts";
 import type { ScheduleAnswers, ScheduleCommand } from "./schedules/requests.ts";
 import { removeService, scaleService, setService } from "./services/change.ts";
@@ -54,6 +55,7 @@ type Command =
   | PartRequest
   | CloseRequest
   | WaitRequest
+  | SaveRequest
   | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
@@ -109,6 +111,7 @@ export interface Answers extends ScheduleAnswers {
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
   readonly answer: ReturnType<typeof answer>;
+  readonly save: Answer;
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
   readonly setQueue: Answer;
@@ -159,6 +162,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return compared(turn, request, () => audited(turn, request, close));
     case "wait":
       return wait(turn, request);
+    case "save":
+      return save(turn, request);
     case "answer":
       return audited(turn, request, answer);
     case "cancelJob":

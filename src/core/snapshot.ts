@@ -97,7 +97,7 @@ export function encodeState(state: State): Plain {
 function usesWork(state: State): boolean {
   if (state.schedules.size > 0) return true;
   for (const { spec } of state.jobs.values()) if (isWorkSpec(spec)) return true;
-  for (const { flow } of state.jobs.values()) if (flow !== null) return true;
+  for (const { flow, saves } of state.jobs.values()) if (flow !== null || saves) return true;
   return storedPaces(state).length > 0;
 }
 
@@ -273,6 +273,7 @@ function decodeJob(item: Loose): Job {
   const tasks = item["tasks"] as Loose;
   const run = tasks["run"] as Record<string, Uint8Array> | null;
   const data = item["data"] as Loose | undefined;
+  const saves = item["saves"] as Loose | undefined;
   const bytes = (name: string) => asBytes(run?.[name]);
   return {
     ...item,
@@ -284,6 +285,7 @@ function decodeJob(item: Loose): Job {
     payloads: new Map(pairs(item["payloads"])),
     data: data ? { ...data, lacks: new Map(pairs(data["lacks"])) } : null,
     flow: item["flow"] ? decodeFlow(item["flow"]) : null,
+    ...(saves && { saves: { ...saves, byTask: new Map(pairs(saves["byTask"])) } }),
     deaths: new Map(pairs(item["deaths"])),
     parts: (item["parts"] as Loose[]).map((part) => ({
       ...part,

@@ -9,6 +9,7 @@ import { createTimers, type Timers } from "./timers.ts";
 import type { Schedule } from "./work/schedule.ts";
 import type { Family, JobFlow } from "./work/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./work/gang.ts";
+import type { JobSaves } from "./work/saves.ts";
 import type { KeyPace, Pace } from "./work/pace.ts";
 
 export interface State {
@@ -177,6 +178,7 @@ export interface Job {
   flow: JobFlow | null;
   /** Absent unless the job is a gang. */
   gang?: Gang;
+  saves?: JobSaves;
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */

@@ -3,6 +3,7 @@
 
 import type { PayloadHash } from "../protocol/ids.ts";
 import type { Job, Lack, Part } from "./state.ts";
+import type { Save } from "./work/saves.ts";
 
 type Sign = 1 | -1;
 
@@ -31,6 +32,11 @@ export function sumKin(job: Job, child: number, attempt: number, sign: Sign): vo
   add(job, Math.imul(child, 0x2545f491) ^ Math.imul(attempt + 1, 0x9e3779b1), sign);
 }
 
+/** Values are copied verbatim, so only their lengths count. */
+export function sumSave(job: Job, task: number, save: Save, sign: Sign): void {
+  sumPayload(job, `${task} ${save.attempt} ${save.step}`, save.value.length, sign);
+}
+
 /** Recomputes the sums from scratch. */
 export function sumAnew(job: Job): void {
   job.otherA = 0;
@@ -39,6 +45,9 @@ export function sumAnew(job: Job): void {
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
+  for (const [task, saves] of job.saves?.byTask ?? []) {
+    for (const save of saves) sumSave(job, task, save, 1);
+  }
   for (const { children, waits } of job.flow?.families.values() ?? []) {
     for (const [child, { attempt }] of children) sumKin(job, child, attempt, 1);
     for (const child of waits) sumKin(job, child, 0, 1);

@@ -22,6 +22,7 @@ import {
 import { assert, broken, present } from "./invariants.ts";
 import { isAsking } from "./marks/asks.ts";
 import { flowOf } from "./marks/families.ts";
+import { setSaves } from "./marks/saves.ts";
 import { stopWaiting } from "./marks/sleep.ts";
 import { countStarts } from "./marks/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
@@ -219,6 +220,7 @@ export function endTask(
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
   if (job.flow !== null) leaveFlow(state, job, task);
+  if (job.saves) setSaves(state, job, task, []);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const held = before === taskState.assigned && !end.attemptOver;
   if (before === taskState.assigned) queue.assigned--;

@@ -22,6 +22,12 @@ export interface SetupContext {
   readonly kept: <Value = unknown>(name: string) => Promise<Value | undefined>;
 }
 
+/** What a task has saved with `ctx.save`. */
+export interface Saved<Value = unknown> {
+  readonly step: number;
+  readonly value: Value;
+}
+
 /** Given to `run` with each input. */
 export interface TaskContext<Setup = undefined> extends SetupContext {
   /** Aborted when this attempt is cancelled or runs out of time; its process is killed soon after. */

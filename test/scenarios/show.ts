@@ -72,6 +72,8 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "asking":
     case "answered":
       return showRange(names, entry);
+    case "stepSaved":
+      return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: step ${entry.step}`;
     case "keyNoted":
       return names.job(entry.job);
     case "nameSet":

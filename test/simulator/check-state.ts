@@ -2,6 +2,7 @@
 // derived structures (timers, unsettled, sweeping) cover everything that they must.
 
 import { stateOf, isHeld, sumTask, workerOf } from "../../src/core/columns.ts";
+import { bytesOfSave } from "../../src/core/work/saves.ts";
 import {
   bytesOfPart,
   bytesPerJob,
@@ -396,6 +397,10 @@ function checkData(state: State, counted: Counted): void {
     if (known.copies !== undefined) counted.bytes += bytesPerCopies;
   }
   same(state.copiesWanted, copies, "copiesWanted");
+  for (const { saves } of state.jobs.values()) {
+    for (const save of [...(saves?.byTask.values() ?? [])].flat())
+      counted.bytes += bytesOfSave(save);
+  }
   for (const { data } of state.jobs.values())
     counted.bytes += (data?.lacks.size ?? 0) * bytesPerLack;
 }

@@ -52,6 +52,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   memberEnded: 1,
   roundEnded: 1,
   gangReserved: 1,
+  stepSaved: 1,
   scheduleChanged: 1,
   scheduleFired: 1,
   queueSet: 2,

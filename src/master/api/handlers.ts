@@ -18,6 +18,7 @@ import { handleBlobs, handlePayloadCopies } from "./data/copies.ts";
 import { handlePayload } from "./data/downloads.ts";
 import { handleKeep, handleRemoveName } from "./data/keep.ts";
 import { handleKept, handleNameInfo, handleNames } from "./data/names.ts";
+import { handleSave, handleSaved } from "./data/saves.ts";
 import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/uploads.ts";
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
@@ -146,6 +147,8 @@ const dataHandlers = {
   kept: handleKept,
   nameInfo: handleNameInfo,
   keep: handleKeep,
+  saved: handleSaved,
+  save: handleSave,
   removeName: handleRemoveName,
   freeResults: handleFreeResults,
 };

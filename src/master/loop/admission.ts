@@ -58,7 +58,7 @@ function namedBy(request: Request): readonly string[] {
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
   if (request.kind === "setService") return filesOf(request.change.code);
   if (request.kind === "setSchedule") return request.settings.input.payloads;
-  return request.kind === "keep" ? request.payloads : nothing;
+  return request.kind === "keep" || request.kind === "save" ? request.payloads : nothing;
 }
 
 /** The stored values of a block, and the files inside its values. */

@@ -1,4 +1,4 @@
-// The routes for stored payloads, and for values that are kept under a name.
+// The routes for stored payloads, and for values that are kept under a name or saved by a task.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
@@ -116,6 +116,26 @@ export const dataRoutes = {
     summary: "Remove a name; its files stay while something else uses them",
     params: namePath,
     answer: z.object({ name: z.string(), done: z.literal(true) }),
+  },
+  saved: {
+    method: "GET",
+    path: "/v1/attempt/saves",
+    may: ["pass"],
+    summary:
+      "Download what the task has saved, with its step in Skein-Step; 204 if there is nothing",
+    query: z.object({ as }),
+    gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
+  },
+  save: {
+    method: "PUT",
+    path: "/v1/attempt/saves/:step",
+    may: ["pass"],
+    summary:
+      "Save a JSON body as a value, and any other body as a file, for the task's next attempt",
+    params: z.object({ step: z.coerce.number().int().min(0) }),
+    query: z.strictObject({ as }),
+    takes: ["*/*"],
+    answer: z.object({ step: z.int() }),
   },
   freeResults: {
     method: "DELETE",

@@ -1,4 +1,4 @@
-// Journal positions in HTTP headers: Skein-Position in responses and Skein-Seen in requests.
+// Positions in HTTP headers: those in the journal (Skein-Position, Skein-Seen), and that of a task (Skein-Step).
 
 import type { JournalPosition } from "../model.ts";
 
@@ -6,6 +6,8 @@ import type { JournalPosition } from "../model.ts";
 export const positionHeader = "skein-position";
 /** The newest position that the client has received. */
 export const seenHeader = "skein-seen";
+/** The step of a value that a task has saved. */
+export const stepHeader = "skein-step";
 
 export function positionText({ term, incarnation, index }: JournalPosition): string {
   return `${term}.${incarnation}.${index}`;

@@ -36,13 +36,10 @@ export async function handleKeep(
   // The decision checks this again. Here it saves an upload that would be in vain.
   const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));
   if (refusal) throw toError(refusal);
-  const value = await lineOf(master, call, body);
-  const { stored, files } = readLine(value);
-  const payloads = [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
-  await securePayloads(master, payloads, { lines: Buffer.from(value) });
+  const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
   const key = keyOf(call, `${forMs} ${value}`);
   const request = { kind: "keep", ...asked, namespace, value, payloads, forMs, key } as const;
-  await ask(master, request, value.length + payloads.length * 140 + 1_024);
+  await ask(master, request, bytes);
   const keptWall = clock.wall();
   const kept = await look(master, (state) => findName(state, asked.name, keptWall));
   // Another request may have replaced the value already.
@@ -78,12 +75,28 @@ function timeOf(text: string | undefined): number {
   });
 }
 
-async function lineOf({ relay }: Master, call: Call<"keep">, body: UploadBody): Promise<string> {
+type ValueCall = Pick<Call<"save">, "query" | "request">;
+
+/** Reads and stores a request's value. A body that is not JSON becomes a file called `name`. */
+export async function takeValue(master: Master, call: ValueCall, body: UploadBody, name: string) {
+  const value = await lineOf(master, call, body, name);
+  const { stored, files } = readLine(value);
+  const payloads = [...(stored ? [stored] : []), ...files].map(({ hash }) => hash);
+  await securePayloads(master, payloads, { lines: Buffer.from(value) });
+  return { value, payloads, bytes: value.length + payloads.length * 140 + 1_024 };
+}
+
+async function lineOf(
+  { relay }: Master,
+  call: ValueCall,
+  body: UploadBody,
+  name: string,
+): Promise<string> {
   const [type = ""] = call.request.raw.headersDistinct["content-type"] ?? [];
   const isLine = call.query.as === "line";
   if (!isLine && !/^application\/json\s*(;|$)/i.test(type)) {
     const stored = await relay.uploads.store(body, { size: body.size });
-    return JSON.stringify(fileTag({ ...stored, encoding: "bytes", name: call.params.name }));
+    return JSON.stringify(fileTag({ ...stored, encoding: "bytes", name }));
   }
   const bytes = await whole(body);
   if (isLine && isReferenceLine(bytes)) return `@${jsonLine(bytes.subarray(1))}`;

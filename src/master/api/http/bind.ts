@@ -30,6 +30,7 @@ const unbounded = new Set<RouteName>([
   "postPayload",
   "checkUpload",
   "keep",
+  "save",
   "retryJob",
   "cancelJobs",
   "retryJobs",

@@ -59,6 +59,8 @@ export const acts: Partial<Record<RouteName, string>> = {
   postPayload: "upload",
   checkUpload: "upload",
   keep: "keep a value",
+  saved: "read what its task has saved",
+  save: "save a step",
   removeName: "remove a name",
   freeResults: "free the results of a job",
   cordonWorker: "cordon a worker",

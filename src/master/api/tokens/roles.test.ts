@@ -65,6 +65,8 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/retry": "SOAC",
   "PUT /v1/attempt/waits/:job": "",
+  "GET /v1/attempt/saves": "",
+  "PUT /v1/attempt/saves/:step": "",
   "POST /v1/jobs/:job/cancel": "SOAC",
   "POST /v1/jobs/:job/retry": "SOAC",
   "DELETE /v1/jobs/:job/results": "SOAC",

@@ -1,0 +1,99 @@
+// Keeps what a task saves for its next attempt, until the task ends (R8).
+//
+// - Only the current attempt may save, and its steps never go down. So a request that is late undoes nothing.
+// - A task keeps its last two saves. A member of a gang also keeps the newest step that all ranks have.
+// - A step counts for a gang only if all ranks saved it in the same round. Rounds may compute different values.
+
+import { limits } from "../../protocol/limits.ts";
+import { bytesPerPayload } from "../columns.ts";
+import { blobsAmong, markBlobs, type NamesBlobs } from "../commands/blobs.ts";
+import { checkWorkLevel } from "../commands/feature-level.ts";
+import { dataOf } from "../data/job-data.ts";
+import type { Effect } from "../effect.ts";
+import { attemptOver, runningJob } from "../flows/children.ts";
+import { present } from "../invariants.ts";
+import { setSaves } from "../marks/saves.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Job, State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { AttemptName } from "../work/flow.ts";
+import { bytesOfSave, isSameStep, type Save, type StepSaved } from "../work/saves.ts";
+
+export interface SaveRequest extends AttemptName, NamesBlobs, Save {
+  readonly kind: "save";
+}
+
+export function save(turn: Turn, request: SaveRequest): Answer {
+  const { state } = turn;
+  const { job, task, attempt, step, value } = request;
+  const payloads = [...new Set(request.payloads)];
+  const refusal = checkSave(state, request);
+  if (refusal) return refusal;
+  const last = state.jobs.get(job)?.saves?.byTask.get(task)?.at(-1);
+  if (last?.value === value && isSameStep(last, request)) return { ok: true };
+  const full = checkRoom(state, { value, payloads });
+  if (full) return full;
+  const blobs = blobsAmong(state, payloads, new Set(request.blobs));
+  emit(turn, { kind: "stepSaved", v: 1, job, task, attempt, step, value, payloads, blobs });
+  return { ok: true };
+}
+
+/** The refusals that are known before the value is. */
+export function checkSave(
+  state: State,
+  request: AttemptName & { readonly step: number },
+): Refusal | undefined {
+  const old = checkWorkLevel(state, "saves");
+  if (old) return old;
+  const job = runningJob(state, request);
+  if (!job) return attemptOver(request);
+  if (job.spec.serves) {
+    return refuse("bad_request", "A replica of a service cannot save steps.", {
+      hint: "Keep the value under a name instead.",
+    });
+  }
+  const last = job.saves?.byTask.get(request.task)?.at(-1);
+  if (last?.attempt !== request.attempt || last.step <= request.step) return undefined;
+  return refuse("conflict", `Step ${request.step} comes too late: step ${last.step} is saved.`, {
+    hint: "Save steps in rising order, and wait for each save before the next one.",
+  });
+}
+
+/** A running task is never told to try again, because the queued work that takes the room may wait for it. */
+function checkRoom(state: State, saved: Pick<Save, "value" | "payloads">): Refusal | undefined {
+  const hint = "Save less. If the value has many files, put them into one folder.";
+  if (saved.value.length > limits.partBytesMax) {
+    return refuse("too_large", "The value is too large for the journal.", { hint });
+  }
+  const more = bytesOfSave(saved) + saved.payloads.length * bytesPerPayload;
+  if (10 * (state.bytes + more) <= 11 * limits.stateBytesMax) return undefined;
+  const message = "The cluster's memory for queued work has no room for this save.";
+  return refuse("too_large", message, { hint });
+}
+
+/** The save from which a task goes on. */
+export function savedBy({ saves, spec }: Job, task: number): Save | undefined {
+  const own = saves?.byTask.get(task);
+  return spec.gang ? own?.find((one) => isSameStep(one, saves?.common ?? null)) : own?.at(-1);
+}
+
+export function applyStepSaved(state: State, entry: StepSaved, effects: Effect[]): void {
+  const { task, attempt, step, value, payloads, blobs } = entry;
+  const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
+  markBlobs(state, blobs, "lasting", effects);
+  // A backup finds the blobs of a job by this record.
+  if (blobs.length > 0) dataOf(state, job);
+  const earlier = (job.saves?.byTask.get(task) ?? []).filter((one) => !isSameStep(one, entry));
+  const common = job.saves?.common ?? null;
+  const kept = earlier.filter((one) => one === earlier.at(-1) || isSameStep(one, common));
+  setSaves(state, job, task, [...kept, { attempt, step, value, payloads }]);
+  const saves = present(job.saves, "the saves of the job");
+  if (job.spec.gang && isSavedByAll(job, entry)) saves.common = { attempt, step };
+}
+
+function isSavedByAll({ saves, tasks }: Job, step: StepSaved): boolean {
+  for (let rank = 0; rank < tasks.count; rank++) {
+    if (!saves?.byTask.get(rank)?.some((one) => isSameStep(one, step))) return false;
+  }
+  return true;
+}

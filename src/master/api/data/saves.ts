@@ -1,0 +1,59 @@
+// GET /v1/attempt/saves and PUT /v1/attempt/saves/:step: an attempt leaves a value for the next one (R8). A
+// saved value is stored as a kept value is.
+
+import { attemptOver, runningJob } from "../../../core/flows/children.ts";
+import { present } from "../../../core/invariants.ts";
+import { checkSave, savedBy } from "../../../core/saves/save.ts";
+import { stepHeader } from "../../../protocol/headers/position-text.ts";
+import { ask, look, toError } from "../../loop/ask.ts";
+import { answered, type ApiContext, type Call, type RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { UploadBody } from "../http/upload-body.ts";
+import { checkCapacity } from "../jobs/submit.ts";
+import { sendPayload } from "./downloads.ts";
+import { takeValue } from "./keep.ts";
+import { readLine } from "./kept-line.ts";
+
+export async function handleSave(
+  { master }: ApiContext,
+  call: Call<"save">,
+): Promise<RouteResponse<"save">> {
+  using body = new UploadBody(call.reply.raw, master.relay.traffic);
+  const { step } = call.params;
+  const asked = { ...present(call.bearer.pass, "the pass that the route demands"), step };
+  if (!master.loop.leads) throw notLeading(master);
+  checkCapacity(master);
+  // The decision checks this again. Here it saves an upload that would be in vain.
+  const refusal = master.loop.peek((state) => checkSave(state, asked));
+  if (refusal) throw toError(refusal);
+  const { value, payloads, bytes } = await takeValue(master, call, body, `step-${step}`);
+  await ask(master, { kind: "save", ...asked, value, payloads }, bytes);
+  return { step };
+}
+
+export async function handleSaved(
+  context: ApiContext,
+  call: Call<"saved">,
+): Promise<RouteResponse<"saved">> {
+  const pass = present(call.bearer.pass, "the pass that the route demands");
+  // Ranks that read from masters which lag differently would go on from different steps.
+  await context.reads.ready({ strong: true });
+  const saved = await look(context.master, (state) => {
+    const job = runningJob(state, pass);
+    if (!job) throw toError(attemptOver(pass));
+    return savedBy(job, pass.task);
+  });
+  const reply = call.reply.header("cache-control", "no-store");
+  if (!saved) {
+    reply.code(204).send();
+    return answered;
+  }
+  const headers = { "cache-control": "no-store", [stepHeader]: String(saved.step) };
+  const isLine = call.query.as === "line";
+  const { stored, file } = isLine ? { stored: undefined, file: undefined } : readLine(saved.value);
+  if (stored) return sendPayload(context, call, { ...stored, type: "application/json", headers });
+  if (file) return sendPayload(context, call, { hash: file.hash, headers });
+  const type = isLine ? "application/x-ndjson" : "application/json";
+  reply.headers(headers).type(type).send(`${saved.value}\n`);
+  return answered;
+}

@@ -1,0 +1,24 @@
+// `ctx.save` and `ctx.saved`. A saved value travels as a kept value does.
+
+import type { Client } from "../../client/index.ts";
+import { decodeValue } from "../../protocol/data/decode.ts";
+import type { StoredPayload } from "../../protocol/model.ts";
+import type { Saved } from "../task-context.ts";
+import { filesOf } from "./files.ts";
+import { lineFor } from "./names.ts";
+
+/** `json` is the encoded value. */
+export async function save(client: Client, step: number, json: Uint8Array): Promise<void> {
+  await client.save(step, await lineFor(client, json, `The value of step ${step}`));
+}
+
+export async function saved(client: Client): Promise<Saved | undefined> {
+  const found = await client.saved();
+  if (!found) return undefined;
+  const { step, line } = found;
+  const makeFile = filesOf(client);
+  if (!line.startsWith("@")) return { step, value: decodeValue(line, makeFile) };
+  const { stored }: { stored: StoredPayload } = JSON.parse(line.slice(1));
+  const json = await makeFile({ ...stored, encoding: "json", name: `step-${step}` }).text();
+  return { step, value: decodeValue(json, makeFile) };
+}
