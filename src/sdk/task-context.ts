@@ -50,6 +50,17 @@ export interface TaskContext<Setup = undefined> extends SetupContext {
    * return ctx.skein.run(encode, { frames: frames.outputs });
    */
   readonly skein: Skein;
+  /**
+   * Saves a value for this task's next attempt, and resolves once it is durable. The value may be whatever a
+   * result may be, and is copied at once. Steps are whole numbers from 0, and must not go down.
+   *
+   * @example
+   * let { step, value: model } = (await ctx.saved<Model>()) ?? { step: 0, value: start };
+   * while (step < 100) await ctx.save(++step, (model = train(model)));
+   */
+  readonly save: (step: number, value: unknown) => Promise<void>;
+  /** Returns the last save of this task, or undefined. In a gang, it is of the newest step that all ranks have. */
+  readonly saved: <Value = unknown>() => Promise<Saved<Value> | undefined>;
   /** The job's id. */
   readonly job: string;
   /** Labels of the job. */

@@ -2,9 +2,10 @@
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
-import { keptBytes } from "../../files/kept-bytes.ts";
 import { decodeValue } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
 import { storedLine } from "../values/stored-line.ts";
+import { isTooLong } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -33,7 +34,7 @@ export async function keep(
   const { signal } = options;
   const forMs = options.for === undefined ? undefined : keepingMs(options.for, "for");
   const what = `The value of ${name}`;
-  const line = await lineFor(client, keptBytes(value, what), what, signal);
+  const line = await lineFor(client, encoded(value, what), what, signal);
   await client.keep(name, line, { forMs, signal });
 }
 
@@ -57,6 +58,25 @@ export function keepingMs(time: Duration, what: string): number {
   throw new SkeinError("invalid", `${what}: a value must be kept for longer than 0 s.`, {
     hint: "Give a time such as 90d. Without one, the value stays until it is removed.",
   });
+}
+
+function encoded(value: unknown, what: string): Uint8Array {
+  try {
+    const bytes = Buffer.from(encodeValue(value));
+    if (bytes.length <= limits.payloadBytesMax) return bytes;
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    const hint = "A kept value can contain whatever the result of a task can.";
+    if (!isTooLong(cause))
+      throw new SkeinError("invalid", `${what} cannot be kept: ${why}.`, { cause, hint });
+  }
+  throw new SkeinError(
+    "too_large",
+    `${what} has more than ${limits.payloadBytesMax} bytes as JSON.`,
+    {
+      hint: "Store its large parts as files with put().",
+    },
+  );
 }
 
 export async function kept(client: Client, name: string, signal?: AbortSignal): Promise<unknown> {

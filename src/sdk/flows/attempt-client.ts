@@ -74,6 +74,7 @@ function forChildren(client: Client, parent: Parent): Client {
     part: (job, part, lines, options) =>
       files.sendWith(lines, () => client.part(job, part, lines, options)),
     keep: (name, line, options) => files.sendWith(line, () => client.keep(name, line, options)),
+    save: (step, line, options) => files.sendWith(line, () => client.save(step, line, options)),
     cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
     job: (job, options) => seats.job(job, options),
     outcomes: (job, options = {}) =>

@@ -53,6 +53,15 @@ export class CallContext {
     return (this.#controller ??= new AbortController()).signal;
   }
 
+  /** A call has no next attempt that could go on from a save. */
+  get save(): () => Promise<void> {
+    return async () => {};
+  }
+
+  get saved(): () => Promise<undefined> {
+    return async () => undefined;
+  }
+
   /** A call runs alone. */
   get gang(): SlotGang {
     return (this.#gang ??= new SlotGang());

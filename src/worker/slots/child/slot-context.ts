@@ -8,11 +8,19 @@ import type { Labels } from "../../../protocol/model.ts";
 import { SlotGang } from "../gang/gang.ts";
 import { abortError, type RunnerAttempt, type Runner } from "./slot-runner.ts";
 import type { SlotJob } from "../shared/wire.ts";
+import type { TaskDefinition } from "./slot-module.ts";
+import { encodeSave } from "./slot-result.ts";
 import type { SlotSkein } from "./slot-skein.ts";
 
 const progressMs = 50;
 
 export type SlotTaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
+
+/** A task definition, and what its `setup` has returned. */
+export interface Prepared {
+  readonly task: TaskDefinition;
+  readonly setup: unknown;
+}
 
 export class SlotTaskContext {
   /** The job's id. */
@@ -31,10 +39,11 @@ export class SlotTaskContext {
   readonly traceparent: string | undefined;
   readonly #attempt: RunnerAttempt;
   readonly #runner: Runner;
+  readonly #definition: TaskDefinition;
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
 
-  constructor(job: SlotJob, attempt: RunnerAttempt, runner: Runner, setup: unknown) {
+  constructor(job: SlotJob, attempt: RunnerAttempt, runner: Runner, { setup, task }: Prepared) {
     this.job = job.job;
     this.task = attempt.task;
     this.attempt = attempt.attempt;
@@ -45,6 +54,7 @@ export class SlotTaskContext {
     this.traceparent = attempt.trace?.traceparent;
     this.#attempt = attempt;
     this.#runner = runner;
+    this.#definition = task;
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
@@ -77,6 +87,17 @@ export class SlotTaskContext {
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
     return (source, options) => this.#runner.files.put(source, options);
+  }
+
+  get save(): (step: number, value: unknown) => Promise<void> {
+    return async (step, value) => {
+      const json = encodeSave(this.#definition, step, value);
+      await this.#runner.skeinOf(this.#attempt).save(step, json);
+    };
+  }
+
+  get saved(): SlotSkein["saved"] {
+    return () => this.#runner.skeinOf(this.#attempt).saved();
   }
 
   get kept(): (name: string) => Promise<unknown> {

@@ -6,7 +6,7 @@ import { codecMark } from "../../../protocol/data/codec.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { phase } from "../shared/rows.ts";
-import { SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
+import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
   issuesText,
   loadTask,
@@ -19,11 +19,6 @@ import { endTooLarge, endWithText, serialise } from "./slot-result.ts";
 import type { RunnerAttempt, AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
 import type { SlotJob } from "../shared/wire.ts";
-
-interface Prepared {
-  readonly task: TaskDefinition;
-  readonly setup: unknown;
-}
 
 export class FunctionPerformer implements AttemptPerformer {
   readonly #job: SlotJob;
@@ -108,7 +103,7 @@ export class FunctionPerformer implements AttemptPerformer {
   }
 
   #call(ready: Prepared, attempt: RunnerAttempt, input: unknown): void {
-    const context = new SlotTaskContext(this.#job, attempt, this.#runner, ready.setup);
+    const context = new SlotTaskContext(this.#job, attempt, this.#runner, ready);
     let result: unknown;
     try {
       const { trace } = attempt;

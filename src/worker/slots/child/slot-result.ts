@@ -2,11 +2,15 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { codecMark } from "../../../protocol/data/codec.ts";
+import { isTooLong } from "../../../protocol/data/values.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { resultFilesMax } from "../shared/file-questions.ts";
 import { slotFolder } from "./own-folder.ts";
+import type { TaskDefinition } from "./slot-module.ts";
 import type { RunnerAttempt, Runner } from "./slot-runner.ts";
 import { errorJson, toTaskError } from "../shared/task-errors.ts";
 import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
@@ -59,6 +63,27 @@ export function endTooLarge(runner: Runner, attempt: RunnerAttempt, size: string
   const most = Math.floor(limits.payloadBytesMax / 1_048_576);
   const message = `the result has ${size}, more than the ${most} MiB allowed: split the task`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
+}
+
+/** Writes the value of `ctx.save` as a result is written. @throws SkeinError `invalid`, `too_large` */
+export function encodeSave(task: TaskDefinition, step: number, value: unknown): Uint8Array {
+  if (!Number.isSafeInteger(step) || step < 0) {
+    throw new SkeinError("invalid", "The step of ctx.save must be a whole number from 0.", {
+      hint: "Call it as ctx.save(step, value).",
+    });
+  }
+  try {
+    const json = Buffer.from((task[codecMark]?.encode ?? serialise)(value ?? null));
+    if (json.length <= limits.payloadBytesMax) return json;
+  } catch (cause) {
+    if (!isTooLong(cause)) {
+      const message = `The value of step ${step} cannot be saved: ${toTaskError(cause).message}`;
+      const hint = "A saved value can contain whatever the result of a task can.";
+      throw new SkeinError("invalid", message, { cause, hint });
+    }
+  }
+  const message = `The value of step ${step} has more than ${limits.payloadBytesMax} bytes as JSON.`;
+  throw new SkeinError("too_large", message, { hint: "Store its large parts with ctx.put()." });
 }
 
 /** Writes the result of a task that has no codec, as the version that built it expects. */

@@ -10,6 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
+import type { Saved } from "../../../sdk/task-context.ts";
 import type { SlotFiles } from "./slot-files.ts";
 import { checkInBundle } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
@@ -30,6 +31,8 @@ export class SlotSkein {
   #skein: Skein | undefined;
   #opening: Promise<Skein> | undefined;
   #changes = 0;
+  /** Resolves when the saves so far have been made or have failed. */
+  #saving: Promise<unknown> | undefined;
   #onQuiet: (() => void) | undefined;
   /** An abort has cut off a change, which may or may not have been made. */
   #isCutOff = false;
@@ -45,6 +48,25 @@ export class SlotSkein {
   /** Returns a client that has the attempt's pass. Its calls wait for a leader for as long as the attempt runs. */
   client(): Promise<Client> {
     return this.#use(({ client }) => client);
+  }
+
+  /** Saves are sent one after the other, because the leader refuses a step that a later one has overtaken. */
+  save(step: number, json: Uint8Array): Promise<void> {
+    const earlier = this.#saving;
+    const saving = this.#use(async ({ client }) => {
+      await earlier;
+      await (await import("../../../sdk/data/saves.ts")).save(client, step, json);
+    });
+    this.#saving = saving.catch(() => {});
+    return this.track(saving);
+  }
+
+  saved(): Promise<Saved | undefined> {
+    const earlier = this.#saving;
+    return this.#use(async ({ client }) => {
+      await earlier;
+      return (await import("../../../sdk/data/saves.ts")).saved(client);
+    });
   }
 
   /** Delays the attempt's success until the change has been made or has failed. */
