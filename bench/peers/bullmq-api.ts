@@ -38,9 +38,22 @@ interface BullmqWorker {
   close(): Promise<void>;
 }
 
+interface BullmqFlow {
+  readonly name: string;
+  readonly queueName: string;
+  readonly data: BullmqJob["data"];
+  readonly children?: readonly BullmqFlow[];
+}
+
+interface BullmqFlowProducer {
+  addBulk(flows: readonly BullmqFlow[]): Promise<unknown>;
+  close(): Promise<void>;
+}
+
 type WithConnection = { readonly connection: BullmqConnection };
 
 interface Bullmq {
+  readonly FlowProducer: new (options: WithConnection) => BullmqFlowProducer;
   readonly Queue: new (name: string, options: WithConnection) => BullmqQueue;
   readonly QueueEvents: new (name: string, options: WithConnection) => BullmqEvents;
   readonly Worker: new (
@@ -65,7 +78,7 @@ export interface BullmqWorkerSettings {
 }
 
 export function loadBullmq(): Promise<Bullmq> {
-  return loadPeer<Bullmq>("bullmq", ["Queue", "QueueEvents", "Worker"]);
+  return loadPeer<Bullmq>("bullmq", ["FlowProducer", "Queue", "QueueEvents", "Worker"]);
 }
 
 export function connectionTo(server: PrivateServer): BullmqConnection {

@@ -1,0 +1,19 @@
+/**
+ * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,plain]`
+ *
+ * Measures flows, schedules and gangs on real processes. The comparison with BullMQ needs redis-server.
+ * `--quick` only shows that it all runs.
+ */
+import { runSuite } from "../suite.ts";
+import { childTrips, manyFlows, plainJobs } from "./flows.ts";
+
+export function runWork(args: readonly string[]): Promise<void> {
+  return runSuite("work", args, (quick, withPeers) => {
+    const rounds = quick ? 1 : 5;
+    return {
+      child: () => childTrips(rounds, quick ? 20 : 500),
+      flows: () => manyFlows(rounds, quick ? 20 : 1_000, withPeers),
+      plain: () => plainJobs(rounds, quick ? 0.01 : 1),
+    };
+  });
+}
