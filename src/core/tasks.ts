@@ -172,8 +172,8 @@ export function backOffAll(state: State, job: Job, until: number): void {
   for (let task = 0; task < job.tasks.count; task++) {
     move(job, task, taskState.waiting, taskState.backoff);
     runOf(state, job).since[task] = until - job.createdTime;
+    addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
   }
-  addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task: 0 });
 }
 
 function takeBack(

@@ -18,6 +18,7 @@ import {
 import { createDigestMemory, digest } from "../../src/core/digest.ts";
 import { isAsking } from "../../src/core/marks/asks.ts";
 import { nextStartAt } from "../../src/core/marks/pace.ts";
+import { bytesOfEnd } from "../../src/core/members/ends.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
 import { sumAnew } from "../../src/core/sums.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
@@ -113,6 +114,7 @@ function checkJob(state: State, job: Job, counted: Counted): void {
   same(job.otherA, copy.otherA, `${name} otherA`);
   same(job.otherB, copy.otherB, `${name} otherB`);
   checkParts(job, counted);
+  checkGang(job, counted);
   checkEnd(state, job, counts);
   countJob(job, counts, held, counted);
 }
@@ -144,6 +146,20 @@ function checkParts(job: Job, counted: Counted): void {
     counted.bytes += bytesOfPart(part);
   }
   same(job.tasks.count, first, `job ${job.number} count`);
+}
+
+/** No half gang: the members of a round run or have ended, and between rounds all are in one state (R1). */
+function checkGang({ gang, tasks, number, stopping }: Job, counted: Counted): void {
+  if (!gang) return;
+  for (const end of gang.ends) counted.bytes += bytesOfEnd(end);
+  if (stopping !== null) return;
+  const running = (tasks.counts[taskState.assigned] ?? 0) + gang.ends.length;
+  const ended = tasks.counts.slice(taskState.succeeded).reduce((sum, count) => sum + count, 0);
+  const whole = [running, ended, ...tasks.counts.slice(0, taskState.assigned)];
+  holds(whole.includes(tasks.count), `job ${number} is half a gang`);
+  for (let task = 0; task < tasks.count; task++) {
+    same(tasks.run?.attempt[task] ?? 0, gang.round, `round of ${number}/${task}`);
+  }
 }
 
 function checkEnd(state: State, job: Job, counts: readonly number[]): void {
@@ -322,7 +338,9 @@ function checkClasses(state: State, counted: Counted): void {
   }
   same(classes, state.classes.size, "classes by queue");
   for (const [worker, own] of state.reserved) {
-    same(own.reserved, worker, `class ${own.key} reserved`);
+    const gang = state.jobs.get(state.gangs.reserving);
+    const isForGang = gang?.classKey === own.key && gang.gang?.reserved?.includes(worker);
+    if (!isForGang) same(own.reserved, worker, `class ${own.key} reserved`);
     holds(state.classes.get(own.key) === own, `worker ${worker} is reserved for nobody`);
   }
   for (const key of counted.classes.keys())
@@ -456,6 +474,8 @@ function checkProgress(state: State, job: Job): void {
   }
   // The waiting tasks of a version are free numbers.
   if ((job.tasks.counts[taskState.waiting] ?? 0) === 0 || job.spec.serves) return;
+  // A gang waits for its close, and the members that have ended wait for those that run.
+  if (job.gang && (job.open || (job.tasks.counts[taskState.assigned] ?? 0) > 0)) return;
   const waits = [...job.waitsFor].some((number) => state.jobs.get(number)?.ended === "");
   if (waits || job.pairedWith.length > 0) return;
   if (job.wakeTime > state.time) {

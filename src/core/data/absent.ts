@@ -58,7 +58,10 @@ function goneFileError(hash: string): Uint8Array {
 
 /** How long a task waits after an uncharged attempt. Without its input: 10 s, 20 s, 40 s, and then a minute. */
 export function delayAfter(job: Job, { code, task, lacked = "" }: CheckedItem): number {
-  if (code !== endReasons.noInput.code) return 0;
-  const doublings = Math.min(timesLacked(job, task, lacked) - 1, 8);
+  return code === endReasons.noInput.code ? inputDelay(timesLacked(job, task, lacked)) : 0;
+}
+
+export function inputDelay(times: number): number {
+  const doublings = Math.min(times - 1, 8);
   return Math.min(limits.noInputDelayMs << doublings, limits.noInputDelayMaxMs);
 }

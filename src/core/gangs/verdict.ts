@@ -7,7 +7,7 @@ import { storedBit } from "../../protocol/outcome-block.ts";
 import { askTasks, mayAsk } from "../commands/asking.ts";
 import { backoff } from "../commands/report.ts";
 import { lastWords, parseError } from "../commands/replica-ends.ts";
-import { delayAfter } from "../data/absent.ts";
+import { inputDelay } from "../data/absent.ts";
 import { present } from "../invariants.ts";
 import { gangOf, isSuccess } from "../members/ends.ts";
 import type { Job } from "../state.ts";
@@ -90,7 +90,9 @@ function setback(turn: Turn, job: Job): RoundVerdict {
   const setbacks = lasted ? 1 : gang.setbacks + 1;
   const doublings = Math.min(setbacks - limits.roundsAtOnce - 1, 16);
   const pause = doublings < 0 ? 0 : Math.min(limits.restartMs << doublings, limits.restartMaxMs);
-  const forInputs = gang.ends.map((end) => delayAfter(job, end));
+  const forInputs = gang.ends
+    .filter(({ code }) => code === endReasons.noInput.code)
+    .map(({ task }) => inputDelay(job.data?.lacks.get(task)?.times ?? 1));
   return {
     kind: "again",
     until: turn.time + Math.max(pause, ...forInputs),

@@ -54,7 +54,7 @@ export function keepEnd(
 
 const bytesPerEnd = 400;
 
-function bytesOfEnd({ value, payloads }: MemberEnd): number {
+export function bytesOfEnd({ value, payloads }: MemberEnd): number {
   return bytesPerEnd + value.length + payloads.length * bytesPerUse;
 }
 

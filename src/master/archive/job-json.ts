@@ -39,6 +39,7 @@ export interface JobRecord {
   readonly retired: false;
   /** The number of children that its tasks have submitted. Absent without any. */
   readonly children?: number;
+  readonly gang?: { readonly size: number; readonly round: number };
 }
 
 export interface JobJson extends JobRecord {
@@ -84,5 +85,6 @@ export function jobRecord(job: Job): JobRecord {
     ended: iso(job.endedWall),
     retired: false,
   };
+  if (job.gang) Object.assign(record, { gang: { size: job.tasks.count, round: job.gang.round } });
   return job.flow?.children ? Object.assign(record, { children: job.flow.children }) : record;
 }

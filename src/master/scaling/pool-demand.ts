@@ -4,15 +4,23 @@
 import type { Demand } from "../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
 import { awakeOn } from "../../core/accounting.ts";
+import { isTooLarge, liveWorkers, roomEver } from "../../core/explain/gangs.ts";
 import { nextStartAt } from "../../core/marks/pace.ts";
 import { keyPaceOf } from "../../core/marks/rates.ts";
 import { averageMicros } from "../../core/placement/ahead.ts";
 import { isOpen, keyLimitRoom, queueLimitRoom, runningOf } from "../../core/placement/filters.ts";
+import { isAllowed } from "../../core/placement/gang-room.ts";
 import { replicasOf } from "../../core/services/replicas.ts";
 import { mayStart } from "../../core/services/stop-first.ts";
 import type { Job, State, TaskClass, Worker } from "../../core/state.ts";
 import type { Pace } from "../../core/work/pace.ts";
-import { isHiddenLabel, replicasProtocol, taskState, type Labels } from "../../protocol/model.ts";
+import {
+  flowsProtocol,
+  isHiddenLabel,
+  replicasProtocol,
+  taskState,
+  type Labels,
+} from "../../protocol/model.ts";
 
 /** What one machine offers. */
 export interface Shape {
@@ -26,6 +34,8 @@ export interface DemandQuery {
   readonly shape: Shape;
   /** The pool's workers that are up. */
   readonly up: ReadonlySet<Worker>;
+  /** The most machines that the pool may have. */
+  readonly max: number;
   readonly time: number;
   readonly times: ScalingTimes;
 }
@@ -67,6 +77,7 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
 export function fits({ amounts, spec }: Job, { total, labels, protocol }: Shape): boolean {
   const isKnown = protocol !== undefined;
   if (spec.serves && isKnown && protocol < replicasProtocol) return false;
+  if (spec.gang && isKnown && protocol < flowsProtocol) return false;
   const hasLabels = Object.entries(spec.needs.required).every(
     ([name, value]) => labels[name] === value || (!isKnown && isHiddenLabel(name)),
   );
@@ -133,10 +144,18 @@ function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQ
   const keys = new Set<string>();
   let work = 0;
   let room = 0;
+  let largestGang = 0;
+  let roomForGangs: number | undefined;
   for (let at = own.head; at < own.jobs.length && rooms.jobs > 0; at++, rooms.jobs--) {
     const job = state.jobs.get(own.jobs[at] ?? 0);
     if (!job || job.stopping) continue;
     const ready = readyOf(state, job);
+    if (job.gang) {
+      // Machines for a part of a gang would only stand idle.
+      roomForGangs ??= roomWithPool(state, job, query);
+      if (isTooLarge(state, job, roomForGangs) || !isAllowed(state, job)) continue;
+      largestGang = Math.max(largestGang, ready);
+    }
     const key = job.spec.concurrency?.key;
     const inKey = key === undefined ? ready : (rooms.keys.get(key) ?? roomInKey(state, job, query));
     if (key !== undefined) {
@@ -149,7 +168,18 @@ function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQ
   }
   room = Math.min(room, inQueue);
   rooms.queues.set(own.queue, inQueue - room);
-  return { work, room };
+  // A gang needs all of its slots at once, however short its tasks are, and whatever a rate allows.
+  return { work: Math.max(work, largestGang), room: Math.max(room, largestGang) };
+}
+
+/** How many members of the gang could run at once if the pool had all of its machines. */
+export function roomWithPool(
+  state: State,
+  job: Job,
+  { shape, up, max }: Pick<DemandQuery, "shape" | "up" | "max">,
+): number {
+  const others = liveWorkers(state).filter((worker) => !up.has(worker));
+  return roomEver(state, job, others) + max * Math.round(1 / shareOf(job, shape));
 }
 
 function roomInQueue(state: State, own: TaskClass, query: DemandQuery): number {

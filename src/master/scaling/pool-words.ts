@@ -3,9 +3,10 @@
 import { listed } from "../../core/explain/explain.ts";
 import { counted } from "../../core/explain/forecast.ts";
 import { keyRoom, queueRoom } from "../../core/placement/filters.ts";
+import { isAllowed } from "../../core/placement/gang-room.ts";
 import type { Job, State } from "../../core/state.ts";
 import { machineName, type PoolBeat } from "../../protocol/services/pool-routes.ts";
-import { fits } from "./pool-demand.ts";
+import { fits, roomWithPool } from "./pool-demand.ts";
 import type { Pool } from "./pool.ts";
 
 export interface PoolNews {
@@ -24,12 +25,19 @@ interface Asked {
 export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): PoolNews[] {
   const queue = state.queues.get(job.spec.queue);
   if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
+  if (job.gang && !isAllowed(state, job)) return [];
   const { name, beat } = pool;
   const members = pool.members(state, time);
   const bad = (text: string) => ({ text, helps: false });
   if (!fits(job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
   if (!isServed)
     return [bad(`Pool ${name} adds no machines: its \`skein autoscale\` has stopped.`)];
+  const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
+  const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
+  if (room !== undefined && room < job.tasks.count) {
+    const most = counted(beat.max, "machine");
+    return [bad(`Pool ${name} adds no machines for it: its maximum of ${most} is not enough.`)];
+  }
   const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));
   if (coming.length > 0) {

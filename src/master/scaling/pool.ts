@@ -62,7 +62,7 @@ export class Pool {
     const numbered = (machine: number | undefined) =>
       members.find((one) => one.machine === machine);
     const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
-    const query = { shape: this.shape, up, time, times: this.#times };
+    const query = { shape: this.shape, up, max: beat.max, time, times: this.#times };
     const { wanted, drain, undrain } = this.#policy.look(time, {
       min: beat.min,
       max: beat.max,

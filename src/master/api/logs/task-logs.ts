@@ -11,6 +11,7 @@ import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
+import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
 import { isSearch, LogSearch, type LogFilter } from "./log-search.ts";
@@ -104,9 +105,12 @@ async function whereItRan(
     job,
     (found, state) => {
       if (task >= found.tasks.count) throw noSuchTask(found.id, task);
-      const worker = state.workers.get(workerOf(found.tasks, task))?.info.id ?? "";
+      const member = memberAttempt(state, found, task);
+      const worker =
+        member?.worker ?? state.workers.get(workerOf(found.tasks, task))?.info.id ?? "";
       const live = stateOf(found.tasks, task) === taskState.assigned;
-      return { job: found.id, attempt: attemptOf(found.tasks, task), worker, live, printed: 0 };
+      const printed = member?.logBytes ?? 0;
+      return { job: found.id, attempt: attemptOf(found.tasks, task), worker, live, printed };
     },
     ({ id }) => ({ job: id, attempt: 0, worker: "", live: false, printed: 0 }),
   );
@@ -117,7 +121,7 @@ async function whereItRan(
   const ran = known.filter(({ worker }) => worker !== "").toSorted((a, b) => a.attempt - b.attempt);
   const attempt = isLatest ? latest.attempt : wanted;
   const found = attempt === undefined ? ran.at(-1) : ran.find((one) => one.attempt === attempt);
-  const printed = found?.logBytes ?? 0;
+  const printed = found?.logBytes ?? (isLatest ? latest.printed : 0);
   if (isLatest) return { ...latest, printed };
   if (found) return { ...latest, attempt: found.attempt, worker: found.worker, printed };
   const what = wanted === undefined ? "It was not started" : `There is no attempt ${wanted}`;

@@ -21,6 +21,7 @@ import { readListing, type Listing, type ListQuery } from "../http/list-query.ts
 import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
+import { memberAttempt } from "./members.ts";
 import { assignedFrom } from "./state-search.ts";
 import { isRunning, logFile, noSuchWorker } from "./view.ts";
 
@@ -110,8 +111,11 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
     let last = "";
     for (const [job, task] of assignedOf(state, of, afterTask + 1)) {
       if (job.number < afterJob || (job.number === afterJob && task <= afterTask)) continue;
-      const view = liveView(master, state, job, task);
-      if (!holds(terms, (field) => ({ state: view.state, worker: view.worker })[field])) continue;
+      const ended = memberAttempt(state, job, task);
+      const owner = { id: job.id, definition: job.spec.task };
+      const view = ended ? endedView(owner, ended) : liveView(master, state, job, task);
+      const { state: is, worker, reason } = view;
+      if (!holds(terms, (field) => ({ state: is, worker, reason })[field])) continue;
       if (items.length === limit) return { items, more: next(last) };
       items.push(view);
       last = `live.${job.number}.${task}`;
@@ -124,7 +128,10 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
 function* assignedOf(state: State, of: Of, fromTask: number): Iterable<[job: Job, task: number]> {
   if ("job" in of) {
     const job = state.jobs.get(of.job);
-    if (job) for (const task of assignedFrom(job.tasks, fromTask)) yield [job, task];
+    // The members of a gang that have ended are not in the archive while their round goes on.
+    if (job?.gang?.ends.length) {
+      for (let task = fromTask; task < job.tasks.count; task++) yield [job, task];
+    } else if (job) for (const task of assignedFrom(job.tasks, fromTask)) yield [job, task];
     return;
   }
   const worker = state.workers.get(state.workerNumbers.get(of.worker) ?? 0);

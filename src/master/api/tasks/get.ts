@@ -13,13 +13,14 @@ import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeError, outcomeReason, parsed, runMsOf, storedOf } from "../jobs/outcome-json.ts";
 import { specOfRow } from "../jobs/view.ts";
 import { taskCommandOf } from "./command-line.ts";
+import { memberAttempt } from "./members.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
 
 type AttemptView = TaskDetailView["attempts"][number];
 
 interface Live {
   readonly view: TaskView;
-  /** The attempt that is assigned now. */
+  /** The attempt that is assigned now, or that waits for the rest of its round. */
   readonly current: AttemptView | undefined;
   /** The worker of the latest attempt. */
   readonly worker: string;
@@ -48,7 +49,8 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   if (!view) throw noSuchTask(id, number);
   const all = attempts.map((attempt) => attemptView(id, number, attempt));
   if (outcome && outcome.attempt > 0) all.push(lastView(id, number, outcome, live?.worker ?? ""));
-  if (live?.current && !outcome) all.push(live.current);
+  const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
+  if (live?.current && !outcome && !isArchived) all.push(live.current);
   return {
     ...view,
     ...(outcome && outcome.worker !== "" && ranOf(outcome)),
@@ -63,7 +65,10 @@ function seeLive({ master }: ApiContext, state: State, job: Job, task: number): 
   if (task >= job.tasks.count) throw noSuchTask(job.id, task);
   const worker = state.workers.get(workerOf(job.tasks, task))?.info.id ?? "";
   const view = liveTaskView(master, state, job, task);
-  if (stateOf(job.tasks, task) !== taskState.assigned) return { view, current: undefined, worker };
+  if (stateOf(job.tasks, task) !== taskState.assigned) {
+    const ended = memberAttempt(state, job, task);
+    return { view, current: ended && attemptView(job.id, task, ended), worker };
+  }
   const attempt = attemptOf(job.tasks, task);
   const current: AttemptView = {
     attempt,
@@ -89,7 +94,7 @@ function attemptView(job: string, task: number, record: AttemptRecord): AttemptV
     attempt,
     worker,
     state,
-    reason: outcomeReason(code).name,
+    reason: state === "succeeded" ? null : outcomeReason(code).name,
     charged,
     started: iso(record.started),
     ended: iso(record.ended),

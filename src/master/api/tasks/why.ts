@@ -34,6 +34,7 @@ interface Live extends Explanation, Outlook {
   /** The job's `retry.attempts`. Only the task's own failures count against it. */
   /** Undefined for a replica, which starts again however often it fails. */
   readonly tries: number | undefined;
+  readonly isGang: boolean;
 }
 
 export async function handleWhy(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
@@ -68,7 +69,15 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = waitsInVain && isStuck(state, found, conditions.ailing(state));
       const tries = found.spec.serves ? undefined : found.spec.retry.attempts;
-      return { id: found.id, running, tries, stuck, ...said, ...ahead };
+      return {
+        id: found.id,
+        running,
+        tries,
+        isGang: found.gang !== undefined,
+        stuck,
+        ...said,
+        ...ahead,
+      };
     },
     ({ id }) => id,
   );
@@ -103,7 +112,11 @@ function withPools(
 
 function alive(master: Master, live: Live, task: number, record: TaskRecord): WhyView {
   if (record.outcome)
-    return ended(taskName(live.id, task), record.outcome, attemptsOf(record, live.tries));
+    return ended(
+      taskName(live.id, task),
+      record.outcome,
+      attemptsOf(record, live.tries, live.isGang),
+    );
   const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
   const reasons = stopped ? [stopped, ...live.reasons] : live.reasons;
   return {
@@ -115,7 +128,7 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     forecast: live.forecast,
     stuck: live.stuck || stopped !== undefined,
     change: live.change.map(toStep),
-    attempts: attemptsOf(record, live.tries),
+    attempts: attemptsOf(record, live.tries, live.isGang),
   };
 }
 
@@ -212,14 +225,18 @@ function labelOptions(labels: Labels): string {
 // ── what became of its attempts ──────────────────────────────────────────────────────────
 
 /** Describes each ended attempt, in order: why it ended and why the task was retried. */
-function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined) {
+function attemptsOf({ attempts, outcome }: TaskRecord, tries: number | undefined, isGang = false) {
   let failures = 0;
   const told = attempts
     .toSorted((a, b) => a.attempt - b.attempt)
     .map((record) => {
       if (record.charged && record.code !== endReasons.workerLost.code) failures++;
       const { attempt, worker } = record;
-      return { attempt, worker, text: attemptText(record, failures, tries) };
+      return {
+        attempt,
+        worker,
+        text: isGang ? memberText(record) : attemptText(record, failures, tries),
+      };
     });
   if (outcome && outcome.attempt > 0) {
     const { attempt, worker } = outcome;
@@ -252,6 +269,14 @@ function attemptText(record: AttemptRecord, failures: number, tries: number | un
   if (!charged) return `${reason}${why}. This does not count as a failure.`;
   const of = tries === undefined ? "" : ` of ${tries}`;
   return `${reason}${why}. Failure ${failures}${of}; it was tried again.`;
+}
+
+/** Failures are counted for the whole gang, so one member's attempts do not tell their number. */
+function memberText({ code, charged, error }: AttemptRecord): string {
+  const message = errorMessage(error);
+  const why = message === undefined ? "" : `: ${firstLine(message).replace(/\.$/, "")}`;
+  const counts = charged ? " This counts as one failure of its gang." : "";
+  return `${sentence(outcomeReason(code).text)}${why}.${counts}`;
 }
 
 function sentence(text: string): string {
