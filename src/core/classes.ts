@@ -58,6 +58,7 @@ function classOf(state: State, job: Job): TaskClass {
   if (found) return found;
   const made = makeClass(job);
   state.classes.set(made.key, made);
+  if (job.gang) state.gangs.classes.add(made.key);
   const queue = present(state.queues.get(made.queue), `queue ${made.queue}`);
   const others = state.classesOf.get(queue);
   if (others) others.add(made);
@@ -68,6 +69,7 @@ function classOf(state: State, job: Job): TaskClass {
 /** Drops an empty class, so that classes for one-off needs do not pile up. */
 function dropClass(state: State, own: TaskClass): void {
   state.classes.delete(own.key);
+  if (state.gangs.classes.size > 0) state.gangs.classes.delete(own.key);
   const queue = present(state.queues.get(own.queue), `queue ${own.queue}`);
   const others = state.classesOf.get(queue);
   others?.delete(own);

@@ -30,7 +30,6 @@ import { keyChanged } from "./open-jobs.ts";
 import { sumPart } from "./sums.ts";
 import { addTimer } from "./timers.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
-import { noteGangReady } from "./work/gang.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -308,7 +307,7 @@ function runOf(state: State, job: Job): RunColumns {
 
 function becameReady(state: State, job: Job, first: number, added: number): void {
   if (added === 0) return;
-  if (job.gang) noteGangReady(state.gangs, job.number, job.gang, state.time);
+  if (job.gang && job.gang.since < 0) job.gang.since = state.time;
   job.tasks.readyFrom = Math.min(job.tasks.readyFrom, first);
   readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0);
   state.touched.jobs.add(job.number);

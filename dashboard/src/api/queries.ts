@@ -9,9 +9,11 @@ import type {
   NameView,
   Page,
   TaskView,
+  UncountedPage,
 } from "../../../src/client/index.ts";
 import { client } from "./client.ts";
 import { isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
+import { roundsOf, type Member } from "./rounds.ts";
 
 /** The polling interval for data that has events, in case one is missed. */
 const fallbackMs = 15_000;
@@ -145,6 +147,28 @@ export const useWorkerAttempts = (worker: string) =>
     queryKey: ["worker attempts", worker],
     queryFn: ({ signal }) => client.workerAttempts(worker, { limit: 100 }, { signal }),
     refetchInterval: pollMs,
+  });
+
+/** Enough for the two newest rounds of the largest gang. */
+const roundPagesMax = 3;
+
+/** The newest rounds of a gang. A member's start or end is no event, so they are polled while the gang runs. */
+export const useRounds = ({ id, tasks, counts, attempts, ended }: JobView) =>
+  useQuery({
+    queryKey: ["rounds", id, attempts, counts.assigned === 0, ended],
+    queryFn: async ({ signal }) => {
+      const members: Member[] = [];
+      let cursor: string | null = null;
+      for (let page = 0; page === 0 || (cursor !== null && page < roundPagesMax); page++) {
+        const query = { limit: 1_000, ...(cursor !== null && { cursor }) };
+        const found: UncountedPage<Member> = await client.jobAttempts(id, query, { signal });
+        members.push(...found.items);
+        cursor = found.nextCursor;
+      }
+      return roundsOf(members, tasks);
+    },
+    placeholderData: keepPreviousData,
+    refetchInterval: ended === null ? pollMs : false,
   });
 
 /** The lines of all the job's attempts, merged by time. */

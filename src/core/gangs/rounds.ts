@@ -52,7 +52,6 @@ function applyRoundStarted(state: State, job: Job, { round, hosts }: RoundStarte
   gang.round = round;
   gang.hosts = hosts;
   unreserve(state, job);
-  state.gangs.ready.delete(job.number);
   state.touched.jobs.add(job.number);
 }
 
@@ -90,6 +89,8 @@ function applyRoundEnded(state: State, job: Job, verdict: RoundVerdict, effects:
     for (const end of ends) {
       effects.push(endedAttempt(job, end, end.task === verdict.blamed));
       if (verdict.blamed !== null) chargeFailure(state, job, end.task);
+      job.runMicros += end.micros;
+      if (end.micros > 0) job.runCount++;
     }
     gangOf(job).setbacks = verdict.setbacks;
     backOffAll(state, job, verdict.until);

@@ -210,7 +210,7 @@ describe("a gang that has waited for a minute", () => {
     expect(cluster.why(job)).toMatch("0 have it. It has reserved 2 workers.");
     expect(cluster.why(stream, 100)).toMatch(`w1, w2: reserved for the gang ${job.id}.`);
     expect(streamsPast(cluster, stream, job)).toBe(true);
-    expect(cluster.state.reserved.size).toBe(0);
+    expect([cluster.state.reserved.has(1), job.gang?.reserved]).toEqual([false, null]);
   });
 
   test.each(["queue", "key"])("is not starved under the limit of its %s", (of) => {

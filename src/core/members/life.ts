@@ -2,15 +2,10 @@
 // ends, or is loaded from a snapshot.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
-import { taskState } from "../../protocol/model.ts";
 import { copyAs } from "../arrays.ts";
 import type { Effect } from "../effect.ts";
 import type { Job, State } from "../state.ts";
 import { endedAttempt, gangOf, takeEnds } from "./ends.ts";
-
-export function isReady({ tasks, stopping }: Job): boolean {
-  return stopping === null && (tasks.counts[taskState.ready] ?? 0) > 0;
-}
 
 /** Makes this gang the one that reserves. Its class must have ready tasks. */
 export function reserveFor(state: State, job: Job, workers: readonly WorkerNumber[]): void {
@@ -35,7 +30,6 @@ export function unreserve(state: State, job: Job): void {
 /** A gang that is cancelled in the middle of a round keeps the attempts that had ended, with their logs. */
 export function gangEnded(state: State, job: Job, effects: Effect[]): void {
   unreserve(state, job);
-  state.gangs.ready.delete(job.number);
   for (const end of takeEnds(state, job)) effects.push(endedAttempt(job, end, false));
 }
 
@@ -44,6 +38,5 @@ export function deriveGang(state: State, job: Job): void {
   const gang = gangOf(job);
   // The values are views into the snapshot, which must not stay in memory.
   gang.ends = gang.ends.map((end) => ({ ...end, value: copyAs(Uint8Array, end.value) }));
-  if (isReady(job)) state.gangs.ready.add(job.number);
   if (gang.reserved !== null) reserveFor(state, job, gang.reserved);
 }

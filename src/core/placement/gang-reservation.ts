@@ -9,10 +9,9 @@ import { servicesQueue } from "../../protocol/model.ts";
 import { present } from "../invariants.ts";
 import { keyPaceOf } from "../marks/rates.ts";
 import { gangOf } from "../members/ends.ts";
-import { isReady } from "../members/life.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { isSuitable, keeps, keyRoom, queueRoom } from "./filters.ts";
+import { isSuitable, keeps, queueRoom } from "./filters.ts";
 import { allowancesOf, chooseBerths, fullBerths, isAllowed, sumOf } from "./gang-room.ts";
 
 /** The most workers that one turn checks, over all gangs that might reserve. */
@@ -26,7 +25,6 @@ export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number
     gangs.justFreed = false;
     return turn.time;
   }
-  if (gangs.ready.size === 0) return Infinity;
   const { starved, nextAt } = starvedGangs(turn);
   const workers = [...state.workers.values()].filter(({ number }) => !resting.has(number));
   /** Class → the room that its gangs found. A younger gang finds no more. */
@@ -55,16 +53,21 @@ export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number
   return nextAt;
 }
 
-/** The gangs that may reserve: the most urgent first, and then the one that has waited longest. */
+/**
+ * The gangs that may reserve: the most urgent first, and then the one that has waited longest.
+ * Only the oldest of each class are considered, so that a long line of gangs does not slow down every turn.
+ */
 function starvedGangs({ state, time }: Turn): { starved: Job[]; nextAt: number } {
   const starved: Job[] = [];
   let nextAt = Infinity;
-  for (const number of state.gangs.ready) {
-    const job = state.jobs.get(number);
-    if (!job || !isReady(job)) continue;
-    const at = gangOf(job).since + limits.reserveAfterMs;
-    if (at > time) nextAt = Math.min(nextAt, at);
-    else if (isNext(state, job)) starved.push(job);
+  for (const key of state.gangs.classes) {
+    const { jobs, head } = present(state.classes.get(key), `class ${key}`).open;
+    for (const number of jobs.slice(head, head + limits.headTasksMax)) {
+      const job = present(state.jobs.get(number), "job of a class");
+      const at = gangOf(job).since + limits.reserveAfterMs;
+      if (at > time) nextAt = Math.min(nextAt, at);
+      else if (isNext(state, job)) starved.push(job);
+    }
   }
   starved.sort(
     (a, b) =>
@@ -76,11 +79,7 @@ function starvedGangs({ state, time }: Turn): { starved: Job[]; nextAt: number }
 /** Whether placement would look at the gang now, and its limits could ever let it start. */
 function isNext(state: State, job: Job): boolean {
   const queue = present(state.queues.get(job.spec.queue), "queue");
-  if (queueRoom(queue) === 0 || keyRoom(state, job) === 0) return false;
-  const key = job.spec.concurrency?.key;
-  if (key !== undefined && state.keyLines.get(key)?.get(job.classKey)?.shown !== job.number) {
-    return false;
-  }
+  if (job.stopping !== null || queueRoom(queue) === 0) return false;
   return allowancesOf(state, job).every(({ limit }) => job.tasks.count <= limit);
 }
 

@@ -25,6 +25,7 @@ export function placeGang(turn: Turn, room: Room, own: TaskClass, hostOf?: HostO
   const { suitable } = shapeOf(room, first, own);
   room.looks -= suitable.length;
   const free = freeBerths(first, suitable).filter(({ worker }) => host(worker) !== undefined);
+  if (sumOf(free) < 2) return 0;
   // All gangs of the class find the same room, except the one that has reserved some.
   const common = free.filter(({ worker }) => !isKeptFrom(state, null, own, worker));
   const commonCount = sumOf(common);

@@ -55,7 +55,8 @@ const looksPerClass = 6;
 /** Emits `assigned` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
   const { gangs } = turn.state;
-  if (gangs.ready.size === 0 && !gangs.justFreed) return placeClasses(turn, options);
+  if (gangs.classes.size + gangs.reserving === 0 && !gangs.justFreed)
+    return placeClasses(turn, options);
   const reserveAt = reserveForGang(turn, options.resting);
   const { more, recalls, lookAt } = placeClasses(turn, options);
   const isDue = gangs.justFreed || reserveAt <= turn.time;

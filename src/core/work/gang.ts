@@ -34,8 +34,8 @@ export interface MemberEnd extends OutcomeItem {
 
 /** Derived from the jobs, and never stored. */
 export interface Gangs {
-  /** The gangs that are ready, and some that no longer are. */
-  readonly ready: Set<JobNumber>;
+  /** The keys of the classes that have ready gangs. */
+  readonly classes: Set<string>;
   /** The gang that reserves, or 0. */
   reserving: JobNumber;
   /** A gang has just given up its workers, so classes that have waited longer may reserve them first. */
@@ -109,13 +109,7 @@ export function createGang(): Gang {
 }
 
 export function createGangs(): Gangs {
-  return { ready: new Set(), reserving: 0, justFreed: false };
-}
-
-/** Call this when the tasks of a gang have become ready. */
-export function noteGangReady(gangs: Gangs, job: JobNumber, gang: Gang, time: number): void {
-  if (gang.since < 0) gang.since = time;
-  gangs.ready.add(job);
+  return { classes: new Set(), reserving: 0, justFreed: false };
 }
 
 /** Whatever wakes or ends some tasks of a gang does so to all of them. */

@@ -48,6 +48,32 @@ function submitWithRate(cluster: ServiceCluster, of: string, rate: Rate): Job {
   return cluster.submit({ tasks: 10_000, spec: { concurrency } });
 }
 
+describe("a pool grows for a gang", () => {
+  function withGang(tasks: number, max: number) {
+    const made = pool({ max });
+    made.cluster.state.featureLevel = workLevel;
+    return { ...made, job: made.cluster.submit({ tasks, spec: { gang: true } }) };
+  }
+
+  test("to the room of all members at once, although their run time is unknown", () => {
+    expect(withGang(12, 20).pass(300).at(-1)).toBe(6);
+  });
+
+  test("not at all if its maximum could not hold the gang", () => {
+    const { pass, news, job } = withGang(12, 5);
+    expect(pass(300)).toEqual([0]);
+    expect(news(job)).toEqual([
+      "Pool gpu adds no machines for it: its maximum of 5 machines is not enough.",
+    ]);
+  });
+
+  test("not at all if the limit of its queue holds it back", () => {
+    const { cluster, pass } = withGang(12, 20);
+    cluster.setQueue({ runningMax: 8 });
+    expect(pass(300)).toEqual([0]);
+  });
+});
+
 describe("a pool grows", () => {
   test.each(["queue", "key"])("only to the slots that the rate of a %s keeps busy", (of) => {
     const { cluster, pass } = pool();

@@ -9,6 +9,7 @@ import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
+import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 
 export function Summary({ job }: { readonly job: JobView }) {
@@ -25,6 +26,7 @@ export function Summary({ job }: { readonly job: JobView }) {
     <div className="stack">
       {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
       <JobWhy job={job} />
+      {job.gang ? <Rounds key={job.id} job={job} /> : null}
       <Card
         title="Errors"
         note={
