@@ -132,6 +132,16 @@ function serviceCallsOf(client: Client) {
     setService: () => client.setService("web", { restart: true }),
     waitForVersion: () => client.waitForVersion("web", 1),
     removeService: () => client.removeService("web"),
+    schedules: () => client.schedules(),
+    schedule: () => client.schedule("nightly"),
+    setSchedule: () =>
+      client.setSchedule("nightly", {
+        everyMs: 1_000,
+        spec: { task: "t", code: { kind: "command", argv: ["x"] } },
+      }),
+    pauseSchedule: () => client.pauseSchedule("nightly", { paused: true }),
+    removeSchedule: () => client.removeSchedule("nightly"),
+    runSchedule: () => client.runSchedule("nightly"),
     gateways: () => client.gateways(),
     gatewayBeat: () => client.gatewayBeat("gw", firstBeat),
   };

@@ -33,7 +33,7 @@ export function adopted(master: PerformingParts, state: State): void {
   sessions.mastersChanged(addressesOf(state));
   sessions.tokensChanged(state);
   services?.term?.rebuilt(state);
-  master.planner?.changed();
+  master.planner?.start();
   hub.missed();
 }
 
@@ -54,6 +54,7 @@ export function perform(
       copies.elected();
       sessions.elected(state.term, state);
       services?.elected(state);
+      master.planner?.start();
       // The previous leader may have died between appending a trim and carrying it out.
       if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }
@@ -61,7 +62,6 @@ export function perform(
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
     if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
     if (rare.length > 0) services?.term?.performed(state, rare);
-    if (durable.elected || rare.some(({ kind }) => kind === "schedule")) master.planner?.changed();
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
     feedArchive(state, durable, master.archive);
@@ -108,7 +108,7 @@ function isRare(effect: Effect): effect is Rare {
   }
 }
 
-/** Deletes the payloads or batches that an entry has released, and checks the copies of new blobs. */
+/** Deletes the payloads or batches that an entry has released, and follows up on new blobs and schedules. */
 function housekeep(
   effect: Rare,
   { index }: Durable,
@@ -123,7 +123,8 @@ function housekeep(
     blobs?.term?.freed(unneeded);
   } else if (effect.kind === "blobsUsed") {
     for (const hash of effect.hashes) blobs?.term?.recheck(hash);
-  } else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
+  } else if (effect.kind === "schedule") master.planner?.changed(effect.name);
+  else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
 }
 
 /** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */

@@ -21,6 +21,14 @@ export function tokenStatus(token: Token, wall: number): TokenStatus {
   return usedUp ? "usedUp" : "valid";
 }
 
+/** Whether this token lets passes and schedules act in the name of `by`. */
+export function vouchesFor(token: Token | undefined, by: string, wall: number): boolean {
+  if (token?.name !== by || token.invitation !== null) return false;
+  const maySubmit =
+    token.role === "submitter" || token.role === "operator" || token.role === "admin";
+  return maySubmit && tokenStatus(token, wall) === "valid";
+}
+
 export function tokensNamed(state: State, name: string): Token[] {
   return [...state.tokens.values()].filter((token) => token.name === name);
 }

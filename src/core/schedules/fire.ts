@@ -5,11 +5,12 @@
 import { limits } from "../../protocol/limits.ts";
 import { ownTokenName, type JobSpec } from "../../protocol/model.ts";
 import { findKey } from "../commands/keys.ts";
-import { tokenStatus } from "../commands/token-table.ts";
+import { vouchesFor } from "../commands/token-table.ts";
 import type { RequestKey } from "../entry.ts";
 import { submit, type Submitted } from "../flows/submit.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleFired, Skip } from "../work/schedule.ts";
 import { latestTime, timeAfter, type Calendar } from "./calendar.ts";
@@ -55,6 +56,7 @@ export function needsFiring({ paused, nextWall, plannedWall }: Schedule, wall: n
   return paused === null && (nextWall <= wall || hasSteppedBack(plannedWall, wall));
 }
 
+/** `wall` is the latest time that has come. Earlier ones make no runs of their own (C3). */
 function runOrSkip(
   turn: Turn,
   schedule: Schedule,
@@ -64,11 +66,25 @@ function runOrSkip(
   if (schedule.settings.missed === "none" && turn.wall - wall > limits.scheduleLateMs) {
     return { kind: "late", why: "It was more than a minute late." };
   }
+  const queued = queuedRun(turn.state, schedule);
+  if (queued) return { kind: "overlap", why: `Job ${queued.id.slice(0, 8)} had not started.` };
   const answer = submitRun(turn, schedule, { ...run, wall, key: null, isAside: false });
   if (!answer.ok) return { kind: "refused", why: answer.message };
   if (answer.isNew) return run.id;
   const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
   return { kind: "overlap", why: `Job ${id.slice(0, 8)} had not ended.` };
+}
+
+/**
+ * With `follow`, the last run if it waits only for its turn. It keeps its place. If each new run replaced it at
+ * the end of the queue, a backlog that is longer than the interval would let none of them start.
+ */
+function queuedRun(state: State, { settings, last, setWall }: Schedule): Job | undefined {
+  const job = state.jobs.get(state.jobNumbers.get(last?.job ?? "") ?? 0);
+  if (settings.overlap !== "follow" || job?.spec.unique === undefined) return undefined;
+  const isQueued = job.startedWall === 0 && job.waitsFor.size === 0 && job.stopping === null;
+  // New settings may be the cure for a run that cannot start.
+  return isQueued && job.ended === "" && job.createdWall > setWall ? job : undefined;
 }
 
 export interface RunScheduleRequest extends ScheduleRequest, NewRun {
@@ -120,11 +136,7 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
 /** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */
 function checkSubmitter({ state, wall }: Turn, by: string): Refusal | undefined {
   if (by === ownTokenName) return undefined;
-  for (const token of state.tokens.values()) {
-    if (token.name !== by || token.invitation !== null) continue;
-    const maySubmit = ["submitter", "operator", "admin"].includes(token.role);
-    if (maySubmit && tokenStatus(token, wall) === "valid") return undefined;
-  }
+  for (const token of state.tokens.values()) if (vouchesFor(token, by, wall)) return undefined;
   return refuse("conflict", `Its owner, ${by}, no longer has a token that may submit.`, {
     hint: `Run \`skein token create ${by}\`, or set the schedule again with another token.`,
   });

@@ -8,12 +8,11 @@
 import { timingSafeEqual } from "node:crypto";
 import { workerOf } from "../../core/columns.ts";
 import { workLevel } from "../../core/commands/feature-level.ts";
-import { tokenStatus } from "../../core/commands/token-table.ts";
+import { vouchesFor } from "../../core/commands/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
 import { passSecret } from "../../payloads/transfer/passes.ts";
-import { may } from "../../protocol/access/may.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model.ts";
@@ -70,11 +69,7 @@ export class Passes {
     const { by } = job.spec;
     if (by === ownTokenName) return true;
     const wall = this.#ports.clock.wall();
-    const vouches = (token: Token | undefined) =>
-      token?.name === by &&
-      token.invitation === null &&
-      may.submit.some((role) => role === token.role) &&
-      tokenStatus(token, wall) === "valid";
+    const vouches = (token: Token | undefined) => vouchesFor(token, by, wall);
     if (vouches(tokens.get(this.#vouchers.get(job) ?? ""))) return true;
     const voucher = [...tokens.values()].find(vouches);
     if (voucher) this.#vouchers.set(job, voucher.hash);

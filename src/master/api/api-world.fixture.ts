@@ -159,6 +159,7 @@ export class ApiWorld {
         part.stop();
       wired.peers.stop("the test is over");
       wired.metrics.stop();
+      wired.planner.stop();
     };
     await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;

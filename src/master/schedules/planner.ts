@@ -3,12 +3,13 @@
 //
 // - Timers follow the monotonic clock, which misses a step of the wall clock and may stand still while a laptop
 //   sleeps. So the planner never waits longer than `scheduleLookMs`.
-// - It reads all schedules only after a change, or when one of them needs it. Any other look compares two numbers.
+// - It reads all schedules only when one of them may be due. Any other look compares two numbers.
 // - It asks for a few runs at a time, so that other requests get their turns when thousands are due at midnight.
 
 import { hasSteppedBack } from "../../core/schedules/change.ts";
 import { needsFiring, type Fired } from "../../core/schedules/fire.ts";
 import type { State } from "../../core/state.ts";
+import type { Schedule } from "../../core/work/schedule.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Loop } from "../loop/loop.ts";
@@ -26,8 +27,8 @@ export class Planner {
   /** The times that came due while this master led, by what became of them. */
   readonly totals = { started: 0, late: 0, overlap: 0, refused: 0 };
   readonly #ports: PlannerPorts;
-  /** The earliest time that a schedule waits for, and the latest at which one was planned. Null after a change. */
-  #bounds: { readonly nextWall: number; readonly plannedWall: number } | null = null;
+  /** No schedule waits for an earlier time than `nextWall`, and none was planned after `plannedWall`. */
+  #bounds = { nextWall: 0, plannedWall: 0 };
   /** The names that are due and have not been asked for yet. */
   #due: string[] = [];
   #inFlight = 0;
@@ -37,10 +38,17 @@ export class Planner {
     this.#ports = ports;
   }
 
-  /** Call this when this master is elected, when its state is rebuilt, and when a schedule has changed. */
-  changed(): void {
-    this.#bounds = null;
+  /** Call this when this master is elected, and when its state has been rebuilt. */
+  start(): void {
+    this.#bounds.nextWall = 0;
     this.#lookIn(0);
+  }
+
+  changed(name: string): void {
+    const schedule = this.#ports.loop.peek(({ schedules }) => schedules.get(name));
+    const { nextWall } = this.#bounds;
+    if (schedule) this.#include(schedule);
+    if (this.#bounds.nextWall < nextWall) this.#lookIn(0);
   }
 
   stop(): void {
@@ -62,24 +70,28 @@ export class Planner {
     if (this.#due.length === 0 && this.#mayBeDue(wall))
       loop.peek((state) => this.#read(state, wall));
     if (this.#due.length > 0) return loop.peek((state) => this.#fire(state));
-    const nextWall = this.#bounds?.nextWall ?? Infinity;
+    const { nextWall } = this.#bounds;
     if (nextWall < Infinity) this.#lookIn(Math.min(nextWall - wall, limits.scheduleLookMs));
   }
 
   #mayBeDue(wall: number): boolean {
-    const bounds = this.#bounds;
-    return bounds === null || bounds.nextWall <= wall || hasSteppedBack(bounds.plannedWall, wall);
+    const { nextWall, plannedWall } = this.#bounds;
+    return nextWall <= wall || hasSteppedBack(plannedWall, wall);
   }
 
   #read({ schedules }: State, wall: number): void {
-    let [nextWall, plannedWall] = [Infinity, 0];
+    this.#bounds = { nextWall: Infinity, plannedWall: 0 };
     for (const schedule of schedules.values()) {
-      if (schedule.paused !== null) continue;
       if (needsFiring(schedule, wall)) this.#due.push(schedule.name);
-      nextWall = Math.min(nextWall, schedule.nextWall);
-      plannedWall = Math.max(plannedWall, schedule.plannedWall);
+      this.#include(schedule);
     }
-    this.#bounds = { nextWall, plannedWall };
+  }
+
+  #include({ paused, nextWall, plannedWall }: Schedule): void {
+    if (paused !== null) return;
+    const bounds = this.#bounds;
+    bounds.nextWall = Math.min(bounds.nextWall, nextWall);
+    bounds.plannedWall = Math.max(bounds.plannedWall, plannedWall);
   }
 
   #fire({ schedules }: State): void {

@@ -62,6 +62,8 @@ export const endedTokensSchema = z.object({
   jobsTotal: z.int(),
   /** The services whose replicas act in this name. They go on, but their passes are refused. */
   services: z.array(z.string()).optional(),
+  /** The schedules of this name. Their runs are skipped while it has no token. Absent without any. */
+  schedules: z.array(z.string()).optional(),
   /** The tokens and invitations that this name has made, and that still work. */
   made: z.array(tokenSchema),
 });

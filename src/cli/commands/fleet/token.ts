@@ -172,7 +172,7 @@ function defineEnd(end: Command, cli: Cli): void {
 }
 
 function sayEnded(ended: EndedTokensView, cli: Cli): void {
-  const { name, jobs, jobsTotal, made, services = [] } = ended;
+  const { name, jobs, jobsTotal, made, services = [], schedules = [] } = ended;
   cli.say(`${cli.err.symbols.ok} Every token of ${name} has ended.`);
   if (jobsTotal > 0) {
     const text = `${plural(jobsTotal, "job")} of ${name} will go on.`;
@@ -183,6 +183,11 @@ function sayEnded(ended: EndedTokensView, cli: Cli): void {
     const text = `${plural(services.length, "service")} of ${name} will go on, but can no longer use the API.`;
     cli.sayNext(text, ["remove one", "skein service remove NAME"]);
     cli.print(`${services.join("\n")}\n`);
+  }
+  if (schedules.length > 0) {
+    const text = `${plural(schedules.length, "schedule")} of ${name} will make no runs until ${name} has a new token.`;
+    cli.sayNext(text, ["remove one", "skein schedule remove NAME"]);
+    cli.print(`${schedules.join("\n")}\n`);
   }
   if (made.length === 0) return;
   cli.sayNext(`${plural(made.length, "token")} that ${name} made will still work.`, [

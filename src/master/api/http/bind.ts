@@ -51,6 +51,7 @@ export function bindRoutes(
     submit: submitBytesMax,
     part: limits.partBytesMax,
     setService: limits.deployBytesMax,
+    setSchedule: limits.deployBytesMax,
     gatewayBeat: limits.beatBytesMax,
     probe: limits.probeBytesMax + jsonBytesMax,
   };

@@ -77,6 +77,12 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/services/:service/why": people,
   "PATCH /v1/services/:service": "SOAC",
   "DELETE /v1/services/:service": "SOAC",
+  "GET /v1/schedules": people,
+  "GET /v1/schedules/:schedule": people,
+  "PUT /v1/schedules/:schedule": "SOAC",
+  "PATCH /v1/schedules/:schedule": "SOAC",
+  "POST /v1/schedules/:schedule/run": "SOAC",
+  "DELETE /v1/schedules/:schedule": "SOAC",
   "GET /v1/gateways": "SsOAC",
   "POST /v1/gateways/:gateway": "CG",
   "PATCH /v1/queues/:queue": "OAC",
@@ -102,6 +108,8 @@ const table: Readonly<Record<string, string>> = {
   // This row ends the callers' tokens, so it comes last.
   "POST /v1/leave": "VSsOACWw",
 };
+
+const daily = { everyMs: 86_400_000, spec: commandSpec };
 
 let world: ApiWorld;
 let callers: Record<string, Holder>;
@@ -141,7 +149,7 @@ beforeAll(async () => {
   await world.register("w1", { gpu: 1_000 });
   const job = await submitAs(world, owner, { open: true, inputs: [] });
   params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
-  Object.assign(params, { service: "web", gateway: "gw" });
+  Object.assign(params, { schedule: "nightly", service: "web", gateway: "gw" });
 });
 afterAll(() => world[Symbol.asyncDispose]());
 
@@ -189,9 +197,16 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
   );
 });
 
-/** Gives the name or the service in the path back to S. */
+/** Gives the name, the schedule or the service in the path back to S. */
 async function keepAsOwner(route: string): Promise<void> {
   if (route.includes(":service")) await patch(world, "web", server, callers["S"]);
+  if (route.includes(":schedule")) {
+    await world.call("DELETE", "/v1/schedules/nightly");
+    await world.call("PUT", "/v1/schedules/nightly", {
+      ...callers["S"],
+      body: JSON.stringify(daily),
+    });
+  }
   if (!/^(PUT|DELETE) \/v1\/data/.test(route)) return;
   await world.call("DELETE", "/v1/data/target");
   await world.call("PUT", "/v1/data/target", { ...callers["S"], body: "1" });
@@ -217,6 +232,9 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:retry": json({ filter: "by:sam" }),
     "PATCH /v1/queues/:queue": json({ weight: 7 }),
     "PATCH /v1/services/:service": json({ concurrency: 7 }),
+    "PUT /v1/schedules/:schedule": json(daily),
+    "PATCH /v1/schedules/:schedule": json({ paused: true }),
+    "POST /v1/schedules/:schedule/run": json({}),
     "POST /v1/gateways/:gateway": json(firstBeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
     "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),

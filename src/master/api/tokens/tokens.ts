@@ -88,9 +88,15 @@ export async function handleEndTokens(
       jobs: jobs.slice(-jobsShownMax).map(({ id, spec }) => ({ id, name: spec.task })),
       jobsTotal: jobs.length,
       services: servicesActingAs(state, name),
+      ...schedulesOf(state, name),
       made: views.filter((view) => view.by === name && isActive(view)),
     };
   });
+}
+
+function schedulesOf({ schedules }: State, name: string): { schedules?: string[] } {
+  const own = [...schedules.values()].filter(({ settings }) => settings.spec.by === name);
+  return own.length === 0 ? {} : { schedules: own.map((one) => one.name).sort() };
 }
 
 function servicesActingAs({ services }: State, name: string): string[] {

@@ -1,0 +1,94 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { endReasons } from "../../../protocol/model.ts";
+import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
+import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";
+
+let world: ApiWorld;
+beforeEach(async () => void (world = await ApiWorld.open()));
+afterEach(() => world[Symbol.asyncDispose]());
+
+const daily = { everyMs: 86_400_000, spec: commandSpec };
+const put = (body: object, name = "s", who?: Holder) =>
+  world.call("PUT", `/v1/schedules/${name}`, { ...who, body: JSON.stringify(body) });
+const run = (body: object = {}, asked = {}) => world.post("/v1/schedules/s/run", body, asked);
+const gone = "f".repeat(64);
+
+test.each([
+  [{ everyMs: undefined }, "needs either a cron expression or an interval"],
+  [{ cron: "* * * * *" }, "needs either a cron expression or an interval"],
+  [{ everyMs: 999 }, "An interval of 999 ms is too short"],
+  [{ timezone: "UTC" }, "An interval has no time zone"],
+  [{ everyMs: undefined, cron: "0 0 31 2 *" }, "never falls due"],
+  [{ inputs: [1], lines: "1\n" }, "either inputs or lines"],
+  [{ inputs: Array(300).fill("x".repeat(1_000)) }, "The inputs of a schedule have at most"],
+  [{ lines: '@{"value":1,"refs":[{"job":"4f2a"}]}\n' }, "cannot refer to the outputs of a job"],
+  [{ lines: `@{"stored":{"hash":"${gone}","size":1}}\n` }, "is not stored"],
+  [{ spec: { task: "t", code: { kind: "function", bundle: gone } } }, "is not stored"],
+  [{ spec: { ...commandSpec, after: [] } }, "after"],
+  [{ spec: { ...commandSpec, onFailure: "ask" } }, "would hold back the next runs"],
+  [{ spec: { ...commandSpec, unique: "a" }, overlap: "allow" }, 'cannot have the overlap "allow"'],
+  [{ spec: { ...commandSpec, gang: true } }, "A gang has 2 to"],
+])("a schedule that could never run is refused: %#", async (more, text) => {
+  const answer = await put({ ...daily, ...more });
+  expect(said(answer)).toMatch(/^4\d\d /);
+  expect(said(answer)).toContain(text);
+  expect((await world.get("/v1/schedules")).json).toMatchObject({ total: 0 });
+});
+
+test("no view and no row of the timeline has the value of a variable", async () => {
+  const code = { ...commandSpec.code, env: { SECRET: "hunter2" } };
+  const set = await put({ ...daily, spec: { ...commandSpec, code } });
+  expect(set.json).toMatchObject({ env: ["SECRET"], changed: true });
+  const paths = ["/v1/schedules", "/v1/schedules/s", "/v1/events"];
+  const answers = [set, await run(), ...(await Promise.all(paths.map((one) => world.get(one))))];
+  expect(answers.at(-1)?.text).toContain("Schedule s is set to run echo every 86400 s");
+  for (const { text } of answers) expect(text).not.toContain("hunter2");
+});
+
+test("a schedule remembers how its runs ended, and the metrics count those that fail", async () => {
+  const worker = await world.register();
+  await put(daily);
+  const end = async (code: number) => {
+    const job = String((await run()).json["id"]);
+    await world.work(worker, job, () => ({ code, text: "{}" }));
+    return (await world.get("/v1/schedules/s")).json;
+  };
+  await end(endReasons.exit.code);
+  expect(await end(endReasons.exit.code)).toMatchObject({ last: { ended: "failed" }, failures: 2 });
+  expect((await world.get("/metrics")).text).toContain('skein_schedules{state="failing"} 1');
+  expect(await end(0)).toMatchObject({ last: { ended: "succeeded" }, failures: 0 });
+});
+
+test("a request for a run makes one job however often it is sent, and says when overlap skipped it", async () => {
+  await put({ ...daily, overlap: "skip" });
+  const keyed = { headers: { "idempotency-key": "once" } };
+  const { id } = (await run({}, keyed)).json;
+  expect((await run({}, keyed)).json).toEqual(expect.not.objectContaining({ skipped: true }));
+  expect((await run()).json).toMatchObject({ id, skipped: true });
+  expect((await run({ scheduled: "2027-03-01T02:30:00+01:00" })).json).toMatchObject({
+    schedule: "s",
+    labels: { scheduled: "2027-03-01T01:30:00.000Z" },
+  });
+});
+
+test("the list comes in pages, by name", async () => {
+  for (const name of ["b", "ab", "aa", "ac"]) await put(daily, name);
+  const first = (await world.get("/v1/schedules?prefix=a&limit=2")).json;
+  expect(first).toMatchObject({ total: 3, items: [{ name: "aa" }, { name: "ab" }] });
+  const rest = await world.get(`/v1/schedules?prefix=a&cursor=${String(first["nextCursor"])}`);
+  expect(rest.json).toMatchObject({ items: [{ name: "ac" }], nextCursor: null });
+});
+
+test("ending a person's tokens stops their schedules until somebody else sets them", async () => {
+  await put({ ...daily, everyMs: 1_000 }, "s", await holder(world, "submitter", "ana"));
+  expect((await endName(world, "ana")).json).toMatchObject({ schedules: ["s"] });
+  const why = "Its owner, ana, no longer has a token that may submit.";
+  expect(said(await run())).toBe(`409 ${why}`);
+  const status = async () => (await world.get("/v1/status")).text;
+  await expect
+    .poll(status, { timeout: 60_000 })
+    .toContain(`Schedule s could not make its last run. ${why}`);
+  await put(daily, "s", await holder(world, "operator", "olga"));
+  expect((await run()).json).toMatchObject({ by: "olga" });
+  expect(await status()).not.toContain("Schedule s");
+});
