@@ -87,6 +87,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "run a TypeScript task or a command once for each input",
       load: async () => (await import("./commands/map.ts")).defineMap,
     },
+    {
+      name: "schedule",
+      summary: "run a command or a task at set times",
+      load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
+    },
   ],
   "Serve requests:": [
     {

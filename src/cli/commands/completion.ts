@@ -115,6 +115,10 @@ const asked: Readonly<
     const { items } = await client.services({ signal });
     return items.map(({ name, state }) => ({ value: name, text: `service, ${state}` }));
   },
+  schedules: async (client, signal) => {
+    const { items } = await client.schedules({}, { signal });
+    return items.map(({ name, task }) => ({ value: name, text: `schedule of ${task}` }));
+  },
   jobsAndServices: async (...call) =>
     // An older master has no services.
     (await Promise.all([asked.jobs(...call), asked.services(...call).catch(() => [])])).flat(),

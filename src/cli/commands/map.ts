@@ -4,7 +4,6 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import type { Task } from "../../sdk/task.ts";
-import { loadTasks } from "../../sdk/bundling/load-tasks.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
@@ -14,6 +13,7 @@ import { usageError } from "../text/errors.ts";
 import { plural } from "../text/format.ts";
 import { allOf, readInputs, readRowFiles, type MapInputs } from "../inputs/inputs.ts";
 import { jobOptions } from "../submit/job-options.ts";
+import { loadTask } from "../submit/load-task.ts";
 import { MapRun, type MapRunOptions } from "../submit/map-run.ts";
 import { clusterOptions, collected, described, jsonOption } from "../invocation/options.ts";
 import { fillCommand } from "../inputs/placeholders.ts";
@@ -163,25 +163,4 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
     const how = isTable ? `To read its rows: --rows ${word}` : "To read its lines, add --text.";
     cli.say(`1 input: the path of ${word}. ${how}`);
   }
-}
-
-/** Loads the export that "file.ts#name" names, or the only task of "file.ts". */
-async function loadTask(text: string): Promise<Task<unknown, unknown>> {
-  const at = text.lastIndexOf("#");
-  const [file, name] = at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
-  if (!existsSync(file)) {
-    throw usageError(`There is no file ${file}.`, "Name the module that defines the task.");
-  }
-  const tasks = await loadTasks(file);
-  if (name === undefined && tasks.size > 1) {
-    const names = [...tasks.keys()];
-    throw usageError(
-      `${file} exports ${plural(tasks.size, "task")}: ${names.join(", ")}.`,
-      `Choose one: ${file}#${names[0]}`,
-    );
-  }
-  const task = name === undefined ? [...tasks.values()][0] : tasks.get(name);
-  if (task) return task;
-  const names = [...tasks.keys()].join(", ");
-  throw usageError(`${file} exports no task "${name}".`, `It exports ${names}.`);
 }

@@ -17,6 +17,7 @@ export type Kind =
   | "namesAndJobs"
   | "clusters"
   | "services"
+  | "schedules"
   | "jobsAndServices"
   | "callables";
 
@@ -138,6 +139,7 @@ const kinds: ReadonlyMap<string, Kind> = new Map([
   ["queue", "queues"],
   ["cluster", "clusters"],
   ["service", "services"],
+  ["schedule", "schedules"],
   ["function|service", "callables"],
 ]);
 

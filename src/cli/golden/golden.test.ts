@@ -18,6 +18,7 @@ import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
+import { scheduleRoutes } from "./schedules.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
 import type { Case, Run } from "./transcript.fixture.ts";
@@ -49,6 +50,7 @@ beforeAll(async () => {
     await fakeCluster({
       ...tokenRoutes,
       ...dataRoutes,
+      ...scheduleRoutes,
       ...serviceRoutes(() => places.fake.url),
       ...withFlows(worldRoutes(() => places.fake.url)),
     }),

@@ -10,6 +10,7 @@ import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
 import { fetchService } from "../../../sdk/services/fetch.ts";
 import type { GatewayCalls } from "../../../sdk/services/gateway-calls.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
+import { isJson, oneInput } from "../../inputs/one-input.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
@@ -78,7 +79,7 @@ async function printResult(
   const result = await callWithJson(
     gateways,
     { name, isRepeatable: false },
-    inputOf(text),
+    encodeValue(oneInput(text)),
     options,
   );
   const plain = result === "" ? "null" : toPlain(result);
@@ -96,24 +97,6 @@ async function explained(error: unknown, name: string, client: Client): Promise<
     service.functions.length > 0 ? `Its functions are ${service.functions.join(", ")}. ` : "";
   const hint = `${has}A request needs a path: \`skein call ${name} /\``;
   return new SkeinError(error.code, `${name} is a service, and not a function.`, { hint });
-}
-
-function inputOf(text: string): string {
-  if (isJson(text)) return encodeValue(JSON.parse(text));
-  if (!/^\s*[[{]/.test(text)) return JSON.stringify(text);
-  throw usageError(
-    "The input begins like JSON, but it is not JSON.",
-    `Put it in single quotes, and its names in double quotes: '{"width": 640}'.`,
-  );
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 async function printResponse(

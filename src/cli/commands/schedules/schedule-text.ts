@@ -1,0 +1,89 @@
+// Renders schedules for the terminal. Times are those of each schedule's own zone.
+
+import type { ScheduleView } from "../../../client/index.ts";
+import { commandLine } from "../../../protocol/command-line.ts";
+import {
+  localTime,
+  missedWords,
+  overlapWords,
+} from "../../../protocol/schedules/schedule-words.ts";
+import { timingText } from "../../../protocol/schedules/schedule-words.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { ago, duration, labelText, plural, shortId } from "../../text/format.ts";
+import { fieldList, state, table } from "../../text/render.ts";
+
+export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): string {
+  const style = cli.out;
+  const next = ({ next: [time] }: ScheduleView) =>
+    time === undefined ? state("paused", style) : untilText(time, cli);
+  const last = (one: ScheduleView) => {
+    if (one.skipped)
+      return `${style.yellow("skipped")} ${ago(one.skipped.scheduled, cli.io.now())}`;
+    return one.last ? `${endText(one.last, cli)} ${ago(one.last.scheduled, cli.io.now())}` : "";
+  };
+  return table<ScheduleView>(
+    [
+      { title: "SCHEDULE", cell: ({ name }) => name, shrinks: true },
+      { title: "WHEN", cell: timingText, shrinks: true },
+      { title: "NEXT", cell: next },
+      { title: "LAST", cell: last },
+      { title: "RUNS", cell: ({ command, task }) => command ?? task, shrinks: true, spare: true },
+    ],
+    schedules,
+    style,
+  );
+}
+
+export function schedulePage(schedule: ScheduleView, cli: Cli): string {
+  const { last, skipped, failures, pausedReason, argv } = schedule;
+  const style = cli.out;
+  const paused = `${state("paused", style)}${pausedReason === null ? "" : `: ${pausedReason}`}`;
+  const next = schedule.next.map((time) => `${zoned(schedule, time)}, ${untilText(time, cli)}`);
+  return fieldList(
+    [
+      ["schedule", schedule.name],
+      ["state", schedule.paused ? paused : state("active", style)],
+      ["when", timingText(schedule)],
+      ["next", next.join("\n")],
+      [
+        "last",
+        last
+          ? `${zoned(schedule, last.scheduled)}, job ${shortId(last.job)}, ${endText(last, cli)}`
+          : "none yet",
+      ],
+      ["skipped", skipped ? `${zoned(schedule, skipped.scheduled)}. ${skipped.why}` : ""],
+      ["failed", failures > 0 ? `${plural(failures, "run")} since the last success` : ""],
+      argv ? ["command", commandLine(argv), "verbatim"] : ["task", schedule.task],
+      ["cwd", schedule.cwd],
+      ["env", schedule.env?.join(", ")],
+      ["queue", schedule.queue],
+      ["labels", labelText(schedule.labels)],
+      ["overlap", `${schedule.overlap}: ${overlapWords[schedule.overlap]}`],
+      ["missed", `${schedule.missed}: ${missedWords[schedule.missed]}`],
+      ["owner", schedule.by],
+      ["set", ago(schedule.set, cli.io.now())],
+    ],
+    style,
+  );
+}
+
+export function nextSentence(schedule: ScheduleView, cli: Cli): string {
+  const [time] = schedule.next;
+  if (time === undefined) return "It is paused.";
+  return `Next run: ${zoned(schedule, time)}, ${untilText(time, cli)}.`;
+}
+
+function zoned(schedule: ScheduleView, time: string): string {
+  return `${localTime(schedule, time)} ${schedule.timezone ?? "UTC"}`;
+}
+
+function untilText(time: string, cli: Cli): string {
+  const ms = Date.parse(time) - cli.io.now();
+  const seconds = Math.ceil(ms / 1_000);
+  if (seconds <= 0) return "due";
+  return seconds < 60 ? `in ${seconds} s` : `in ${duration(ms)}`;
+}
+
+function endText({ ended }: NonNullable<ScheduleView["last"]>, cli: Cli): string {
+  return ended === null ? cli.out.cyan("submitted") : state(ended, cli.out);
+}

@@ -1,0 +1,116 @@
+// skein schedule set NAME --cron … | --every …, followed by a command or a task module.
+
+import { Command } from "commander";
+import type { Task } from "../../../sdk/task.ts";
+import type { ScheduleTiming } from "../../../sdk/schedule.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import { oneInput } from "../../inputs/one-input.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { clusterOptions, described, jsonOption, oneOf } from "../../invocation/options.ts";
+import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
+import type { CommandFlags } from "../../submit/command-options.ts";
+import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
+import { usageError } from "../../text/errors.ts";
+import { nextSentence } from "./schedule-text.ts";
+
+interface SetOptions
+  extends
+    ClusterOptions,
+    CommandFlags,
+    Omit<JobOptions, "overlap">,
+    Pick<ScheduleTiming, "missed" | "overlap"> {
+  readonly cron?: string;
+  readonly timezone?: string;
+  readonly every?: string;
+  readonly input?: string;
+}
+
+const about = `Create a schedule, or replace all settings of the one with this name.
+
+It runs a command, as \`skein run\` does, or a TypeScript task. A command finds
+the time that was meant in $SKEIN_SCHEDULED. A paused schedule stays paused.`;
+
+/** These options are about one submit, or mean more for a schedule. */
+const notOfSchedules = ["--key", "--after", "--after-end", "--overlap"];
+
+export function defineSet(set: Command, cli: Cli): void {
+  described(set, about, [
+    "skein schedule set nightly --cron '30 2 * * *' -- /srv/nightly.sh",
+    "skein schedule set mail --cron '0 9 * * MON' --timezone Asia/Tokyo -- send",
+    "skein schedule set refresh --every 1h -- skein call web /refresh",
+    `skein schedule set poll --every 15m ./feeds.ts#poll --input '{"max": 20}'`,
+  ]);
+  set
+    .usage("<schedule> [options] (FILE[#export] | -- COMMAND...)")
+    .argument("<schedule>", "its name")
+    .argument("[work...]", "a module that defines a task, or a command after --")
+    .option("--cron <text>", "minute, hour, day, month and weekday")
+    .option("--timezone <name>", "the zone of --cron, such as Europe/Berlin (default: UTC)")
+    .option("--every <time>", "an interval that counts from now: 30s, 15m, 1d")
+    .option(
+      "--missed <what>",
+      "after an outage: run the last (default), or none",
+      oneOf("last", "none"),
+    )
+    .option(
+      "--overlap <what>",
+      "if the run before goes on: follow (default) or replace it, skip this one, or allow both",
+      oneOf("follow", "replace", "skip", "allow"),
+    )
+    .option("--input <json>", "the input of each run");
+  jsonOption(commandFlags(set));
+  for (const option of jobOptions(new Command()).options) {
+    if (!notOfSchedules.includes(option.long ?? "")) set.addOption(option);
+  }
+  clusterOptions(set).action(
+    async (name: string, words: readonly string[], options: SetOptions) => {
+      const timing = timingOf(options);
+      const { overlap: _, ...ofJob } = options;
+      const wanted = { ...toSubmitOptions(ofJob), signal: cli.io.signal };
+      const input = options.input === undefined ? undefined : oneInput(options.input);
+      const task = await taskOf(words, options, cli);
+      const { Skein } = await import("../../../sdk/skein.ts");
+      const skein = new Skein(await cli.client(options), async () => {});
+      const files = await commandFiles(cli, skein.client, options, { shared: false });
+      const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
+      const schedule = await skein.schedule(name, timing, sent, input, wanted);
+      if (options.json) return cli.json(schedule);
+      const what = schedule.changed ? "is set" : "is unchanged";
+      const text = `${cli.err.symbols.ok} ${name} ${what}. ${nextSentence(schedule, cli)}`;
+      const [label, verb] = schedule.paused ? ["resume", "resume"] : ["try it", "run"];
+      cli.sayNext(text, [label, `skein schedule ${verb} ${name}`]);
+    },
+  );
+}
+
+function timingOf({ cron, timezone, every, missed, overlap }: SetOptions): ScheduleTiming {
+  if (cron !== undefined && every === undefined) return { cron, timezone, missed, overlap };
+  if (cron !== undefined || every === undefined) {
+    throw usageError("Give either --cron or --every.", "--cron '30 2 * * *', or --every 15m");
+  }
+  if (timezone === undefined) return { every, missed, overlap };
+  throw usageError("--timezone requires --cron.", "For a time of day: --cron '30 2 * * *'");
+}
+
+async function taskOf(
+  words: readonly string[],
+  options: SetOptions,
+  cli: Cli,
+): Promise<Task<unknown, unknown>> {
+  const [first, ...rest] = words;
+  const behind = cli.flags.behindDashes?.length ?? 0;
+  if (first !== undefined && behind === words.length) return commandTask([first, ...rest], options);
+  if (first === undefined || rest.length > 0) {
+    const hint = "Put a cron expression in quotes: --cron '30 2 * * *' -- /srv/nightly.sh";
+    throw usageError("Specify one task module, or a command after --.", hint);
+  }
+  if (!/\.[cm]?[jt]sx?(#|$)/.test(first)) {
+    throw usageError(`${first} is not a task module.`, `To run it as a command: -- ${first}`);
+  }
+  const flag = (["in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
+  if (flag !== undefined) {
+    const hint = "Pass what the task needs with --input.";
+    throw usageError(`--${flag} is for a command, not for a task module.`, hint);
+  }
+  return (await import("../../submit/load-task.ts")).loadTask(first);
+}

@@ -1,0 +1,71 @@
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { Said } from "../faults/tools.ts";
+import { ProcessCluster, until } from "./process-cluster.ts";
+import { measure } from "./schedule-tasks.ts";
+
+async function skeinAt({ urls, token }: ProcessCluster, ...args: string[]): Promise<Said> {
+  const said = new Said(args, { SKEIN_URL: urls.join(","), SKEIN_TOKEN: token });
+  expect(await said.ended(), said.stderr).toBe(0);
+  return said;
+}
+
+test("schedules outlast their leader, and a restored copy has them paused, with their code and files", async () => {
+  await using cluster = await ProcessCluster.start({ workers: 1, masters: 2 });
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  const file = join(cluster.dir, "large.bin");
+  writeFileSync(file, randomBytes(200_000));
+  const script = "echo $SKEIN_SCHEDULED $(wc -c < large.bin)";
+  const often = ["--every", "1s", "--overlap", "allow", "--", "sh", "-c", "echo $SKEIN_SCHEDULED"];
+  await skeinAt(cluster, "schedule", "set", "tick", ...often);
+  await skeinAt(
+    cluster,
+    "schedule",
+    "set",
+    "file",
+    "--every",
+    "1d",
+    "--in",
+    file,
+    "--",
+    "sh",
+    "-c",
+    script,
+  );
+  const yearly = () => skein.schedule("yearly", { every: "365d" }, measure, "x".repeat(100_000));
+  expect([(await yearly()).changed, (await yearly()).changed]).toEqual([true, false]);
+
+  const ticks = async () =>
+    (await client.jobs({ filter: "label.schedule=tick", limit: 1_000 })).items;
+  await until(async () => (await ticks()).length > 0);
+  await (await cluster.leader()).kill();
+  const { name } = await cluster.leader().then(() => client.schedule("tick", { strong: true }));
+  const before = (await ticks()).length;
+  await until(async () => (await ticks()).length > before);
+  await client.pauseSchedule(name, { paused: true, reason: "enough" });
+  const jobs = await ticks();
+  expect(new Set(jobs.map(({ labels }) => labels["scheduled"])).size).toBe(jobs.length);
+  for (const { id, labels } of jobs) {
+    expect(await skein.job(id).results()).toMatchObject([{ stdout: `${labels["scheduled"]}\n` }]);
+  }
+
+  const [backup, dir] = [join(cluster.dir, "backup"), join(cluster.dir, "restored")];
+  await skeinAt(cluster, "backup", backup);
+  const restored = await skeinAt(cluster, "restore", backup, "--data", dir);
+  expect(restored.stderr).toContain("The restore paused 2 schedules");
+  await using copy = await ProcessCluster.start({ workers: 1, dir });
+  await using again = await copy.connect();
+  const paused = async () => (await again.client.schedules()).items.filter((one) => one.paused);
+  expect(await paused()).toHaveLength(3);
+  await skeinAt(copy, "schedule", "resume", "--restored");
+  expect(await paused()).toMatchObject([{ name: "tick" }]);
+  const resultOf = async (schedule: string) => {
+    const { id } = await again.client.runSchedule(schedule, { scheduled: "2027-01-01T00:00:00Z" });
+    return again.job(id).results();
+  };
+  expect(await resultOf("yearly")).toEqual([100_000]);
+  expect(await resultOf("file")).toMatchObject([{ stdout: "2027-01-01T00:00:00.000Z 200000\n" }]);
+});
