@@ -9,6 +9,7 @@ import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
 import { Queues } from "./screens/queues.tsx";
+import { Schedules } from "./screens/schedules/schedules.tsx";
 import { Service } from "./screens/services/service.tsx";
 import { Services } from "./screens/services/services.tsx";
 import { Task } from "./screens/task/task.tsx";
@@ -65,6 +66,7 @@ export const router = createRouter({
     jobs,
     job,
     at("/jobs/$job/$task", Task),
+    at("/schedules", Schedules),
     at("/services", Services),
     at("/services/$service", Service),
     at("/workers", Workers),

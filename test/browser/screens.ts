@@ -35,6 +35,7 @@ const screensOf = ({ rendered, failed, running, waiting, dead }: Studio): readon
   ["logs", `/jobs/${rendered}?tab=logs`, "scene loaded"],
   ["task-failed", `/jobs/${failed}`, "texture rust"],
   ["task-waiting", `/jobs/${waiting}/0`, "gpu"],
+  ["schedules", "/schedules", "dailies"],
   ["workers", "/workers", "birch"],
   ["worker", "/workers/ash", "Details"],
   ["worker-lost", `/workers/${dead}`, "Details"],

@@ -54,6 +54,15 @@ export async function openStudio(cluster: ProcessCluster, skein: Skein): Promise
   );
   await client.setQueue("archive", { paused: true, pausedReason: "the tape robot is serviced" });
   await skein.map(simulateCloth, [1, 2, 3], { queue: "archive", labels: { team: "archive" } });
+  await skein.schedule(
+    "dailies",
+    { cron: "30 2 * * MON-FRI", timezone: "Europe/Berlin" },
+    simulateCloth,
+    1,
+    film,
+  );
+  await skein.schedule("cloth-check", { every: "6h" }, simulateCloth, 2);
+  await client.runSchedule("cloth-check");
   await skein.keep("textures", await skein.put(new Uint8Array(24e6), { name: "textures.exr" }));
   await skein.keep("geese-camera", { lens: 35, frames: 240 }, { for: "90d" });
   await client.cordonWorker("elm", { reason: "new disk at noon" });

@@ -23,6 +23,7 @@ const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly str
   queues: ["queues"],
   masters: ["masters"],
   services: serviceQueries,
+  schedules: ["schedules", "schedule"],
   timeline: ["events"],
 };
 /** Longer minimum refetch intervals for responses that are large or change slowly. */

@@ -7,6 +7,7 @@ import type {
   GridView,
   JobView,
   NameView,
+  ScheduleView,
   Page,
   TaskView,
   UncountedPage,
@@ -240,6 +241,22 @@ export const useNames = (prefix: string) =>
     getNextPageParam: (last) => last.nextCursor ?? undefined,
     refetchInterval: ({ state }) => Math.max(pollMs, refetchMsOfPages(state.data)),
     placeholderData: keepPreviousData,
+  });
+
+export const useSchedules = (prefix: string) =>
+  useInfiniteQuery({
+    queryKey: ["schedules", prefix],
+    queryFn: ({ signal, pageParam }): Promise<Page<ScheduleView>> =>
+      client.schedules({ prefix, limit: pageSize, cursor: pageParam }, { signal }),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: (last) => last.nextCursor ?? undefined,
+    placeholderData: keepPreviousData,
+  });
+
+export const useSchedule = (name: string) =>
+  useQuery({
+    queryKey: ["schedule", name],
+    queryFn: ({ signal }) => client.schedule(name, { signal }),
   });
 
 export const useNameInfo = (name: string) =>

@@ -5,6 +5,7 @@ import { Dialog } from "../ui/dialog.tsx";
 const keyHelp: readonly (readonly [keys: string, does: string])[] = [
   ["/  or  Ctrl K", "search, or jump to an id"],
   ["g o  ·  g j  ·  g w", "go to Overview · Jobs · Workers"],
+  ["g h", "go to Schedules"],
   ["g s  ·  g q  ·  g d", "go to Services · Queues · Data"],
   ["g m  ·  g e", "go to Masters · Events"],
   ["j  ·  k", "next · previous row"],

@@ -21,11 +21,13 @@ interface Hit {
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
-  ...["Jobs", "Services", "Workers", "Queues", "Data", "Masters", "Events"].map((text) => ({
-    to: `/${text.toLowerCase()}`,
-    kind: "screen",
-    text,
-  })),
+  ...["Jobs", "Schedules", "Services", "Workers", "Queues", "Data", "Masters", "Events"].map(
+    (text) => ({
+      to: `/${text.toLowerCase()}`,
+      kind: "screen",
+      text,
+    }),
+  ),
 ];
 
 export function SearchDialog(props: { readonly open: boolean; readonly onClose: () => void }) {

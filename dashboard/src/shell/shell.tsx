@@ -22,6 +22,7 @@ import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
 const places: readonly { to: string; name: string; icon: IconName; key: string }[] = [
   { to: "/", name: "Overview", icon: "overview", key: "g o" },
   { to: "/jobs", name: "Jobs", icon: "jobs", key: "g j" },
+  { to: "/schedules", name: "Schedules", icon: "schedules", key: "g h" },
   { to: "/services", name: "Services", icon: "services", key: "g s" },
   { to: "/workers", name: "Workers", icon: "workers", key: "g w" },
   { to: "/queues", name: "Queues", icon: "queues", key: "g q" },

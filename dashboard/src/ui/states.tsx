@@ -35,6 +35,8 @@ const looks: Readonly<Record<string, Look>> = {
   away: { tone: "bad", sign: "⚠" },
   unknown: { tone: "off", sign: "?" },
   paused: { tone: "warn", sign: "‖" },
+  submitted: { tone: "run", sign: "▷" },
+  skipped: { tone: "warn", sign: "↷" },
   version: { tone: "off", sign: "⇄" },
 };
 /** For services, versions and replicas. A task that is `ready` still waits, whereas a ready replica works. */

@@ -1,0 +1,138 @@
+// One schedule in a dialog: its settings, its next runs in its own time zone, and what its owner can do.
+
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { Link, useNavigate } from "@tanstack/react-router";
+import type { ScheduleView } from "../../../../src/client/index.ts";
+import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { isTerm } from "../../../../src/protocol/filter.ts";
+import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
+import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
+import { useAccess } from "../../api/access.ts";
+import { client } from "../../api/client.ts";
+import { masterNow } from "../../api/clock.ts";
+import { useSchedule } from "../../api/queries.ts";
+import { exactTime, plural, roughly, shortId } from "../../ui/format.ts";
+import { Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
+import { State } from "../../ui/states.tsx";
+
+export function ScheduleDetails({ name }: { readonly name: string }) {
+  const { data: schedule, error } = useSchedule(name);
+  const { mayChange } = useAccess();
+  if (error) return <Trouble error={error} what="This schedule" />;
+  if (!schedule) return <Loading what="the schedule" />;
+  const { argv, env = [], skipped, next } = schedule;
+  return (
+    <>
+      <dl className="schedule">
+        <Fact name="When">{timingText(schedule)}</Fact>
+        <Fact name="Next runs">
+          {schedule.paused ? (
+            <>
+              <State state="paused" /> <bdi>{schedule.pausedReason}</bdi>
+            </>
+          ) : null}
+          {next.map((time) => (
+            <div key={time}>
+              {localTime(schedule, time)}{" "}
+              <span className="dim">
+                <Until at={time} />
+              </span>
+            </div>
+          ))}
+        </Fact>
+        <Fact name="Last run">
+          <LastRun schedule={schedule} />
+        </Fact>
+        {skipped ? (
+          <Fact name="Skipped">
+            {localTime(schedule, skipped.scheduled)}. {skipped.why}
+          </Fact>
+        ) : null}
+        <Fact name={argv ? "Command" : "Task"}>
+          <code>{argv ? commandLine(argv) : schedule.task}</code>
+        </Fact>
+        {env.length > 0 ? <Fact name="Variables">{env.join(", ")}</Fact> : null}
+        <Fact name="Queue">{schedule.queue}</Fact>
+        <Fact name="Overlap">{overlapWords[schedule.overlap]}</Fact>
+        <Fact name="Missed runs">{missedWords[schedule.missed]}</Fact>
+        <Fact name="Owner">
+          <Name text={schedule.by} />
+        </Fact>
+      </dl>
+      <p>
+        <Link to="/jobs" search={{ filter: isTerm("label.schedule", name) }}>
+          All runs
+        </Link>
+      </p>
+      {mayChange(schedule) ? <Actions schedule={schedule} /> : null}
+    </>
+  );
+}
+
+function LastRun({ schedule }: { readonly schedule: ScheduleView }) {
+  const { last, failures } = schedule;
+  if (!last) return <span className="dim">none yet</span>;
+  return (
+    <>
+      {localTime(schedule, last.scheduled)}{" "}
+      <Link to="/jobs/$job" params={{ job: last.job }}>
+        <code>{shortId(last.job)}</code>
+      </Link>{" "}
+      <State state={last.ended ?? "submitted"} />
+      {failures > 1 ? (
+        <div>{plural(failures, "run")} have failed since the last success.</div>
+      ) : null}
+    </>
+  );
+}
+
+function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleView }) {
+  const queries = useQueryClient();
+  const navigate = useNavigate();
+  const toggle = useMutation({
+    mutationFn: () => client.pauseSchedule(name, { paused: !paused }),
+    onSuccess: (view) => queries.setQueryData(["schedule", name], view),
+  });
+  const run = useMutation({
+    mutationFn: async () => {
+      const { id, skipped } = await client.runSchedule(name);
+      if (skipped) throw new Error(`No run was made, because job ${shortId(id)} has not ended.`);
+      await navigate({ to: "/jobs/$job", params: { job: id } });
+    },
+  });
+  const error = toggle.error ?? run.error;
+  return (
+    <>
+      {error ? (
+        <p className="tone-bad" role="alert">
+          {messageOf(error)}
+        </p>
+      ) : null}
+      <footer>
+        <button type="button" onClick={() => toggle.mutate()}>
+          {paused ? "Resume" : "Pause"}
+        </button>
+        <button
+          type="button"
+          className="primary"
+          disabled={run.isPending}
+          onClick={() => run.mutate()}
+        >
+          Run now
+        </button>
+      </footer>
+    </>
+  );
+}
+
+/** Shows the time until a run, with the exact time on hover. */
+export function Until({ at }: { readonly at: string }) {
+  // Re-render every second.
+  useNow();
+  const ms = Date.parse(at) - masterNow();
+  return (
+    <time dateTime={at} title={exactTime(at)}>
+      {ms < 1_000 ? "now" : `in ${roughly(ms)}`}
+    </time>
+  );
+}
