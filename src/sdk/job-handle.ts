@@ -14,7 +14,13 @@ import { SkeinError } from "../protocol/errors.ts";
 import { isEndState } from "../protocol/model.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
-import { DecodedBlock, sourceOf, taskFailed, type Outcome } from "./results/outcomes.ts";
+import {
+  DecodedBlock,
+  isBystander,
+  sourceOf,
+  taskFailed,
+  type Outcome,
+} from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { parseDuration, type Duration } from "./units.ts";
 
@@ -126,7 +132,10 @@ export class JobHandle<out Output> {
     for await (const outcome of this.outcomes(options)) {
       early.set(outcome.task, outcome);
       for (let ready = early.get(next); ready; ready = early.get(next)) {
-        if (ready.state !== "succeeded") throw taskFailed(this.id, ready);
+        if (ready.state !== "succeeded") {
+          const cause = isBystander(ready) && [...early.values()].find((one) => !isBystander(one));
+          throw taskFailed(this.id, cause || ready);
+        }
         early.delete(next++);
         yield ready.value;
       }

@@ -1,5 +1,6 @@
-// What the API and the dashboard show of a gang, on real workers.
+// What the API, the SDK and the dashboard show of a gang, on real workers.
 
+import { defineCommand } from "skein";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
 
@@ -34,6 +35,17 @@ describe.skipIf(chromiumFound === undefined)("a gang (skipped without Chromium)"
     };
     expect(await logOf("0/logs")).toContain("rank 0, round 1");
     expect(await logOf("3/logs?attempt=1")).toContain("rank 3, round 0");
+  });
+
+  test("gives a program the error of the rank that failed, and not that of a cancelled one", async () => {
+    await using skein = await dashboard.cluster.connect();
+    const argv = ["sh", "-c", '[ "$RANK" = 1 ] && exit 7; exec sleep 600'];
+    const task = defineCommand({ name: "fails", argv, needs: { cpu: 0.5 } });
+    const failed = await skein.map(task, [0, 1], { gang: true });
+    const ofRankOne = /\/1 failed \(exit\)/;
+    await expect(failed.results()).rejects.toThrow(ofRankOne);
+    await expect(failed.results({ whole: true })).rejects.toThrow(ofRankOne);
+    await expect(failed.resultsInOrder().next()).rejects.toThrow(ofRankOne);
   });
 
   test.each([{}, { dark: true }, { width: 390 }])(

@@ -11,12 +11,9 @@ import type { AnswerOf, Request } from "../machine.ts";
 import type { Job } from "../state.ts";
 
 export class GangCluster extends FlowCluster {
-  /** The recount knows neither tasks that ask or sleep, nor rates. */
-  isChecked = true;
-
   override ask<R extends Request>(request: R): AnswerOf<R> {
     const answer = super.ask(request);
-    if (this.isChecked) assertState(this.state);
+    assertState(this.state);
     return answer;
   }
 

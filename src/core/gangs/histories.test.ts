@@ -4,6 +4,7 @@
 import { expect, test } from "vitest";
 import { digestOf } from "../../../test/simulator/check-state.ts";
 import { Random } from "../../../test/simulator/random.ts";
+import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { apply } from "../apply.ts";
@@ -64,6 +65,7 @@ function act(cluster: WatchedCluster, random: Random, step: number): void {
     ...needs({ cpu: oneOf([500, 1_000, 2_000]) }),
     queue: oneOf(["q", "r"]),
     priority: oneOf([0, 0, 1]),
+    onFailure: oneOf(["continue", "stop", "ask"] as const),
     retry: {
       attempts: 1 + below(3),
       backoffMs: below(2_000),
@@ -98,6 +100,8 @@ function act(cluster: WatchedCluster, random: Random, step: number): void {
       cluster.host(`w${below(5)}`, 1 + below(4), more);
     },
     () => cluster.setQueue({ runningMax: oneOf([0, 4, 8]) }, below(6) === 0),
+    () =>
+      other && cluster.ask({ kind: "answer", job: other.number, first: 1, count: 1, key: null }),
     () => cluster.wait(oneOf([100, 2_000, 61_000])),
     () => (cluster.state = decodeState(encodeState(cluster.state))),
     ...Array.from({ length: 6 }, () => finish),
@@ -110,7 +114,7 @@ function leaveAlone(cluster: WatchedCluster): void {
   cluster.host("large", 12);
   for (let i = 0; i < 200 && cluster.state.finished.size < cluster.state.jobs.size; i++) {
     for (const { job, task } of cluster.attempts()) cluster.end(job, 0, task);
-    cluster.wait(30_000);
+    cluster.wait(i % 10 === 9 ? limits.askMs : 30_000);
   }
 }
 

@@ -207,7 +207,6 @@ describe("after its last attempt", () => {
 
   test("all tasks ask, a retry of one retries all, and all end if nobody answers", () => {
     const { cluster, job } = running({ onFailure: "ask" });
-    cluster.isChecked = false;
     cluster.endAll(job, error.code);
     expect([0, 1, 2].map((task) => isAsking(job, task))).toEqual([true, true, true]);
     const answer = cluster.ask({ kind: "answer", job: job.number, first: 1, count: 1, key: null });

@@ -138,7 +138,6 @@ describe("a gang starts", () => {
 
   test("as the child of a task that has lent it its room", () => {
     const cluster = new GangCluster().hosts(1, 1);
-    cluster.isChecked = false;
     const parent = cluster.submit();
     const job = cluster.child(parent, { tasks: 2, spec: { gang: true } });
     expect(cluster.letters(job)).toBe("aa");
@@ -275,7 +274,6 @@ describe("a gang that has waited for a minute", () => {
 
   test("holds back no child of a task that keeps what the gang needs", () => {
     const cluster = new GangCluster();
-    cluster.isChecked = false;
     cluster.join("w1", { cpu: 2_000, gpu: 2_000 });
     const withGpu = needs({ cpu: 1_000, gpu: 1_000 });
     const parent = cluster.submit({ spec: withGpu });

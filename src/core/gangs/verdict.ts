@@ -72,7 +72,7 @@ const gangBrokenName = "GangError";
 function failed(cause: MemberEnd): RoundVerdict {
   const reason = reasonOf(cause);
   const message = `Rank ${cause.task} of its gang failed: ${lastWords(reason, cause.value)}`;
-  const error = asciiJson({ name: endReasons.stopped.name, message });
+  const error = asciiJson({ name: endReasons.roundOver.name, message });
   return { kind: "failed", rank: cause.task, reason: reason.code, error };
 }
 

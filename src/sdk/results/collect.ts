@@ -2,7 +2,13 @@
 
 import type { OutcomeEvent } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { DecodedBlock, taskFailed, type Outcome, type ValueSource } from "./outcomes.ts";
+import {
+  DecodedBlock,
+  isBystander,
+  taskFailed,
+  type Outcome,
+  type ValueSource,
+} from "./outcomes.ts";
 
 /** Stored values fetched at once. */
 const fetchesMax = 8;
@@ -63,5 +69,8 @@ async function firstFailure(
   const numberOf = ({ block, i }: (typeof failures)[number]) => block.columns.tasks[i] ?? 0;
   const first = failures.reduce((a, b) => (numberOf(b) < numberOf(a) ? b : a));
   const outcome: Outcome<unknown> = await first.block.outcome(first.i);
-  return taskFailed(job, outcome, failures.length, tasks);
+  // The failure of a gang is recorded before its cancellations.
+  const { block, i } = failures[0] ?? first;
+  const cause = isBystander(outcome) ? await block.outcome(i) : outcome;
+  return taskFailed(job, cause, failures.length, tasks);
 }

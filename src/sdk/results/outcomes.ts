@@ -4,7 +4,7 @@ import type { CallOptions, Client } from "../../client/index.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
-import { endReason, type TaskError } from "../../protocol/model.ts";
+import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { decodeOutcomes, decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { OutcomeColumns } from "../../protocol/outcome-block.ts";
 import { filesOf } from "../data/files.ts";
@@ -123,6 +123,11 @@ function toTaskError(value: unknown): TaskError | undefined {
   if (typeof value !== "object" || value === null || !("message" in value)) return undefined;
   // Only Skein's own slots and masters write this value.
   return value as TaskError;
+}
+
+/** Whether the task was cancelled because another member of its gang failed. That failure is the one to throw. */
+export function isBystander(outcome: Outcome<unknown>): boolean {
+  return outcome.state === "cancelled" && outcome.error.name === endReasons.roundOver.name;
 }
 
 /** The error to throw for a failed task. The task's own error is the cause. */

@@ -4,7 +4,7 @@
 
 import type { CallOptions, Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { taskFailed, type Outcome } from "./outcomes.ts";
+import { isBystander, taskFailed, type Outcome } from "./outcomes.ts";
 
 /**
  * Yields the latest outcome of each task of the original job, under its original number.
@@ -50,7 +50,9 @@ export async function resultsFrom<Output>(
       continue;
     }
     failures++;
-    if (!first || outcome.task < first.task) first = outcome;
+    const goesFirst =
+      !first || isBystander(first) || (outcome.task < first.task && !isBystander(outcome));
+    if (goesFirst) first = outcome;
   }
   if (first) throw taskFailed(job, first, failures, succeeded.length + failures);
   return succeeded.toSorted((a, b) => a.task - b.task).map(({ value }) => value);
