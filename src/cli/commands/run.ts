@@ -19,13 +19,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { followTask } from "../task-output/follow-task.ts";
 import { duration, plural, shortId } from "../text/format.ts";
 import { onInterrupts } from "../process/interrupts.ts";
-import {
-  isInsideTask,
-  outliveOption,
-  replacedText,
-  skippedText,
-  wasSkipped,
-} from "../submit/flow-submit.ts";
+import { outliveOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
@@ -94,7 +88,7 @@ async function runCommand(
   options: RunOptions,
   cli: Cli,
 ): Promise<Succeeded | undefined> {
-  const wanted = { ...toSubmitOptions(options), ...outliveOption(options, cli) };
+  const wanted = { ...toSubmitOptions(options), ...outliveOption(options, skein.client) };
   const files = await commandFiles(cli, skein.client, options, { shared: false });
   const stop = new AbortController();
   const leave = new AbortController();
@@ -125,7 +119,7 @@ async function runCommand(
   const signal = AbortSignal.any([leave.signal, cli.io.signal]);
   try {
     const outcome = await ("job" in handle
-      ? awaitTask(skein.client, handle, { options, cli, signal })
+      ? awaitTask(skein.client, handle, cli, signal)
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
     await conclude(skein.client, { job, outcome }, cli, signal, stop.signal.aborted);
@@ -153,12 +147,13 @@ async function submit(
 async function awaitTask(
   client: Client,
   handle: TaskHandle<CommandResult>,
-  { options, cli, signal }: { options: RunOptions; cli: Cli; signal: AbortSignal },
+  cli: Cli,
+  signal: AbortSignal,
 ): Promise<Outcome<CommandResult>> {
   // A task lends its processor while it waits for an outcome, and the child may need it to start.
   const [, early] = await Promise.all([
     followTask(client, { job: handle.id, task: 0 }, cli, signal),
-    isInsideTask(options, cli) ? handle.outcome({ signal }) : undefined,
+    client.hasPass ? handle.outcome({ signal }) : undefined,
   ]);
   return early ?? handle.outcome({ signal });
 }

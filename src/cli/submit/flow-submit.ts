@@ -1,24 +1,16 @@
 // What `run` and `map` do differently in a flow, or with a unique name.
 
-import { parseToken } from "../../protocol/access/token.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Client } from "../../client/index.ts";
+import { submitsChildren } from "../../sdk/flows/parent.ts";
 import { shortId } from "../text/format.ts";
 import type { JobOptions } from "./job-options.ts";
 
-/** Whether this process is part of a task's command, so that its jobs become children. */
-export function isInsideTask({ tokenFile }: ClusterOptions, { io: { env } }: Cli): boolean {
-  // A replica has a pass too, but no children.
-  if (tokenFile !== undefined || env["SKEIN_SERVICE"] !== undefined) return false;
-  return parseToken(env["SKEIN_TOKEN"] ?? "")?.pass !== undefined;
-}
-
 /** `--detach` means `outlive` inside a task. Elsewhere the field is left out, since older masters reject it. */
 export function outliveOption(
-  options: ClusterOptions & { readonly detach?: boolean },
-  cli: Cli,
+  { detach }: { readonly detach?: boolean },
+  client: Client,
 ): { readonly outlive?: true } {
-  return options.detach && isInsideTask(options, cli) ? { outlive: true } : {};
+  return detach && submitsChildren(client) ? { outlive: true } : {};
 }
 
 /** Whether the submit returned an earlier job. Ctrl-C must leave that job alone. */

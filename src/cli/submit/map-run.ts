@@ -15,7 +15,6 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { count, duration, plural, shortId } from "../text/format.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
 import { outliveOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
@@ -23,9 +22,10 @@ import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck } from "./warn-stuck.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
-export interface MapRunOptions extends JobOptions, ClusterOptions {
+export interface MapRunOptions extends JobOptions {
   readonly detach?: boolean;
   readonly stop?: boolean;
+  readonly json?: boolean | undefined;
 }
 
 /** How long to wait for a second Ctrl-C. */
@@ -106,7 +106,7 @@ export class MapRun {
     const { stop } = this.#options;
     const job = await this.#skein.map(task, inputs.items, {
       ...toSubmitOptions(this.#options),
-      ...outliveOption(this.#options, this.#cli),
+      ...outliveOption(this.#options, this.#skein.client),
       ...(stop ? { onFailure: "stop" } : {}),
       signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
       onJob: (handle) => {
