@@ -11,6 +11,7 @@ const long = [
   // This test runs about thirty processes in sequence.
   "test/processes/commands-document.test.ts",
   "test/{operations,fleet}/long-*.test.ts",
+  "test/simulator/work/long-work.test.ts",
 ];
 const processes = [
   "test/{processes,faults,operations,fleet}/**/*.test.ts",
@@ -82,6 +83,7 @@ export default defineConfig({
         test: {
           name: "cluster",
           include: cluster,
+          exclude: [...long, "**/node_modules/**"],
           // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
           testTimeout: 900_000,
           maxWorkers: busyWorkers,

@@ -398,7 +398,7 @@ function checkPayloads(state: State, counted: Counted): void {
   }
 }
 
-/** Every use of a payload belongs to a job, a retired job, or a name. */
+/** Every use of a payload belongs to a job, a retired job, a name, or a schedule. */
 function checkData(state: State, counted: Counted): void {
   const uses = new Map(counted.payloads);
   const add = (hash: string, count: number) => uses.set(hash, (uses.get(hash) ?? 0) + count);
@@ -406,6 +406,12 @@ function checkData(state: State, counted: Counted): void {
   for (const kept of state.names.values()) {
     counted.bytes += bytesOfName(kept);
     for (const hash of kept.payloads) add(hash, 1);
+  }
+  for (const { bytes, settings } of state.schedules.values()) {
+    const { spec, input } = settings;
+    counted.bytes += bytes;
+    for (const hash of input.payloads) add(hash, 1);
+    if (spec.code.kind === "function") add(spec.code.bundle, 1);
   }
   for (const hash of uses.keys()) holds(state.payloads.has(hash), `payload ${hash} is missing`);
   let copies = 0;
@@ -467,7 +473,7 @@ function checkProgress(state: State, job: Job): void {
       (timer) =>
         timer.kind === "backoff" &&
         timer.job === job.number &&
-        timer.task === task &&
+        timer.task === (job.gang ? 0 : task) &&
         timer.at <= Math.max(due, state.time),
     );
     holds(armed, `task ${job.number}/${task} backs off without a timer`);

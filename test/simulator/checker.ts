@@ -14,6 +14,7 @@ import { explain } from "../../src/core/explain/explain.ts";
 import { runningOf } from "../../src/core/placement/filters.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../src/core/state.ts";
+import type { RoundEnded } from "../../src/core/work/gang.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import { decodeEntries } from "../../src/master/replica/codec.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
@@ -150,6 +151,7 @@ export class Checker {
       this.#check(entry.term > this.#term, "one leader: terms rise with every election");
       this.#term = entry.term;
     } else if (entry.kind === "attemptFailed") this.#beforeFailed(entry);
+    else if (entry.kind === "roundEnded") this.#beforeRoundEnded(entry);
   }
 
   #beforeAssigned(entry: Assigned): void {
@@ -230,6 +232,14 @@ export class Checker {
     const wait = entry.until - this.shadow.time;
     const most = retry?.backoffMaxMs ?? 0;
     this.#check(wait >= 0 && wait <= most, `${key} backs off for ${wait} of at most ${most} ms`);
+  }
+
+  /** A round that is charged is one failure of each member. */
+  #beforeRoundEnded({ job, verdict }: RoundEnded): void {
+    if (verdict.kind !== "again" || verdict.blamed === null) return;
+    for (let task = 0; task < (this.shadow.jobs.get(job)?.tasks.count ?? 0); task++) {
+      this.#failures.set(`${job}/${task}`, (this.#failures.get(`${job}/${task}`) ?? 0) + 1);
+    }
   }
 
   #after(entry: Entry, batch: StoredBatch): void {
@@ -321,7 +331,8 @@ export class Checker {
     const reason = endReason(code);
     const last = this.#lastAttempt.get(key)?.attempt;
     this.#check(code === 0 || attempt === last, `K5: ${key} ends by attempt ${attempt} of ${last}`);
-    const own = reason.state !== "cancelled";
+    const own =
+      reason.state !== "cancelled" || (spec?.gang === true && reason === endReasons.stopped);
     this.#check(own, `K3: ${key} is called ${reason.name} by a worker, nobody ended it`);
     const stopped = this.shadow.jobs.get(number)?.stopping;
     const asks = code !== 0 && spec?.onFailure === "ask" && !stopped;

@@ -237,6 +237,7 @@ export class SimSlot implements Slot {
     const { running } = this;
     const { data } = this.#executor;
     if (input.tree !== undefined) return this.#runParent(running, input.tree, input);
+    if (running.round) return this.#runMember(running, running.round.hosts.length, input);
     if (!data || input.reads === undefined) return this.#run(next, input);
     running.releaseInput = data.read(input.reads, (isHere) =>
       this.#soon(0.3, "has its input", () => {
@@ -269,12 +270,31 @@ export class SimSlot implements Slot {
     });
   }
 
+  #runMember(running: Running, size: number, input: SimInput): void {
+    const { world, process } = this.#executor;
+    const { task, attempt } = running;
+    const met = (hasMet: boolean) => {
+      if (running.cancelCode !== undefined) return;
+      if (hasMet) this.#run(running, input);
+      else this.#end(endReasons.error.code);
+    };
+    const isRunning = () => this.#alive && this.running === running;
+    world.work?.gangs.meet(
+      { name: { job: this.job.number, task, attempt }, process, isRunning, met },
+      size,
+    );
+  }
+
   #run(next: SlotAttempt, input: SimInput): void {
-    const { process } = this.#executor;
+    const { process, world } = this.#executor;
     const { runMs } = this.job.timeouts;
     const late = runMs > 0 && input.run > runMs;
     const code = late ? endReasons.runTimeout.code : codeOf(input, next.attempt);
-    this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));
+    this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => {
+      const isCutOff =
+        next.round && world.work?.gangs.hasDeadPeer({ ...next, job: this.job.number });
+      this.#end(isCutOff ? endReasons.error.code : code);
+    });
   }
 
   #end(code: number): void {

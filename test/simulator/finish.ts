@@ -18,6 +18,7 @@ export function unsettledText(world: World): string {
   const { shadow } = world.checker;
   const left: string[] = [];
   for (const client of world.clients) if (!client.finished) left.push(`${client.name} waits`);
+  if (world.work?.schedules.areRemoved === false) left.push("schedules are left");
   if (!world.operator.idle) left.push("the operator waits");
   for (const job of shadow.jobs.values()) {
     if (job.ended === "") left.push(`job ${job.number} has ${unended(job)} unended tasks`);

@@ -17,6 +17,7 @@ import { JournalTail } from "../../src/master/loop/tail.ts";
 import { Peers } from "../../src/master/peers/peers.ts";
 import { adopted, perform as performDurable } from "../../src/master/performing.ts";
 import type { LoadedState } from "../../src/master/replica/replica.ts";
+import { Planner } from "../../src/master/schedules/planner.ts";
 import { WorkerSessions } from "../../src/master/workers/sessions.ts";
 import { masterBlobs } from "./data/master-blobs.ts";
 import type { MasterLife } from "./master-life.ts";
@@ -81,10 +82,12 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     leadership.start();
     loop.peek((state) => adopted(parts, state));
   };
+  const newJobId = () => world.random.ids.hex(16);
   const parts: Parts = {
     ...simulatedStores(world, life),
     ...withBlobs,
     ...(world.services && masterServices(world.services, { clock, log, loop, headTerm })),
+    ...(world.work && { planner: new Planner({ clock, loop, newJobId, isFull: () => false }) }),
     loop,
     tail,
     leadership,
@@ -165,6 +168,7 @@ function createLoop(
       world.timeline.trace(`${process.name} leads no more`);
       parts().sessions.deposed();
       parts().services?.deposed();
+      parts().planner?.stop();
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,

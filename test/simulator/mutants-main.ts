@@ -5,10 +5,12 @@ import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
 import { serviceMutants } from "./services/mutants.ts";
+import { workMutants } from "./work/mutants.ts";
 
 const seeds = Number(process.argv[2] ?? 200);
 const part = process.argv[3] ?? "";
-for (const mutant of [...mutants, ...masterMutants, ...dataMutants, ...serviceMutants]) {
+const all = [...mutants, ...masterMutants, ...dataMutants, ...serviceMutants, ...workMutants];
+for (const mutant of all) {
   if (!mutant.name.includes(part)) continue;
   const began = performance.now();
   const { caught, seeds: run } = await huntMutant(mutant, seeds, 120_000);

@@ -150,7 +150,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "a job starts although the one it waits for failed",
     "src/core/commands/stop.ts",
-    '    else if (ended !== "succeeded") return "failed";\n',
+    '    else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";\n',
     "",
     9,
   ),

@@ -82,6 +82,8 @@ async function bundle(mutant: Mutant): Promise<string> {
     target: "node20",
     absWorkingDir: root,
     logLevel: "silent",
+    // The calendar loads its package from here.
+    define: { "import.meta.url": JSON.stringify(import.meta.url) },
     plugins: [patching(mutant)],
   });
   const [file] = result.outputFiles;

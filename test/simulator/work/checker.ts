@@ -1,5 +1,5 @@
 // Checks what a seed with work adds to the journal: tasks that ask (F9), unique names (F10), hooks, and the room
-// of tasks that start. Children and rates have checkers of their own.
+// of tasks that start. Children, rates, gangs and schedules have checkers of their own.
 
 import type { Answered, Asking } from "../../../src/core/work/flow-entries.ts";
 import type { Assigned, Entry, JobStopping, Swept } from "../../../src/core/entry.ts";
@@ -39,6 +39,8 @@ export class WorkChecker {
   before(entry: Entry, batch: readonly Entry[]): void {
     this.flows.before(entry, batch);
     this.#rates.before(entry);
+    this.#work.gangs.before(entry, batch);
+    this.#work.schedules.before(entry, batch);
     if (entry.kind === "assigned") this.#beforeAssigned(entry);
     else if (entry.kind === "asking") this.#ask(entry);
     else if (entry.kind === "answered") this.#answer(entry);
@@ -66,7 +68,8 @@ export class WorkChecker {
     const worker = this.#shadow.workers.get(entry.worker);
     const started = (worker?.activeCount ?? 0) - this.#activeBefore;
     const hasRate = this.#rates.ratesOf(entry.job).length > 0;
-    world.check(!hasRate || started === entry.count, `S7: job ${entry.job} is sent ahead`);
+    const mayWait = !hasRate && !this.#job(entry.job).spec.gang;
+    world.check(mayWait || started === entry.count, `S7, R1: job ${entry.job} is sent ahead`);
     for (const [name] of started > 0 ? this.#job(entry.job).amounts : []) {
       const fits = (worker?.used.get(name) ?? 0) <= (worker?.total.get(name) ?? 0);
       world.check(fits, `capacity: job ${entry.job} starts without free ${name}`);
@@ -123,6 +126,7 @@ export class WorkChecker {
 
   committed(batch: readonly Entry[]): void {
     this.flows.committed(batch);
+    this.#work.gangs.committed();
     for (const job of this.#shadow.jobs.values()) {
       const waiting = this.#namesakesOf(job).filter(({ number }) => !this.#begun.has(number));
       const what = `F10: ${waiting.length} jobs with the name ${job.spec.unique} wait`;

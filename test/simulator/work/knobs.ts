@@ -14,9 +14,12 @@ export interface WorkKnobs {
   readonly askShare: number;
   readonly uniqueShare: number;
   readonly rateShare: number;
+  readonly gangShare: number;
+  /** The names of the schedules. */
+  readonly schedules: readonly string[];
   /** The share of the parents and children that need a key or a license. */
   readonly keepShare: number;
-  /** The first worker has one processor, and every task needs it. */
+  /** Each worker has one processor, and every task but a member of a gang needs all of it. */
   readonly isNarrow: boolean;
   /** The mean time between the user's actions. */
   readonly userMs: number;
@@ -28,6 +31,8 @@ export function drawWorkKnobs(random: Random): WorkKnobs {
     askShare: random.pick([0, 0.2, 0.6]),
     uniqueShare: random.pick([0, 0.2, 0.7]),
     rateShare: random.pick([0, 0.2, 0.6]),
+    gangShare: random.pick([0, 0.2, 0.6]),
+    schedules: random.pick([[], [], ["poll"], ["poll", "report"]]),
     keepShare: random.pick([0, 0.1, 0.4]),
     isNarrow: random.chance(0.3),
     userMs: random.pick([1_000, 5_000]),

@@ -22,7 +22,30 @@ export interface ChildPlan extends JobPlan {
 }
 
 export function withOptions(plan: JobPlan, knobs: WorkKnobs, random: Random): JobPlan {
-  const isParent = random.chance(knobs.parentShare);
+  if (!random.chance(knobs.gangShare)) {
+    return asFlow(plan, knobs, random, random.chance(knobs.parentShare));
+  }
+  return asGang(asFlow(plan, knobs, random, false), knobs, random);
+}
+
+/** Most gangs fit the first worker. The others may be larger than the cluster, so they have a queue timeout. */
+function asGang<Plan extends JobPlan>(plan: Plan, { isNarrow }: WorkKnobs, random: Random): Plan {
+  const { spec } = plan;
+  const concurrency = spec.concurrency?.key === "api" ? spec.concurrency : null;
+  const isLarge = !concurrency && random.chance(0.3);
+  const size = concurrency || (isNarrow && !isLarge) ? 2 : random.between(2, 4);
+  const cpu = (isNarrow ? 500 : 1_000) * (isLarge ? 2 : 1);
+  const parts = plan.parts
+    .map((part) => part.filter(({ n }) => n < size))
+    .filter((part) => part.length > 0);
+  if (parts.flat().length < 2) return plan;
+  const needs = { ...spec.needs, amounts: { cpu } };
+  const timeouts = { ...spec.timeouts, ...(isLarge && { queuedMs: 30_000 }) };
+  const diesAfter = Math.min(plan.diesAfter, parts.length);
+  return { ...plan, parts, diesAfter, spec: { ...spec, gang: true, concurrency, needs, timeouts } };
+}
+
+function asFlow(plan: JobPlan, knobs: WorkKnobs, random: Random, isParent: boolean): JobPlan {
   const isUnique = random.chance(knobs.uniqueShare);
   const asks = !isUnique && random.chance(knobs.askShare);
   const { spec } = plan;
@@ -111,7 +134,7 @@ function drawChild(random: Random, name: string, attempt: number, knobs: WorkKno
   };
   const spec = drawKeeping(isParent ? plain : withRate(plain, knobs, random), knobs, random);
   const waits = random.pick(["with the submit", "by a request", "by a request", "never"] as const);
-  return {
+  const child: ChildPlan = {
     spec: narrowed(spec, knobs),
     parts: open ? inputs.map((input) => [input]) : [inputs],
     open,
@@ -123,4 +146,5 @@ function drawChild(random: Random, name: string, attempt: number, knobs: WorkKno
     isCaught: random.chance(0.5),
     isAfterSibling: random.chance(0.15),
   };
+  return !isParent && random.chance(knobs.gangShare / 2) ? asGang(child, knobs, random) : child;
 }

@@ -1,5 +1,5 @@
-// What a seed with work adds to its world: parents, a user who answers and sets rates, and the conditions for
-// the end.
+// What a seed with work adds to its world: parents, gangs, schedules, a user who answers and sets rates, and
+// the conditions for the end.
 
 import type { QueueChange } from "../../../src/core/commands/queue.ts";
 import { SimApi } from "../api.ts";
@@ -8,27 +8,32 @@ import type { Random } from "../random.ts";
 import type { SimWorker } from "../worker.ts";
 import type { World } from "../world.ts";
 import { WorkChecker } from "./checker.ts";
+import { SimGangs } from "./gangs.ts";
 import { drawRate, type WorkKnobs } from "./knobs.ts";
 import { SimParent, type ParentOptions } from "./parent.ts";
 import { withOptions } from "./plans.ts";
+import { SimSchedules } from "./schedules.ts";
 
-/** With a healthy connection, a worker knows within this time whether an attempt sleeps. */
+/** Without faults, an order reaches its worker within this time, and a schedule that is due fires. */
 const patienceMs = 8_000;
 
 export class SimWork {
   readonly world: World;
   readonly random: Random;
   readonly knobs: WorkKnobs;
+  readonly gangs = new SimGangs(this);
+  readonly schedules: SimSchedules;
   readonly checker = new WorkChecker(this);
   /** How often each situation arose. A test fails if one never does. */
   readonly counts = {
     ...{ children: 0, claims: 0, sleeps: 0, orphans: 0, startedOver: 0, cannotWait: 0 },
     ...{ lateRequests: 0, asks: 0, answers: 0, unanswered: 0, replaced: 0, skipped: 0 },
-    ...{ hooks: 0, ratedStarts: 0 },
+    ...{ hooks: 0, ratedStarts: 0, runs: 0, skippedRuns: 0, missedRuns: 0 },
+    ...{ firstRounds: 0, laterRounds: 0, excusedRounds: 0, gangReservations: 0 },
   };
   readonly #api: SimApi;
   readonly #waiting = new Map<number, ((end: string) => void)[]>();
-  /** Since when a worker has been wrong about whether an attempt sleeps. */
+  /** When each thing that `#watch` finds was first seen. */
   #wrongSince = new Map<string, number>();
   #answers = 0;
 
@@ -37,8 +42,9 @@ export class SimWork {
     this.random = world.random.work;
     this.knobs = knobs;
     this.#api = new SimApi(world, "operator");
+    this.schedules = new SimSchedules(this);
     this.#keepActing();
-    this.#watchSleepers();
+    this.#watch();
   }
 
   withOptions(plan: JobPlan): JobPlan {
@@ -99,32 +105,34 @@ export class SimWork {
     this.#api.insist(() => ({ kind: "answer", job, first, count, key }), ignore, ignore);
   }
 
-  // ── lending on the workers ─────────────────────────────────────────────────────────────
+  // ── what must not last ─────────────────────────────────────────────────────────────────
 
-  #watchSleepers(): void {
+  #watch(): void {
     const { timeline, workers } = this.world;
-    timeline.after(1_000, "sleepers", () => {
+    timeline.after(1_000, "watches work", () => {
       const wrong = workers.flatMap((worker) => this.#wrongOn(worker));
-      this.#wrongSince = new Map(
-        wrong.map((one) => [one, this.#wrongSince.get(one) ?? timeline.now]),
-      );
-      for (const [what, since] of this.#wrongSince) {
-        this.world.check(timeline.now - since < patienceMs, `F5: ${what}`);
-      }
-      this.#watchSleepers();
+      if (this.world.calm) wrong.push(...this.schedules.overdue());
+      const since = (what: string) => this.#wrongSince.get(what) ?? timeline.now;
+      for (const what of wrong) this.world.check(timeline.now - since(what) < patienceMs, what);
+      this.#wrongSince = new Map(wrong.map((what) => [what, since(what)]));
+      this.#watch();
     });
   }
 
+  /** The orders that a worker with a healthy connection lacks. */
   #wrongOn(worker: SimWorker): string[] {
     const { life, node } = worker;
     if (!life || !this.world.reachesJournal(worker)) return [];
     const sleepers = this.checker.flows.sleepers();
     return [...life.executor.slots].flatMap((slot) => {
-      const { job, running } = slot;
-      if (!running || !("isAsleep" in slot) || slot.running?.cancelCode !== undefined) return [];
-      const name = `${job.number}/${running.task}`;
-      if (slot.isAsleep === (sleepers.get(name)?.attempt === running.attempt)) return [];
-      return [`${node} is not told that ${name} ${slot.isAsleep ? "has woken" : "sleeps"}`];
+      if (!("isAsleep" in slot) || !slot.running || slot.running.cancelCode !== undefined)
+        return [];
+      const { task, attempt } = slot.running;
+      const job = slot.job.number;
+      const untold = `${node} is not told that ${job}/${task}#${attempt}`;
+      if (this.gangs.isInVain({ job, task, attempt })) return [`R6: ${untold} must stop`];
+      if (slot.isAsleep === (sleepers.get(`${job}/${task}`)?.attempt === attempt)) return [];
+      return [`F5: ${untold} ${slot.isAsleep ? "has woken" : "sleeps"}`];
     });
   }
 

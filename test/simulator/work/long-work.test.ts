@@ -1,0 +1,26 @@
+// The seeds with flows, rates, gangs and schedules, and the mutants that they must catch.
+
+import { describe, expect, it } from "vitest";
+import { mutantTests } from "../mutant-tests.ts";
+import { failureText, runSeed } from "../run.ts";
+import { firstWorkSeed } from "./knobs.ts";
+import { workMutants } from "./mutants.ts";
+
+describe("the simulator with flows, rates, gangs and schedules", () => {
+  it("finds nothing wrong in 60 more seeds, which meet the situations that it counts", () => {
+    const totals = new Map<string, number>();
+    for (let seed = firstWorkSeed + 6; seed < firstWorkSeed + 66; seed++) {
+      const result = runSeed(seed);
+      if (result.failure) throw new Error(failureText(result));
+      for (const [name, count] of Object.entries(result.work)) {
+        totals.set(name, (totals.get(name) ?? 0) + count);
+      }
+    }
+    expect(totals.get("children")).toBeGreaterThan(500);
+    expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
+  });
+
+  describe("notices that", () => {
+    mutantTests(workMutants);
+  });
+});

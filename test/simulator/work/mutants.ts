@@ -1,0 +1,69 @@
+// Hand-written bugs in the rules for flows, rates, gangs and schedules. See ../mutants.ts.
+
+import { one, type Mutant } from "../mutants.ts";
+
+export const workMutants: readonly Mutant[] = [
+  one(
+    "an attempt that was given up may still submit children",
+    "src/core/flows/children.ts",
+    "job?.stopping === null && isCurrent(job, task, attempt, workerOf(job.tasks, task));",
+    "job?.stopping === null && !isEnded(job.tasks, task);",
+    3_000_001,
+  ),
+  one(
+    "a parent that runs again does not find its children that have succeeded",
+    "src/core/flows/children.ts",
+    "if (child && !isInVain(child)) return child;",
+    `if (child?.ended === "" && !isInVain(child)) return child;`,
+    3_000_001,
+  ),
+  one(
+    "the children of a parent that has succeeded are cancelled",
+    "src/core/flows/orphans.ts",
+    "if (stateOf(tasks, task) !== taskState.succeeded) {",
+    "if (stateOf(tasks, task) >= taskState.succeeded) {",
+    3_000_001,
+  ),
+  one(
+    "a worker ignores which attempts sleep when it registers again",
+    "src/worker/agent/agent.ts",
+    "this.#attempts.lending.lendOnly(lent);",
+    "",
+    3_000_001,
+  ),
+  one(
+    "a unique job does not wait for the one that it follows",
+    "src/core/flows/submit.ts",
+    "createJob(turn, request, follows)",
+    "createJob(turn, request)",
+    3_000_001,
+  ),
+  one(
+    "a key forgets its rate with its last job",
+    "src/core/marks/rates.ts",
+    "if (--pace.jobs === 0) watchKey(state, key, state.time);",
+    "if (--pace.jobs === 0) forgetKeyRate(state, key);",
+    3_000_001,
+  ),
+  one(
+    "a gang is charged when a neighbour of its lost member fails",
+    "src/core/gangs/verdict.ts",
+    "failures.some(isNobodysFault)",
+    "failures.every(isNobodysFault)",
+    3_000_001,
+  ),
+  one(
+    "a worker that registers again goes on with a broken round",
+    "src/core/commands/reconcile.ts",
+    "return isHeld(job.tasks, task) || isBroken(job);",
+    "return isHeld(job.tasks, task);",
+    3_000_001,
+  ),
+  one(
+    "a new leader does not look at the schedules",
+    "src/master/performing.ts",
+    `durable.elected || rare.some(({ kind }) => kind === "schedule")`,
+    `rare.some(({ kind }) => kind === "schedule")`,
+    3_000_001,
+  ),
+];

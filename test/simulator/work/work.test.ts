@@ -1,0 +1,14 @@
+// A few seeds with flows, rates, gangs and schedules. `npm run test:long` runs more of them, and their mutants.
+
+import { describe, expect, it } from "vitest";
+import { failureText, runSeed } from "../run.ts";
+import { firstWorkSeed } from "./knobs.ts";
+
+describe("the simulator with flows, rates, gangs and schedules", () => {
+  it("finds nothing wrong in 6 seeds, and repeats one exactly", () => {
+    const results = Array.from({ length: 6 }, (_, i) => runSeed(firstWorkSeed + i));
+    for (const result of results) if (result.failure) throw new Error(failureText(result));
+    expect(results.filter(({ work }) => work["sleeps"])).not.toEqual([]);
+    expect(runSeed(firstWorkSeed).traceHash).toBe(results[0]?.traceHash);
+  });
+});
