@@ -112,7 +112,7 @@ describe.each(["queue", "key"])("the rate of a %s", (of) => {
     const job = submit(cluster, oneASecond, 2);
     cluster.wait(1_000); // the timer fires, but there is no room and so no batch
     const elected = { kind: "elected", v: 1, term: 1, id: "m", incarnation: "m2" } as const;
-    apply(cluster.state, { ...elected, addresses: [], levels: [1, workLevel] }, []);
+    apply(cluster.state, { ...elected, digest: "", addresses: [], levels: [1, workLevel] }, []);
     cluster.time = cluster.state.time;
     finish(cluster, job);
     expect([cluster.letters(job), sleep(cluster), cluster.letters(job)]).toEqual([

@@ -62,8 +62,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "a new leader does not look at the schedules",
     "src/master/performing.ts",
-    `durable.elected || rare.some(({ kind }) => kind === "schedule")`,
-    `rare.some(({ kind }) => kind === "schedule")`,
+    "      master.planner?.start();\n",
+    "",
     3_000_001,
   ),
 ];
