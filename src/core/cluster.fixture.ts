@@ -42,7 +42,8 @@ export class Cluster {
   /** Workers that placement passes over. */
   resting: ReadonlySet<number> = new Set();
   blobs = noBlobs;
-  #ids = 0;
+  /** The number in the id of the last job. */
+  ids = 0;
 
   constructor(state: State = createState("test")) {
     this.state = state;
@@ -113,7 +114,7 @@ export class Cluster {
   trySubmit({ spec, tasks = 1, key = null, open = false }: Submitted = {}) {
     return this.ask({
       kind: "submit",
-      id: (++this.#ids).toString(16).padStart(16, "0"),
+      id: (++this.ids).toString(16).padStart(16, "0"),
       spec: { ...plainSpec, ...spec },
       open,
       key,

@@ -17,6 +17,7 @@ import { digestOf } from "../simulator/check-state.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
 import { tellOfServices } from "./service-story.ts";
+import { tellOfWork } from "./work-story.ts";
 
 const folder = new URL(".", import.meta.url);
 const manifest = JSON.parse(
@@ -55,9 +56,9 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     made.push(encodeTurn(made.at(-1) ?? last, turn));
   };
   const { term } = state;
-  tellOfServices(state, (entries) => {
-    made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries }));
-  });
+  for (const tell of [tellOfServices, tellOfWork]) {
+    tell(state, (entries) => made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries })));
+  }
   const lost = [...state.workers.values()].find((worker) => worker.state === "lost");
   add(term, { kind: "masterJoined", v: 1, id: "m2", incarnation: "1", addresses });
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });

@@ -1,0 +1,75 @@
+// The part of the golden journal that tells of flows, rates, schedules, gangs and saves.
+
+import { lines, plainSpec } from "../../src/core/cluster.fixture.ts";
+import type { Entry } from "../../src/core/entry.ts";
+import { attempts } from "../../src/core/flows/flows.fixture.ts";
+import { GangCluster } from "../../src/core/gangs/gangs.fixture.ts";
+import type { AnswerOf, Request } from "../../src/core/machine.ts";
+import type { State } from "../../src/core/state.ts";
+import { calendar } from "../../src/master/schedules/calendar.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { endReasons } from "../../src/protocol/model.ts";
+
+const labels = { story: "work" };
+/** Keeps these jobs off the workers of the other stories. */
+const here = { needs: { amounts: { cpu: 1_000 }, required: labels, preferred: {} }, queue: "work" };
+const error = endReasons.error.code;
+
+/** Changes the state, and calls `append` after each turn that has entries. */
+export function tellOfWork(state: State, append: (entries: readonly Entry[]) => void): void {
+  const cluster = new (class extends GangCluster {
+    override ask<R extends Request>(request: R): AnswerOf<R> {
+      const answer = super.ask(request);
+      if (this.entries.length > 0) append(this.entries);
+      return answer;
+    }
+  })();
+  cluster.state = state;
+  cluster.time = state.time + 500;
+  cluster.ids = 0x5000;
+  cluster.host("workhorse", 4, { labels });
+  tellOfFlows(cluster);
+  tellOfGangs(cluster);
+  tellOfSchedules(cluster);
+}
+
+function tellOfFlows(cluster: GangCluster): void {
+  const parent = cluster.submit({ spec: { ...here, onFailure: "ask" } });
+  cluster.end(cluster.child(parent, { spec: here }));
+  cluster.child(parent, { spec: here, body: "parts", open: true });
+  cluster.end(parent, error);
+  const key = { kind: "user", key: "answer", fingerprint: "1" } as const;
+  cluster.ask({ kind: "answer", job: parent.number, first: 0, count: 1, key });
+  const { number: job } = cluster.child(parent, { spec: here, body: "parts", open: true });
+  cluster.ask({ kind: "close", job, parts: 0 });
+  const from = { job: parent.number, task: 0, attempt: 2 };
+  cluster.ask({ kind: "part", job, part: 0, input: lines(1), from });
+  cluster.end(parent, endReasons.startsOver.code);
+  cluster.child(parent, { spec: here });
+  cluster.end(parent);
+}
+
+function tellOfGangs(cluster: GangCluster): void {
+  const blocker = cluster.submit({ spec: here });
+  const gang = cluster.gang(4, { ...here, ...attempts(2) });
+  cluster.wait(limits.reserveAfterMs);
+  cluster.end(blocker);
+  const saved = { step: 1, value: "1", payloads: [] };
+  cluster.ask({ kind: "save", job: gang.number, task: 0, attempt: 1, ...saved });
+  cluster.endAll(gang, error);
+  cluster.endAll(gang);
+}
+
+/** It leaves a sleeping parent, a task that asks, a rate and a schedule in the state. */
+function tellOfSchedules(cluster: GangCluster): void {
+  const timing = { kind: "every", everyMs: 60_000 } as const;
+  const run = { spec: { ...plainSpec, ...here }, input: lines(1), fingerprint: "1" };
+  const settings = { timing, missed: "last", overlap: "follow", ...run } as const;
+  const who = { name: "poll", by: "test", anyOwner: false, key: null };
+  cluster.ask({ kind: "setSchedule", ...who, settings, calendar });
+  cluster.setQueue({ rate: { count: 100, perMs: 1_000 } }, null, here.queue);
+  cluster.wait(timing.everyMs);
+  cluster.ask({ kind: "fire", name: who.name, id: "5".repeat(16), calendar });
+  cluster.end(cluster.submit({ spec: { ...here, onFailure: "ask" } }), error);
+  cluster.child(cluster.submit({ spec: here }), { spec: { ...here, delayMs: 60_000 } });
+}
