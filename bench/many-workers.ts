@@ -2,11 +2,10 @@
  * Compares the rate of no-op tasks on 1,000 workers with that on 10. The master, the client, the sessions and
  * the agents are real, and the slots are simulated. All workers share one process on the master's machine.
  */
-import type { ChildProcess } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { endProcess, ProcessCluster, until } from "../test/processes/process-cluster.ts";
 import { startCrowd } from "./dashboard/world.ts";
+import { cpuTicks } from "./machine.ts";
 import { noopRate } from "./noop-rate.ts";
 import { figure, type Row } from "./rows.ts";
 import { median } from "./statistics.ts";
@@ -54,11 +53,4 @@ async function measure(workers: number, rounds: number): Promise<Measured> {
   } finally {
     await endProcess(crowd, "SIGKILL");
   }
-}
-
-/** The user and system time of a process and its threads. */
-function cpuTicks({ pid }: Pick<ChildProcess, "pid">): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return Number(fields[11]) + Number(fields[12]);
 }

@@ -1,11 +1,12 @@
 /**
- * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,plain]`
+ * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,schedules,plain]`
  *
  * Measures flows, schedules and gangs on real processes. The comparison with BullMQ needs redis-server.
  * `--quick` only shows that it all runs.
  */
 import { runSuite } from "../suite.ts";
 import { childTrips, manyFlows, plainJobs } from "./flows.ts";
+import { manySchedules } from "./schedules.ts";
 
 export function runWork(args: readonly string[]): Promise<void> {
   return runSuite("work", args, (quick, withPeers) => {
@@ -13,6 +14,7 @@ export function runWork(args: readonly string[]): Promise<void> {
     return {
       child: () => childTrips(rounds, quick ? 20 : 500),
       flows: () => manyFlows(rounds, quick ? 20 : 1_000, withPeers),
+      schedules: () => manySchedules(rounds, quick ? 100 : 10_000, quick ? 3_000 : 20_000),
       plain: () => plainJobs(rounds, quick ? 0.01 : 1),
     };
   });
