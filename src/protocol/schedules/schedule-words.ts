@@ -18,12 +18,13 @@ export function timingText({ cron, timezone, everyMs }: ScheduleView): string {
   return `every ${parts.join("")}`;
 }
 
-/** A time as the clocks of the schedule's own zone show it: "2027-03-28 03:00". An interval has UTC. */
+/** A time as the clocks of the schedule's own zone show it: "2027-03-28 03:00 Europe/Berlin". An interval has UTC. */
 export function localTime({ timezone }: Pick<ScheduleView, "timezone">, iso: string): string {
+  const timeZone = timezone ?? "UTC";
   try {
     // Sweden writes dates in the order of ISO 8601.
-    const text = new Date(iso).toLocaleString("sv-SE", { timeZone: timezone ?? "UTC" });
-    return text.replace(/:00$/, "");
+    const text = new Date(iso).toLocaleString("sv-SE", { timeZone });
+    return `${text.replace(/:00$/, "")} ${timeZone}`;
   } catch {
     // The master knows a time zone that this machine does not.
     return iso;

@@ -38,7 +38,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
   const { last, skipped, failures, pausedReason, argv } = schedule;
   const style = cli.out;
   const paused = `${state("paused", style)}${pausedReason === null ? "" : `: ${pausedReason}`}`;
-  const next = schedule.next.map((time) => `${zoned(schedule, time)}, ${untilText(time, cli)}`);
+  const next = schedule.next.map((time) => `${localTime(schedule, time)}, ${untilText(time, cli)}`);
   return fieldList(
     [
       ["schedule", schedule.name],
@@ -48,10 +48,10 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
       [
         "last",
         last
-          ? `${zoned(schedule, last.scheduled)}, job ${shortId(last.job)}, ${endText(last, cli)}`
+          ? `${localTime(schedule, last.scheduled)}, job ${shortId(last.job)}, ${endText(last, cli)}`
           : "none yet",
       ],
-      ["skipped", skipped ? `${zoned(schedule, skipped.scheduled)}. ${skipped.why}` : ""],
+      ["skipped", skipped ? `${localTime(schedule, skipped.scheduled)}. ${skipped.why}` : ""],
       ["failed", failures > 0 ? `${plural(failures, "run")} since the last success` : ""],
       argv ? ["command", commandLine(argv), "verbatim"] : ["task", schedule.task],
       ["cwd", schedule.cwd],
@@ -70,11 +70,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
 export function nextSentence(schedule: ScheduleView, cli: Cli): string {
   const [time] = schedule.next;
   if (time === undefined) return "It is paused.";
-  return `Next run: ${zoned(schedule, time)}, ${untilText(time, cli)}.`;
-}
-
-function zoned(schedule: ScheduleView, time: string): string {
-  return `${localTime(schedule, time)} ${schedule.timezone ?? "UTC"}`;
+  return `Next run: ${localTime(schedule, time)}, ${untilText(time, cli)}.`;
 }
 
 function untilText(time: string, cli: Cli): string {
