@@ -5,7 +5,7 @@ import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
 import { look, toError } from "../../loop/ask.ts";
-import { afterCursor, cursorOf, firstByName } from "../http/by-name.ts";
+import { afterCursor, cursorOf, firstByName } from "./by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { copiesView, requireLists } from "./copies.ts";

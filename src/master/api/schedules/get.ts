@@ -7,7 +7,7 @@ import type { Schedule } from "../../../core/work/schedule.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { look, toError } from "../../loop/ask.ts";
 import { calendar } from "../../schedules/calendar.ts";
-import { afterCursor, cursorOf, firstByName } from "../http/by-name.ts";
+import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { commandOf, wholeCommandOf } from "../jobs/view.ts";
 
