@@ -39,7 +39,7 @@ describe.skipIf(chromiumFound === undefined)("a gang (skipped without Chromium)"
 
   test("gives a program the error of the rank that failed, and not that of a cancelled one", async () => {
     await using skein = await dashboard.cluster.connect();
-    const argv = ["sh", "-c", '[ "$RANK" = 1 ] && exit 7; exec sleep 600'];
+    const argv = ["sh", "-c", '[ "$RANK" = 1 ] && exit 7; exec sleep 600'] as const;
     const task = defineCommand({ name: "fails", argv, needs: { cpu: 0.5 } });
     const failed = await skein.map(task, [0, 1], { gang: true });
     const ofRankOne = /\/1 failed \(exit\)/;

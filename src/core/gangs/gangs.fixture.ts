@@ -1,6 +1,5 @@
-// A cluster for the tests of gangs. It checks the state's accounts after every turn.
+// A cluster for the tests of gangs.
 
-import { assertState } from "../../../test/simulator/check-state.ts";
 import { flowsProtocol, type JobSpec, type WorkerInfo } from "../../protocol/model.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
@@ -8,12 +7,20 @@ import { attemptOf, workerOf } from "../columns.ts";
 import type { Effect } from "../effect.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";
 import type { AnswerOf, Request } from "../machine.ts";
-import type { Job } from "../state.ts";
+import type { Job, State } from "../state.ts";
 
 export class GangCluster extends FlowCluster {
+  readonly #check: ((state: State) => void) | undefined;
+
+  /** `check` is called after every turn. */
+  constructor(check?: (state: State) => void) {
+    super();
+    this.#check = check;
+  }
+
   override ask<R extends Request>(request: R): AnswerOf<R> {
     const answer = super.ask(request);
-    assertState(this.state);
+    this.#check?.(this.state);
     return answer;
   }
 

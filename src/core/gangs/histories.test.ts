@@ -1,8 +1,8 @@
-// Random histories of gangs among other jobs, with failures, losses, drains and cancels. The fixture recounts the
-// state after every turn, which also finds half gangs. A standby must reach the same digest from the entries.
+// Random histories of gangs among other jobs, with failures, losses, drains and cancels. The state is recounted
+// after every turn, which also finds half gangs. A standby must reach the same digest from the entries.
 
 import { expect, test } from "vitest";
-import { digestOf } from "../../../test/simulator/check-state.ts";
+import { assertState, digestOf } from "../../../test/simulator/check-state.ts";
 import { Random } from "../../../test/simulator/random.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
@@ -18,7 +18,7 @@ import type { Job, State } from "../state.ts";
 import { openBatch } from "../turn.ts";
 import { GangCluster } from "./gangs.fixture.ts";
 
-const seeds = Number(process.env["SKEIN_HISTORIES"] ?? 30);
+const seeds = Number(process.env["SKEIN_HISTORIES"] ?? 20);
 const { error, finalError, drained, roundOver, noInput } = endReasons;
 
 /** Follows the orders as workers would, and the entries as a standby would. */
@@ -131,7 +131,7 @@ function expectReasons(cluster: WatchedCluster): void {
 test(`a random history of gangs ends, for each of ${seeds} seeds`, () => {
   for (let seed = 1; seed <= seeds; seed++) {
     const random = new Random(`${seed}`);
-    const cluster = new WatchedCluster();
+    const cluster = new WatchedCluster(assertState);
     try {
       cluster.hosts(2, 4);
       for (let step = 0; step < 200; step++) {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../protocol/outcome-block.ts";
@@ -13,7 +14,7 @@ const brokenConnection = json({ name: "GangError", message: "The connection to r
 
 /** Three members, each on a worker of its own, and a spare worker. */
 function running(spec: Parameters<GangCluster["gang"]>[1] = {}) {
-  const cluster = new GangCluster().hosts(1, 1, 1, 1);
+  const cluster = new GangCluster(assertState).hosts(1, 1, 1, 1);
   return { cluster, job: cluster.gang(3, spec) };
 }
 
@@ -35,7 +36,7 @@ describe("a round that succeeds", () => {
   });
 
   test("ends with a small entry and bounded blocks, however large the results are", () => {
-    const cluster = new GangCluster().hosts(64);
+    const cluster = new GangCluster(assertState).hosts(64);
     const job = cluster.gang(64);
     const value = json("x".repeat(limits.inlineBytesMax - 2));
     for (let task = 0; task < 63; task++) cluster.endWith(job, task, { value });
@@ -104,7 +105,7 @@ describe("a round that breaks", () => {
     expect(job.ended).toBe("succeeded");
   });
 
-  test.each([
+  test.each<readonly [string, (cluster: GangCluster) => void]>([
     ["lost", (cluster: GangCluster) => cluster.lose(3)],
     ["given back", (cluster: GangCluster) => cluster.giveBack(cluster.job(1), 2)],
     ...(["givenBack", "drained", "resultLost"] as const).map((name) => {
@@ -159,7 +160,7 @@ describe("a round that breaks", () => {
   });
 
   test("is poison when it has killed three machines, also if it is always the same one", () => {
-    const cluster = new GangCluster().hosts(1, 1);
+    const cluster = new GangCluster(assertState).hosts(1, 1);
     const job = cluster.gang(2);
     for (let life = 0; life < limits.deathsMax; life++) {
       expect(cluster.letters(job)).toBe("aa");

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
@@ -22,14 +23,14 @@ describe("a gang is refused", () => {
       'The 4 tasks of a gang run at once, but key "db" allows only 3.',
     ],
   ])("with %i tasks and %j", (tasks, spec, code, message) => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     const answer = cluster.trySubmit({ tasks, spec: { ...spec, gang: true } });
     expect(answer).toMatchObject({ code, message });
     expect(cluster.state.jobs.size).toBe(0);
   });
 
   test("while an older master is in the cluster", () => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     cluster.state.featureLevel = 4;
     expect(cluster.trySubmit({ tasks: 2, spec: { gang: true } })).toMatchObject({
       code: "not_yet",
@@ -37,7 +38,7 @@ describe("a gang is refused", () => {
   });
 
   test.each([1, 1_025])("and cancelled when its parts come to %i tasks", (count) => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     const job = cluster.submit({ open: true, spec: { gang: true } });
     const added = cluster.ask({ kind: "part", job: job.number, part: 0, input: lines(count) });
     const answer = added.ok ? cluster.ask({ kind: "close", job: job.number, parts: 1 }) : added;
@@ -47,7 +48,7 @@ describe("a gang is refused", () => {
 
 describe("a gang starts", () => {
   test("when it is closed, and is cancelled if its client goes away before", () => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     const job = cluster.submit({ open: true, spec: { gang: true } });
     for (const part of [0, 1])
       cluster.ask({ kind: "part", job: job.number, part, input: lines(2) });
@@ -58,7 +59,7 @@ describe("a gang starts", () => {
   });
 
   test("only when all members have room, and then in one batch", () => {
-    const cluster = new GangCluster().hosts(2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2);
     const other = cluster.submit();
     const job = cluster.gang(4);
     expect(cluster.why(job)).toBe(
@@ -74,7 +75,7 @@ describe("a gang starts", () => {
   });
 
   test("with loopback addresses only if all members share one network", () => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     for (const [i, network] of ["a", "a", "b"].entries()) cluster.host(`w${i}`, 1, { network });
     const near = cluster.gang(2);
     expect(near.gang?.hosts).toEqual(["127.0.0.1", "127.0.0.1"]);
@@ -83,13 +84,13 @@ describe("a gang starts", () => {
   });
 
   test("on as few workers as possible, and leaves the largest gap whole", () => {
-    const cluster = new GangCluster().hosts(1, 2, 4, 3);
+    const cluster = new GangCluster(assertState).hosts(1, 2, 4, 3);
     expect(cluster.places(cluster.gang(2))).toEqual([2, 2]);
     expect(cluster.places(cluster.gang(5))).toEqual([3, 3, 3, 3, 1]);
   });
 
   test("in one zone if a zone has the room, and across zones otherwise", () => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     cluster.host("a1", 3, { labels: { zone: "a" } });
     for (const id of ["b1", "b2"]) cluster.host(id, 2, { labels: { zone: "b" } });
     const first = cluster.gang(4);
@@ -99,14 +100,14 @@ describe("a gang starts", () => {
   });
 
   test("on workers with its preferred labels if they have the room", () => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     for (const id of ["f1", "f2"]) cluster.host(id, 1, { labels: { net: "fast" } });
     const wish = { ...needs({ cpu: 1_000 }).needs, preferred: { net: "fast" } };
     expect(cluster.places(cluster.gang(2, { needs: wish }))).toEqual([2, 3]);
   });
 
   test("on no worker that is too old, and with no more members than a worker has slots", () => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     cluster.host("old", 8, { protocol: 3 });
     const job = cluster.gang(33, needs({ cpu: 1 }));
     expect(cluster.why(job)).toBe(
@@ -117,7 +118,7 @@ describe("a gang starts", () => {
   });
 
   test("never behind other attempts, however short its last round was", () => {
-    const cluster = new GangCluster().hosts(2);
+    const cluster = new GangCluster(assertState).hosts(2);
     const retry = { attempts: 2, backoffMs: 10, backoffMaxMs: 10, finalErrors: [] };
     const job = cluster.gang(2, { retry });
     cluster.endAll(job, endReasons.error.code);
@@ -127,7 +128,7 @@ describe("a gang starts", () => {
   });
 
   test("whole under a rate, and the next start pays for it", () => {
-    const cluster = new GangCluster().hosts(8);
+    const cluster = new GangCluster(assertState).hosts(8);
     cluster.setQueue({ rate: { count: 1, perMs: 1_000 } });
     const [first, second] = [cluster.gang(4), cluster.gang(4)];
     cluster.wait(3_000);
@@ -137,7 +138,7 @@ describe("a gang starts", () => {
   });
 
   test("as the child of a task that has lent it its room", () => {
-    const cluster = new GangCluster().hosts(1, 1);
+    const cluster = new GangCluster(assertState).hosts(1, 1);
     const parent = cluster.submit();
     const job = cluster.child(parent, { tasks: 2, spec: { gang: true } });
     expect(cluster.letters(job)).toBe("aa");
@@ -151,7 +152,7 @@ describe("a gang that can never start", () => {
   const changeOf = ({ state, time }: GangCluster, job: Job) => outlook(state, job, 0, time).change;
 
   test("is stuck if it is larger than the cluster, and keeps nothing from others", () => {
-    const cluster = new GangCluster().hosts(2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2);
     const job = cluster.gang(6);
     cluster.wait(2 * minute);
     expect(cluster.why(job)).toBe(
@@ -163,7 +164,7 @@ describe("a gang that can never start", () => {
   });
 
   test("is stuck if it is larger than its queue's limit, until that is raised", () => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     cluster.setQueue({ runningMax: 3 });
     const job = cluster.gang(4);
     cluster.wait(2 * minute);
@@ -175,7 +176,7 @@ describe("a gang that can never start", () => {
   });
 
   test("times out in its queue as a whole, also if it came in parts", () => {
-    const cluster = new GangCluster().hosts(1);
+    const cluster = new GangCluster(assertState).hosts(1);
     const timeouts = { queuedMs: 5_000, runMs: 0, silenceMs: 0 };
     const job = cluster.submit({ open: true, spec: { gang: true, timeouts } });
     for (const part of [0, 1])
@@ -201,7 +202,7 @@ describe("a gang that has waited for a minute", () => {
   }
 
   test("reserves only the workers that it needs, so that a stream of tasks cannot starve it", () => {
-    const cluster = new GangCluster().hosts(2, 2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2, 2);
     const stream = cluster.submit({ tasks: 200 });
     const job = cluster.gang(4);
     cluster.wait(minute);
@@ -213,7 +214,7 @@ describe("a gang that has waited for a minute", () => {
   });
 
   test.each(["queue", "key"])("is not starved under the limit of its %s", (of) => {
-    const cluster = new GangCluster().hosts(8, 8);
+    const cluster = new GangCluster(assertState).hosts(8, 8);
     if (of === "queue") cluster.setQueue({ runningMax: 4 });
     const spec = of === "key" ? { concurrency: { key: "db", limit: 4 } } : {};
     const stream = cluster.submit({ tasks: 200, spec });
@@ -227,7 +228,7 @@ describe("a gang that has waited for a minute", () => {
   });
 
   test("is not starved by smaller gangs", () => {
-    const cluster = new GangCluster().hosts(2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2);
     const running = [cluster.gang(2), cluster.gang(2)];
     const job = cluster.gang(4);
     for (let i = 0; i < 10 && job.gang?.round === 0; i++) {
@@ -239,7 +240,7 @@ describe("a gang that has waited for a minute", () => {
   });
 
   test("is the only one that reserves, and gives way to a more urgent gang", () => {
-    const cluster = new GangCluster().hosts(2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2);
     const other = cluster.submit({ tasks: 4 });
     const [first, second] = [cluster.gang(3), cluster.gang(3)];
     cluster.wait(minute);
@@ -255,7 +256,7 @@ describe("a gang that has waited for a minute", () => {
     ["takes over from a class that has waited for less time", true],
     ["leaves a worker to a class that has waited longer", false],
   ])("%s", (_name, isFirst) => {
-    const cluster = new GangCluster().hosts(2, 2);
+    const cluster = new GangCluster(assertState).hosts(2, 2);
     const small = cluster.submit({ tasks: 4 });
     const submitLarge = () => cluster.submit({ spec: needs({ cpu: 2_000 }) });
     const early = isFirst ? undefined : submitLarge();
@@ -273,7 +274,7 @@ describe("a gang that has waited for a minute", () => {
   });
 
   test("holds back no child of a task that keeps what the gang needs", () => {
-    const cluster = new GangCluster();
+    const cluster = new GangCluster(assertState);
     cluster.join("w1", { cpu: 2_000, gpu: 2_000 });
     const withGpu = needs({ cpu: 1_000, gpu: 1_000 });
     const parent = cluster.submit({ spec: withGpu });
@@ -287,7 +288,7 @@ describe("a gang that has waited for a minute", () => {
   test.each(["is cancelled", "is paused", "loses a worker"])(
     "frees its workers when it %s",
     (how) => {
-      const cluster = new GangCluster().hosts(2, 2);
+      const cluster = new GangCluster(assertState).hosts(2, 2);
       cluster.submit({ spec: { queue: "other" } });
       const job = cluster.gang(4);
       cluster.wait(minute);
@@ -304,7 +305,7 @@ describe("a gang that has waited for a minute", () => {
 
 describe("a gang and other jobs", () => {
   test("starts when the last of the tasks that it comes after has succeeded", () => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     const before = cluster.submit({ tasks: 2 });
     const job = cluster.gang(2, { after: [{ job: before.id, mode: "each" }] });
     cluster.end(before);
@@ -314,7 +315,7 @@ describe("a gang and other jobs", () => {
   });
 
   test.each(["all", "each"] as const)("is cancelled whole if one of those fails (%s)", (mode) => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     const before = cluster.submit({ tasks: 2 });
     const job = cluster.gang(2, { after: [{ job: before.id, mode }] });
     cluster.end(before);
@@ -323,7 +324,7 @@ describe("a gang and other jobs", () => {
   });
 
   test.each(["all", "each"] as const)("lets nothing start before its one end (%s)", (mode) => {
-    const cluster = new GangCluster().hosts(4);
+    const cluster = new GangCluster(assertState).hosts(4);
     const job = cluster.gang(2);
     const next = cluster.submit({ tasks: 2, spec: { after: [{ job: job.id, mode }] } });
     cluster.end(job);
