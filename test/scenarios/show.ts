@@ -246,6 +246,14 @@ function otherWords(entry: OtherEntry): string {
       return `${entry.by}: ${entry.what} ${entry.on}`;
     case "moved":
       return `to ${entry.prefix} in ${entry.cluster}`;
+    case "roundStarted":
+      return `${entry.job}@${entry.round} at ${entry.hosts.join(" ")}`;
+    case "memberEnded":
+      return `${entry.job}/${entry.task} (${reasonName(entry.code)})`;
+    case "roundEnded":
+      return `${entry.job} ${entry.verdict.kind}`;
+    case "gangReserved":
+      return `${entry.job} on ${entry.workers.join(" ") || "no worker"}`;
     case "serviceSet":
       return `${entry.record.name} ${entry.change.kind}`;
     case "replicaChanged":
