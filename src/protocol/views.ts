@@ -62,6 +62,8 @@ export const jobSchema = z.object({
   children: z.int().optional(),
   /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
+  /** The tasks that wait for children. `counts` has them under `assigned`. Absent without any. */
+  asleep: z.int().optional(),
   unique: z.string().optional(),
   /** The schedule that made this job. */
   schedule: z.string().optional(),

@@ -28,6 +28,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   payloadCopies: "`skein data list NAME` shows the copies of a name's files",
   blobs: "`skein status` says which blobs lack a copy",
   gatewayBeat: "gateways alone send it",
+  waits: "tasks alone send it",
   poolBeat: "`skein autoscale` sends it, and runs until it is stopped",
   probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
@@ -48,6 +49,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeSchedule: "the same",
   pushLogs: "workers alone send it",
   gatewayBeat: "gateways alone send it",
+  waits: "tasks alone send it",
   poolBeat: "the command that adds and removes machines sends it",
   loginCode: "it opens the page",
   probe: "it changes nothing, and measures the path from the machine that sends it",
@@ -55,7 +57,6 @@ const withoutPage: Readonly<Record<string, string>> = {
   leave: "the machine that leaves sends it",
   makeToken: "a session must not outlive itself by a new token; the page shows the command",
   endTokens: "tokens are ended where they are made, in a terminal",
-  cancelTask: "a job is cancelled as a whole; of one task the page shows the command",
 };
 
 /** No worker has a GPU, so a task that needs one waits. */
@@ -182,6 +183,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein job report ${job} /dev/null`,
   `skein task list ${job}`,
   `skein task get ${job}/0`,
+  `skein task retry ${waits}/0`,
   `skein task cancel ${waits}/0`,
   `skein why ${job}/0`,
   `skein logs ${job}`,

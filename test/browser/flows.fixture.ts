@@ -13,25 +13,30 @@ export interface StuckFlow {
   readonly mend: () => void;
 }
 
-const command = (script: string) => ({ kind: "command" as const, argv: ["sh", "-c", script] });
+const command = (...argv: string[]) => ({ kind: "command" as const, argv });
 
 /** The parent submits as any program could: with the pass in its environment. */
-const submitter = `
-  for (const body of process.argv.slice(1)) {
-    const headers = { authorization: "Bearer " + process.env.SKEIN_TOKEN, "content-type": "application/json" };
-    await fetch(process.env.SKEIN_URL + "/v1/jobs?wait=300000", { method: "POST", headers, body });
+const releaseScript = (jobs: readonly object[]) => `
+  const { SKEIN_URL, SKEIN_TOKEN } = process.env;
+  const headers = { authorization: "Bearer " + SKEIN_TOKEN, "content-type": "application/json" };
+  for (const job of ${JSON.stringify(jobs)}) {
+    await fetch(SKEIN_URL + "/v1/jobs?wait=300000", { method: "POST", headers, body: JSON.stringify(job) });
   }`;
 
 export async function openStuckFlow({ client, cluster }: Dashboard): Promise<StuckFlow> {
-  const mended = join(cluster.dir, "mended");
-  const upload = `[ $((SKEIN_TASK % 4)) != 3 ] || [ -e ${mended} ] || { echo 'bucket <b>films</b> is full' >&2; exit 1; }`;
+  const [mended, upload, release] = [
+    join(cluster.dir, "mended"),
+    join(cluster.dir, "upload.sh"),
+    join(cluster.dir, "release.mjs"),
+  ];
+  writeFileSync(upload, `[ $((SKEIN_TASK % 4)) != 3 ] || [ -e ${mended} ]`);
   const inputs = Array.from({ length: 12 }, (_, n) => n);
-  const bodies = [
+  const children = [
     { spec: { task: "encode", code: command("true") }, inputs: [0] },
-    { spec: { task: "upload", code: command(upload), onFailure: "ask" }, inputs },
-  ].map((body) => JSON.stringify(body));
-  const argv = [process.execPath, "--input-type=module", "-e", submitter, ...bodies];
-  const spec = { task: "release", code: { kind: "command" as const, argv }, unique: "film/main" };
+    { spec: { task: "upload", code: command("sh", upload), onFailure: "ask" }, inputs },
+  ];
+  writeFileSync(release, releaseScript(children));
+  const spec = { task: "release", code: command(process.execPath, release), unique: "film/main" };
   const { id: parent } = await client.submit({ spec, inputs: [0] });
   let asking = "";
   await until(async () => {

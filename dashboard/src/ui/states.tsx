@@ -76,7 +76,7 @@ export function shownState(view: {
   readonly asks?: unknown;
   readonly asleep?: unknown;
 }): string {
-  return view.asks ? "asking" : view.asleep ? "asleep" : view.state;
+  return view.asks ? "asking" : view.asleep === true ? "asleep" : view.state;
 }
 
 export function State(props: { readonly state: string; readonly look?: Look | undefined }) {
@@ -95,6 +95,7 @@ export function State(props: { readonly state: string; readonly look?: Look | un
 const barOrder = [
   ...endStates,
   "asking" as const,
+  "asleep" as const,
   ...taskStates.filter((state) => !isEndState(state)).toReversed(),
 ];
 
@@ -103,12 +104,14 @@ const barWord = (key: string): string => (key === "assigned" ? "running" : wordO
 interface Counted {
   readonly counts: TaskCounts;
   readonly asks?: { readonly tasks: number } | undefined;
+  readonly asleep?: number | undefined;
 }
 
-/** The counts, with the tasks that ask apart from those in backoff. */
-export function shownCounts({ counts, asks }: Counted) {
+/** The counts, with the tasks that ask or sleep apart from the others of their state. */
+export function shownCounts({ counts, asks, asleep = 0 }: Counted) {
   const asking = asks?.tasks ?? 0;
-  return { ...counts, backoff: counts.backoff - asking, asking };
+  const [backoff, assigned] = [counts.backoff - asking, counts.assigned - asleep];
+  return { ...counts, backoff, assigned, asking, asleep };
 }
 
 function segmentsOf(counted: Counted) {

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { scalingTimes } from "../../autoscaler/times.ts";
-import type { Submitted } from "../../core/cluster.fixture.ts";
+import { lines, plainSpec, type Submitted } from "../../core/cluster.fixture.ts";
 import { workLevel } from "../../core/commands/feature-level.ts";
 import { command, ServiceCluster } from "../../core/services/services.fixture.ts";
 import type { Job } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Rate, WorkerInfo } from "../../protocol/model.ts";
+import { flowsProtocol, type Rate, type WorkerInfo } from "../../protocol/model.ts";
 import type { PoolBeat } from "../../protocol/services/pool-routes.ts";
 import { beatOf, elect, poolsOf } from "./pools.fixture.ts";
 
@@ -81,6 +81,29 @@ describe("a pool grows", () => {
     const job = submitWithRate(cluster, of, { count: 1, perMs: 1_000 });
     cluster.report(other, job, [{ task: 0, micros: 6e6 }]);
     expect(pass(300).at(-1)).toBe(3);
+  });
+
+  test("not for tasks that sleep or ask", () => {
+    const { cluster, pass, join } = pool();
+    cluster.state.featureLevel = workLevel;
+    const worker = join(1, { protocol: flowsProtocol });
+    const asking = cluster.submit({ tasks: 2, spec: { onFailure: "ask" } });
+    cluster.report(worker, asking, [
+      { task: 0, code: 1 },
+      { task: 1, code: 1 },
+    ]);
+    const { number: job } = cluster.submit({ tasks: 8 });
+    for (let task = 0; task < 8; task++) {
+      const inherits = { queue: true, priority: true };
+      const parent = { job, task, attempt: 1, body: "", inherits, outlive: false, waits: true };
+      const spec = { ...plainSpec, delayMs: 86_400_000 };
+      const rest = { open: false, key: null, archived: new Map(), strictQueues: false };
+      const id = `c${task}`.padEnd(16, "0");
+      expect(cluster.ask({ kind: "submit", id, spec, parts: [lines(1)], parent, ...rest }).ok).toBe(
+        true,
+      );
+    }
+    expect(Math.max(...pass(300))).toBeLessThanOrEqual(1);
   });
 
   test("after 5 s, and doubles every 30 s until the work would end within a minute", () => {

@@ -42,7 +42,7 @@ export function describeJob(job: Job, unseal = cannotOpen): JobDescriptor {
 }
 
 /** The variable travels as part of the job's own, so workers of any version set it. */
-function withScheduled(code: Code, wall: number): Code {
+export function withScheduled(code: Code, wall: number): Code {
   if (code.kind !== "command") return code;
   return { ...code, env: { ...code.env, SKEIN_SCHEDULED: new Date(wall).toISOString() } };
 }

@@ -79,8 +79,8 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
 
 /** Explains why none of the job's tasks is running, using its first waiting task. */
 function JobWhy({ job }: { readonly job: JobView }) {
-  const { waiting, ready, backoff, assigned } = shownCounts(job);
-  if (assigned > 0 || waiting + ready + backoff === 0) return null;
+  const { waiting, ready, backoff, assigned, asleep } = shownCounts(job);
+  if (assigned > 0 || waiting + ready + backoff + asleep === 0) return null;
   return (
     <Card title="Why it waits" wide>
       <OfFirst job={job} />
@@ -89,7 +89,9 @@ function JobWhy({ job }: { readonly job: JobView }) {
 }
 
 function OfFirst({ job }: { readonly job: JobView }) {
-  const filter = `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}`;
+  const filter = job.asleep
+    ? "state:assigned"
+    : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}`;
   const first = useTasks(job.id, filter).data?.pages[0]?.items[0];
   return first ? <Reason job={job.id} task={first.task} /> : <Loading what="the reasons" />;
 }

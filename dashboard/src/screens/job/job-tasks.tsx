@@ -91,7 +91,8 @@ function useRows({ id, asks }: JobView, filter: string) {
 
 function Chips({ job, filter }: { readonly job: JobView; readonly filter: string }) {
   const navigate = useNavigate();
-  const counts = shownCounts(job);
+  // The filter `state:assigned` includes the tasks that sleep.
+  const counts = shownCounts({ ...job, asleep: 0 });
   const chosen = valuesOf(filter, "asks").includes("true") ? ["asking"] : valuesOf(filter, "state");
   const choose = (state: string) => {
     const wanted = chosen.includes(state) ? undefined : state;

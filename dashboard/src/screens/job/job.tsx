@@ -196,8 +196,8 @@ function JobHead({ job }: { readonly job: JobView }) {
         </Allowed>
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
-      <StateBar counts={job.counts} asks={job.asks} thick />
-      <StateLegend counts={job.counts} asks={job.asks} />
+      <StateBar {...job} thick />
+      <StateLegend {...job} />
       <dl className="facts">
         <Fact name="Queue">
           <Link to="/jobs" search={{ filter: isTerm("queue", job.queue) }}>

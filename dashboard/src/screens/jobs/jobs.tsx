@@ -136,7 +136,7 @@ const doneOf = ({ counts }: JobView): number => counts.succeeded + counts.failed
 /** The job of a service's version has no end, and most of its tasks may be unused. */
 function Progress({ job }: { readonly job: JobView }) {
   const version = versionOfJob(job);
-  if (!version) return <StateBar counts={job.counts} asks={job.asks} />;
+  if (!version) return <StateBar {...job} />;
   if (job.ended !== null) return <span className="dim">no longer kept</span>;
   return (
     <span className="dim version-of">

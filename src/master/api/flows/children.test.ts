@@ -102,6 +102,7 @@ test("a task that waits sleeps until its child has ended, and saying so twice ch
   const child = await submitAs(world, pass);
   for (const _ of [1, 2]) expect((await waits(child, pass)).json).toEqual({ asleep: true });
   expect(await listed(world, `/v1/jobs/${id}/tasks`, "")).toMatchObject([{ asleep: true }]);
+  expect((await viewOf(world, id)).asleep).toBe(1);
   await running(world, child);
   expect((await world.get("/v1/status")).json).toMatchObject({
     verdict: "Healthy: 1 worker, 1 task running, 1 asleep.",
@@ -198,6 +199,17 @@ test("the retry of a child is no child, and still comes after any end of another
   const { json } = await world.post(`/v1/jobs/${child}/retry`);
   expect([json["after"], json["childOf"]]).toEqual([after, undefined]);
   await running(world, String(json["id"]));
+});
+
+test("the retry of a scheduled run is no run, but its command still learns the time that was meant", async () => {
+  const body = JSON.stringify({ everyMs: 3_600_000, spec: commandSpec });
+  expect(said(await world.call("PUT", "/v1/schedules/nightly", { body }))).toMatch(/^200/);
+  await world.post("/v1/schedules/nightly/run", {});
+  const [run] = await jobsThat(world, "schedule:nightly");
+  await world.post(`/v1/jobs/${String(run)}/cancel`);
+  const { json } = await world.post(`/v1/jobs/${String(run)}/retry`);
+  expect((await viewOf(world, String(json["id"]))).env).toEqual(["SKEIN_SCHEDULED"]);
+  expect(await jobsThat(world, "schedule:nightly")).toEqual([run]);
 });
 
 test("a skipped submit names the earlier job, and a retry does not replace a newer one", async () => {

@@ -15,6 +15,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Archive } from "../../archive/archive.ts";
 import { ask, look, toError } from "../../loop/ask.ts";
+import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "../flows/retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { resolveAfter } from "./dependencies.ts";
@@ -142,8 +143,10 @@ async function decisionFor(
 }
 
 /** A retry is no child and no scheduled run. It repeats old work, so it must not replace a newer job. */
-function specOfRetry({ childOf: _childOf, scheduled: _scheduled, ...spec }: JobSpec): JobSpec {
-  return spec.unique === undefined ? spec : { ...spec, overlap: "skip" };
+function specOfRetry({ childOf: _childOf, scheduled, ...spec }: JobSpec): JobSpec {
+  // The work is still that of the time that was meant, and a command may depend on it.
+  const code = scheduled ? withScheduled(spec.code, scheduled.wall) : spec.code;
+  return { ...spec, code, ...(spec.unique !== undefined && { overlap: "skip" }) };
 }
 
 async function addRest(

@@ -10,12 +10,22 @@ import { decodeJob, jobRecord } from "../../archive/job-json.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
-  return Object.assign(jobRecord(job), commandOf(job.spec.code), originOf(job.spec), askingOf(job));
+  return Object.assign(
+    jobRecord(job),
+    commandOf(job.spec.code),
+    originOf(job.spec),
+    waitingOf(job),
+  );
 }
 
-function askingOf(job: Job): Pick<JobView, "asks"> | undefined {
+function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {
+  if (job.flow === null) return undefined;
   const asks = asksOf(job);
-  return asks && { asks: { tasks: asks.tasks, until: new Date(asks.untilWall).toISOString() } };
+  const asleep = [...job.flow.asleepOn.values()].reduce((sum, count) => sum + count, 0);
+  return {
+    ...(asks && { asks: { tasks: asks.tasks, until: new Date(asks.untilWall).toISOString() } }),
+    ...(asleep > 0 && { asleep }),
+  };
 }
 
 /** The view for a request for one job, which includes the full command. */
