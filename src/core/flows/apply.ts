@@ -86,9 +86,19 @@ function applyAsking(state: State, job: Job, { first, count, reason }: Asking): 
 }
 
 function applyAnswered(state: State, job: Job, { first, count }: Answered): void {
+  const { queuedMs } = job.spec.timeouts;
   for (let task = first; task < first + count; task++) {
     if (!isAsking(job, task)) continue;
     stopAsking(state, job, task);
-    if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, task, 1);
+    if (queuedMs > 0) noteReady(state, job, task, 1);
+  }
+  if (queuedMs === 0) return;
+  // A task that asks because of its queue timeout has used up its timer.
+  for (const part of job.parts) {
+    const from = Math.max(first, part.first);
+    const over = Math.min(first + count, part.first + part.count);
+    if (from >= over) continue;
+    const range = { job: job.number, first: from, count: over - from };
+    addTimer(state.timers, { at: state.time + queuedMs, kind: "queued", ...range });
   }
 }
