@@ -20,7 +20,8 @@ const releaseScript = (jobs: readonly object[]) => `
   const { SKEIN_URL, SKEIN_TOKEN } = process.env;
   const headers = { authorization: "Bearer " + SKEIN_TOKEN, "content-type": "application/json" };
   for (const job of ${JSON.stringify(jobs)}) {
-    await fetch(SKEIN_URL + "/v1/jobs?wait=300000", { method: "POST", headers, body: JSON.stringify(job) });
+    const submit = { method: "POST", headers, body: JSON.stringify({ ...job, key: job.spec.task }) };
+    while ((await (await fetch(SKEIN_URL + "/v1/jobs?wait=60000", submit)).json()).ended === null);
   }`;
 
 export async function openStuckFlow({ client, cluster }: Dashboard): Promise<StuckFlow> {

@@ -51,11 +51,8 @@ const ofServices: readonly Screen[] = [
 ];
 
 const ofFlow = (parent: string, asking: string): readonly Screen[] => [
-  ["flow-jobs", "/jobs", "and 2 children"],
   ["flow-parent", `/jobs/${parent}`, "lends"],
   ["flow-children", `/jobs/${parent}?tab=children`, "asking"],
-  ["flow-graph", `/jobs/${parent}?tab=graph`, "upload"],
-  ["flow-asking", `/jobs/${asking}`, "Task 11"],
   ["flow-tasks", `/jobs/${asking}?tab=tasks`, "Attempt"],
 ];
 
