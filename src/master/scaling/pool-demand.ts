@@ -8,6 +8,8 @@ import { isTooLarge, liveWorkers, roomEver } from "../../core/explain/gangs.ts";
 import { nextStartAt } from "../../core/marks/pace.ts";
 import { keyPaceOf } from "../../core/marks/rates.ts";
 import { averageMicros } from "../../core/placement/ahead.ts";
+import { hasRoom } from "../../core/placement/choose.ts";
+import { isSuitable, keeps } from "../../core/placement/filters.ts";
 import { isOpen, keyLimitRoom, queueLimitRoom, runningOf } from "../../core/placement/filters.ts";
 import { isAllowed } from "../../core/placement/gang-room.ts";
 import { replicasOf } from "../../core/services/replicas.ts";
@@ -67,7 +69,8 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
     const { work, room } = waitingSlots(state, own, rooms, query);
     const wanted = Math.max(0, work - slots.elsewhere);
     slots.work = Math.min(slots.work + wanted, slots.running + room);
-    const isStarved = query.time - own.headSince >= query.times.poolHorizonMs;
+    // A class that waits for its rate is not starved, however long ago its last start was.
+    const isStarved = query.time - own.headSince >= query.times.poolHorizonMs && keeps(state, own);
     if (first.spec.serves || isStarved) blocked += Math.min(work, room) * slots.share;
   }
   const work = [...running.values()].reduce((sum, slots) => sum + slots.work * slots.share, 0);
@@ -187,7 +190,7 @@ function roomInQueue(state: State, own: TaskClass, query: DemandQuery): number {
   const job = state.jobs.get(own.jobs[own.head] ?? 0);
   if (!queue || !job) return 0;
   if (!queue.pace) return queueLimitRoom(queue);
-  const byRate = roomInRate(queue.pace, runningOf(queue), runMsOf(state, job, query), query);
+  const byRate = roomInRate(state, { job, pace: queue.pace, running: runningOf(queue) }, query);
   return Math.min(queueLimitRoom(queue), byRate);
 }
 
@@ -195,20 +198,35 @@ function roomInKey(state: State, job: Job, query: DemandQuery): number {
   const pace = keyPaceOf(state, job);
   if (!pace) return keyLimitRoom(state, job);
   const running = state.concurrency.get(job.spec.concurrency?.key ?? "")?.active ?? 0;
-  const byRate = roomInRate(pace, running, runMsOf(state, job, query), query);
+  const byRate = roomInRate(state, { job, pace, running }, query);
   return Math.min(keyLimitRoom(state, job), byRate);
+}
+
+interface Rated {
+  readonly job: Job;
+  readonly pace: Pace;
+  readonly running: number;
 }
 
 /**
  * How many more slots a rate will fill within the horizon. It keeps as many busy as it starts during one run.
  * Whether it allows a start right now changes many times a second, so machines must not follow that.
  */
-function roomInRate(pace: Pace, running: number, runMs: number, query: DemandQuery): number {
+function roomInRate(state: State, { job, pace, running }: Rated, query: DemandQuery): number {
   const startsIn = (ms: number) => Math.ceil((ms * pace.rate.count) / pace.rate.perMs);
   const waitMs = Math.max(0, nextStartAt(pace) - query.time);
+  if (waitMs > 0 && hasRoomOutside(state, job, query)) return 0;
+  const runMs = runMsOf(state, job, query);
   const room = Math.min(startsIn(runMs) - running, startsIn(query.times.poolHorizonMs - waitMs));
   // A start that is free and has not been used lacks a slot, whatever was measured.
   return Math.max(room, waitMs === 0 ? 1 : 0);
+}
+
+function hasRoomOutside(state: State, job: Job, { up }: DemandQuery): boolean {
+  for (const worker of state.workers.values()) {
+    if (!up.has(worker) && hasRoom(worker, job) && isSuitable(state, job, worker)) return true;
+  }
+  return false;
 }
 
 /** With --stop-first, a replica may be waiting for the old ones to end, and not for room. */

@@ -75,6 +75,14 @@ describe("a pool grows for a gang", () => {
 });
 
 describe("a pool grows", () => {
+  test("no further while its own machine has room for the next start of a slow rate", () => {
+    const { cluster, pass, join } = pool();
+    const job = submitWithRate(cluster, "queue", { count: 1, perMs: 170_000 });
+    pass(6);
+    cluster.report(join(1), job, [{ task: 0 }]);
+    expect(Math.max(...pass(160))).toBe(1);
+  });
+
   test.each(["queue", "key"])("only to the slots that the rate of a %s keeps busy", (of) => {
     const { cluster, pass } = pool();
     const other = cluster.worker("other");
@@ -179,6 +187,13 @@ describe("no machine is added for", () => {
     const { cluster, pass } = pool();
     cluster.worker("other");
     submitWithRate(cluster, of, { count: 1, perMs: 3_600_000 });
+    expect(pass(200)).toEqual([0]);
+  });
+
+  test.each([90_000, 2_000])("a start every %i ms that another worker has room for", (perMs) => {
+    const { cluster, pass } = pool();
+    cluster.worker("other", { cpu: 200_000 });
+    submitWithRate(cluster, "key", { count: 1, perMs });
     expect(pass(200)).toEqual([0]);
   });
 
