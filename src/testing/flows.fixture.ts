@@ -3,6 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { setTimeout } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { connect, defineCommand, defineTask, SkeinError } from "../sdk/index.ts";
 import type { Skein, StoredFile, TaskContext } from "../sdk/index.ts";
 
@@ -110,6 +112,28 @@ export const keeps = defineTask({
   },
 });
 
+const connections: WeakRef<Skein>[] = [];
+
+/** Leaves a wait and a map behind. Returns what this slot still holds of the parents before it. */
+export const leaks = defineTask({
+  name: "leaks",
+  run: async (n: number, { skein }) => {
+    setFlagsFromString("--expose-gc");
+    (runInNewContext("gc") as () => void)();
+    const held = connections.filter((one) => one.deref() !== undefined).length;
+    const timers = process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+    const before = connections.push(new WeakRef(skein)) - 1;
+    void (await skein.submit(square, n, later)).result();
+    await new Promise((onJob) => void skein.map(random, endless(), { ...later, onJob }));
+    throw new Error(JSON.stringify({ before, held, timers }));
+  },
+});
+
+async function* endless() {
+  yield* range(30).map(() => "".padEnd(10_000));
+  await new Promise(() => {});
+}
+
 async function* slowly(count: number, { attempt }: TaskContext) {
   for (const n of range(count)) {
     // Only one attempt has a pause, after which a program would send what it has.
@@ -130,7 +154,7 @@ export const triesTwice = defineTask({
     });
     const values = [await skein.run(random, 1, { signal }), ...(await inParts.results())];
     if (ctx.attempt > 1) return { values, isNew: inParts.isNew, seen };
-    await skein.keep(ctx.job, values);
+    await skein.keep("first-values", values);
     throw new Error("once more");
   },
 });

@@ -60,10 +60,24 @@ describe("ctx.skein on one cpu", { timeout: 120_000 }, () => {
     expect(new Set(results.filter((code) => code !== null))).toEqual(new Set(["attempt_over"]));
   });
 
+  test("a slot keeps neither the connections nor the timers of earlier parents", async () => {
+    const job = await skein.map(
+      tasks.leaks,
+      Array.from({ length: 20 }, (_, n) => n),
+    );
+    const found: { before: number; held: number; timers: number }[] = [];
+    for await (const outcome of job.outcomes())
+      if (outcome.state === "failed") found.push(JSON.parse(outcome.error.message));
+    const most = (name: keyof (typeof found)[number]) => Math.max(...found.map((one) => one[name]));
+    expect(most("before")).toBeGreaterThan(4);
+    expect(most("held")).toBeLessThanOrEqual(2);
+    expect(most("timers")).toBeLessThanOrEqual(2);
+  });
+
   test("a second attempt finds its children, and gets one in parts only when all parts are equal", async () => {
     const parent = await skein.submit(tasks.triesTwice, null);
     const result = await parent.result();
-    expect(result).toEqual({ values: await skein.kept(parent.id), isNew: false, seen: [60] });
+    expect(result).toEqual({ values: await skein.kept("first-values"), isNew: false, seen: [60] });
     expect((await childrenOf(parent.id)).total).toBe(2);
   });
 
