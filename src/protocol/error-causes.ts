@@ -106,7 +106,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "Workers also load the module that defines a task. If its top level connected to a cluster, every task would do so.",
   bundle_failed:
     "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
-  unknown_task: "Workers look up a task by name among the exports of its module.",
+  unknown_task:
+    "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in the bundle of its parent.",
   bad_input:
     "The input does not match the task's input schema, or it cannot be serialized as JSON.",
   task_failed: "You asked for results, but a task has none because its last attempt failed.",

@@ -18,7 +18,7 @@ import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { PutOptions } from "./data/put.ts";
 import type { Task } from "./task.ts";
-import { submitsChildren, type Parent } from "./flows/parent.ts";
+import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
 import { isOutputs, oneOutput, type OutputsRef, type WithRefs } from "./refs.ts";
 import { DecodedBlock, fileMaker, sourceOf, taskFailed } from "./results/outcomes.ts";

@@ -8,7 +8,7 @@ import { runInNewContext } from "node:vm";
 import { connect, defineCommand, defineTask, SkeinError } from "../sdk/index.ts";
 import type { Skein, StoredFile, TaskContext } from "../sdk/index.ts";
 
-const square = defineTask({ name: "square", run: (n: number) => n * n });
+export const square = defineTask({ name: "square", run: (n: number) => n * n });
 const sum = defineTask({ name: "sum", run: (all: number[]) => all.reduce((a, b) => a + b, 0) });
 /** Its result shows whether it ran again. */
 const random = defineTask({ name: "random", run: (_: unknown) => randomUUID() });
@@ -86,6 +86,24 @@ export const catches = defineTask({
     skein
       .run(fails, null)
       .catch((error: unknown) => error instanceof SkeinError && [error.code, String(error.cause)]),
+});
+
+/** Succeeds in its second attempt. */
+export const shy = defineTask({
+  name: "shy",
+  onFailure: "ask",
+  run: (n: number, { attempt }) => (attempt > 1 ? n : Promise.reject(new Error("not yet"))),
+});
+
+/** Stops the child that it no longer needs, and returns at once. */
+export const aborts = defineTask({
+  name: "aborts",
+  run: async (_: null, { skein }) => {
+    const enough = new AbortController();
+    const { signal } = enough;
+    await Promise.race([skein.run(square, 1, { ...later, signal }), skein.run(square, 2)]);
+    enough.abort();
+  },
 });
 
 const twins = [1, 2].map((n) => defineTask({ name: "twin", run: () => n }));

@@ -10,12 +10,12 @@ let skein: Skein;
 beforeAll(async () => {
   cluster = await startTestCluster({ cpus: 1 });
   skein = cluster.skein;
-}, 60_000);
+});
 afterAll(() => cluster[Symbol.asyncDispose]());
 
 const childrenOf = (id: string) => skein.client.jobs({ filter: `parent:${id}` });
 
-describe("ctx.skein on one cpu", { timeout: 120_000 }, () => {
+describe("ctx.skein on one cpu", () => {
   // The keys of this object are its ways.
   const ways = Object.keys(tasks.waysToWait) as (keyof typeof tasks.waysToWait)[];
   test.each(ways)("a parent lends its cpu while it waits by %s", async (way) => {
@@ -31,6 +31,13 @@ describe("ctx.skein on one cpu", { timeout: 120_000 }, () => {
     expect(await parent.result()).toBe(49);
     const { items } = await childrenOf(parent.id);
     expect(items.filter(({ ended }) => ended === null)).toHaveLength(40);
+  });
+
+  test("a child whose signal is aborted is cancelled before its parent succeeds", async () => {
+    const parent = await skein.submit(tasks.aborts, null);
+    await parent.result();
+    const { items } = await childrenOf(parent.id);
+    expect(items.map(({ state }) => state).toSorted()).toEqual(["cancelled", "succeeded"]);
   });
 
   test("submits without await are made before the parent succeeds", async () => {
@@ -108,5 +115,46 @@ describe("ctx.skein on one cpu", { timeout: 120_000 }, () => {
     await skein.serve(file, { name: "web", needs: { cpu: 0 } });
     expect(await skein.call(viaJob, 4)).toBe(8);
     expect(await (await skein.fetch("web")).json()).toBe(42);
+  });
+});
+
+describe("the options of flows", () => {
+  test("a submit that is skipped gets the earlier job, and neither feeds nor cancels it", async () => {
+    const options = { unique: "only", overlap: "skip", delay: "1h" } as const;
+    const first = await skein.submit(tasks.square, 1, options);
+    const stop = new AbortController();
+    const again = { ...options, signal: stop.signal };
+    function* endless() {
+      for (;;) yield 1;
+    }
+    const handles = [
+      await skein.submit(tasks.square, 2, again),
+      await skein.map(tasks.square, [2, 3], again),
+      await skein.map(tasks.square, endless(), again),
+    ];
+    expect(first.isNew).toBe(true);
+    for (const handle of handles) expect(handle).toMatchObject({ id: first.id, isNew: false });
+    const running = skein.run(tasks.square, 2, again);
+    // Meanwhile the submit of `run` reaches the master.
+    await skein.run(tasks.square, 2);
+    stop.abort();
+    await expect(running).rejects.toThrow("aborted");
+    expect(await first.job.view()).toMatchObject({ tasks: 1, ended: null });
+  });
+
+  test("a job that comes after any end of another runs when that one is cancelled", async () => {
+    const first = await skein.submit(tasks.square, 1, { delay: "1h" });
+    const hook = await skein.submit(tasks.square, 3, { after: [{ id: first.id, on: "ended" }] });
+    await first.cancel();
+    expect(await hook.result()).toBe(9);
+  });
+
+  test("tasks that ask run again in their own job, one or all", async () => {
+    const job = await skein.map(tasks.shy, [1, 2, 3]);
+    await expect.poll(async () => (await job.view()).asks?.tasks).toBe(3);
+    await job.retryTask(1);
+    expect((await job.view()).asks?.tasks).toBe(2);
+    expect(await job.retry()).toMatchObject({ id: job.id, isNew: false });
+    expect(await job.results()).toEqual([1, 2, 3]);
   });
 });

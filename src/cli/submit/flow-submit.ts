@@ -1,7 +1,7 @@
 // What `run` and `map` do differently in a flow, or with a unique name.
 
 import type { Client } from "../../client/index.ts";
-import { submitsChildren } from "../../sdk/flows/parent.ts";
+import { submitsChildren } from "../../sdk/submit/parent.ts";
 import { shortId } from "../text/format.ts";
 import type { JobOptions } from "./job-options.ts";
 

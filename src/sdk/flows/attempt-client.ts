@@ -15,7 +15,7 @@ import { limits } from "../../protocol/limits.ts";
 import { makeFilesWith } from "../data/files.ts";
 import { openNodeTransport, type NodeTransport } from "../node-transport.ts";
 import { Skein } from "../skein.ts";
-import { submitsChildren, type Parent } from "./parent.ts";
+import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
 import { Seats } from "./seats.ts";
 

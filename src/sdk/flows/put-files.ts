@@ -6,7 +6,7 @@ import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesIn } from "../../protocol/lines.ts";
 import { Turns } from "../data/turns.ts";
-import type { Parent } from "./parent.ts";
+import type { Parent } from "../submit/parent.ts";
 
 const turns = new Turns(4);
 

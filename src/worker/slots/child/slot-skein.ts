@@ -148,6 +148,7 @@ export class SlotSkein {
     return standIn<Skein>(
       {
         client: standIn<Client>(
+          // The keys of submits belong to the slot, so this client has no id of its own.
           { clientId: "", hasPass: true },
           { outcomes: true, results: true, logs: true, events: true, payloadStream: true },
           (act) => this.#use(({ client }) => act(client)),
