@@ -43,7 +43,7 @@ async function inside(script: string, ...flags: string[]): Promise<string> {
 }
 
 const program = (code: string) =>
-  `node --input-type=module -e 'const { connect } = await import("${sdk}"); ${code}'`;
+  `node --input-type=module -e 'const { connect, defineCommand } = await import("${sdk}"); ${code}'`;
 
 describe("the pass of a command", () => {
   test("opens the cluster for skein, connect() and curl", async () => {
@@ -89,6 +89,29 @@ describe("the pass of a command", () => {
     const left = 'mkdir -p "$TMPDIR/masters/m1"; echo ' + url + ' > "$TMPDIR/masters/m1/address"';
     await inside(`${own}; ${left}; SKEIN_TOKEN=of-the-script skein job list || true`);
     expect([...heard]).toContain("Bearer of-the-script");
+  });
+});
+
+describe("on one processor, a script waits for", () => {
+  test("a command that waits for another one", async () => {
+    expect(await inside("skein run -- skein run -- echo deep")).toBe("deep\n");
+  });
+
+  test("two commands at once, which are its children", async () => {
+    const script = `
+      skein run -- echo a > a & skein run -- echo b > b & wait
+      cat a b; skein job list --filter parent:$SKEIN_JOB --json | grep -c '"childOf"'`;
+    expect(await inside(script)).toBe("a\nb\n2\n");
+  });
+
+  test("a map, and a job of a program", async () => {
+    const code =
+      'const s = await connect(); await s.run(defineCommand({ name: "t", argv: ["true"] }), null); await s.close()';
+    expect(await inside(`skein map --input 1..2 -- echo {}; ${program(code)}`)).toBe("1\n2\n");
+  });
+
+  test("a child, also if it names the data directory of its own cluster", async () => {
+    expect(await inside("skein run -- echo a", "--env", `SKEIN_DATA=${cluster.dir}`)).toBe("a\n");
   });
 });
 

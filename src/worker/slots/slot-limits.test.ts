@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { endReasons } from "../../protocol/model.ts";
 import { groupUsage } from "./parent/memory-watch.ts";
 import { Trial } from "./slot-trial.fixture.ts";
 
@@ -86,7 +87,39 @@ describe("timeouts", () => {
   });
 });
 
+describe("an attempt that must run again", () => {
+  test.each([endReasons.startsOver, endReasons.roundOver])(
+    "ends with $name, even if it catches the abort and succeeds",
+    async ({ code, name }) => {
+      await using trial = new Trial({
+        module: `export const t = task("t", (_, ctx) => new Promise((done) => {
+          ctx.signal.onabort = () => done("fine");
+          ctx.progress(1); }));`,
+      });
+      trial.give(null);
+      await trial.until(() => trial.progress.length > 0);
+      trial.slot.cancel(0, 1, code, 60_000);
+      await trial.until(() => trial.ends.length > 0);
+      expect(trial.events).toEqual([`${name} 0`]);
+    },
+  );
+});
+
 describe("memory", () => {
+  test("a sleeping attempt is not silent, but its memory is still watched", async () => {
+    await using trial = new Trial({
+      module: `export const t = task("t", async () => {
+        await new Promise((done) => setTimeout(done, 300));
+        globalThis.kept = Buffer.alloc(400 * 2 ** 20, 1);
+        await new Promise(() => {}); });`,
+      job: { ...memory(150), ...timeouts({ silenceMs: 100 }) },
+    });
+    await trial.until(() => trial.ready);
+    trial.give(null);
+    await trial.until(() => (trial.slot.sleep(0, 1, true), trial.ends.length > 0));
+    expect(trial.ends[0]?.reason).toBe("out_of_memory");
+  });
+
   test("a heap that outgrows the task's memory ends as out of memory", async () => {
     await using trial = new Trial({
       module: `export const t = task("t", (i) => { if (i === 0) return 0;

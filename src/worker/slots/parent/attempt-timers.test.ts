@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import { HandClock } from "../../../lib/hand-clock.fixture.ts";
+import { endReason } from "../../../protocol/model.ts";
+import { jobOf } from "../../agent/agent.fixture.ts";
+import { phase } from "../shared/rows.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
+import { AttemptTimers } from "./attempt-timers.ts";
+
+function running(runMs: number, silenceMs: number) {
+  const clock = new HandClock(0);
+  const expired: string[] = [];
+  const timers = new AttemptTimers({
+    clock,
+    onExpired: (_entry, { code }) => expired.push(endReason(code).name),
+  });
+  const entry: SentAttempt = {
+    seq: 1,
+    given: { task: 0, attempt: 1, fence: 1, input: new Uint8Array() },
+    job: { ...jobOf(1), timeouts: { queuedMs: 0, runMs, silenceMs } },
+    done: false,
+    logBytes: 0,
+    verdict: undefined,
+    interrupted: false,
+  };
+  timers.running(entry, phase.run, 0);
+  return { clock, expired, timers, entry };
+}
+
+test("the silence timeout stands still until an attempt waits for neither a child nor data", () => {
+  const { clock, expired, timers, entry } = running(0, 1_000);
+  clock.pass(600);
+  timers.waiting(entry, "child", true);
+  clock.pass(5_000);
+  timers.waiting(entry, "data", true);
+  timers.waiting(entry, "data", false);
+  clock.pass(5_000);
+  timers.waiting(entry, "child", false);
+  clock.pass(399);
+  expect(expired).toEqual([]);
+  clock.pass(2);
+  expect(expired).toEqual(["silence_timeout"]);
+});
+
+test("the run timeout goes on while an attempt sleeps", () => {
+  const { clock, expired, timers, entry } = running(3_000, 1_000);
+  timers.waiting(entry, "child", true);
+  clock.pass(2_999);
+  expect(expired).toEqual([]);
+  clock.pass(2);
+  expect(expired).toEqual(["run_timeout"]);
+});
