@@ -25,6 +25,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported, Unassigned } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { mustStartOver } from "../marks/families.ts";
+import { isSuccess } from "../members/ends.ts";
 import { memberEnded, memberLeft } from "../members/reports.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -128,7 +129,9 @@ function isFreshAndFinal(job: Job, worker: Worker, columns: OutcomeColumns): boo
   for (let i = 0; i < columns.count; i++) {
     const task = columns.tasks[i] ?? 0;
     if (task <= previous || ((columns.codes[i] ?? 0) & ~storedBit) !== 0) return false;
-    if (!isCurrent(job, task, columns.attempts[i] ?? 0, worker.number)) return false;
+    const attempt = columns.attempts[i] ?? 0;
+    if (!isCurrent(job, task, attempt, worker.number)) return false;
+    if (job.flow !== null && mustStartOver(job, task, attempt)) return false;
     previous = task;
   }
   return true;
@@ -202,9 +205,9 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     taken.add(item.task);
     if (verdict === "release") released.push(item.task);
     else if (job.spec.serves) replicaEnded(turn, worker.number, job, item);
-    else if (job.gang) memberEnded(turn, job, item, named);
-    else if (verdict === "startsOver")
-      tryAgain(turn, worker, job, { ...item, code: endReasons.startsOver.code });
+    else if (job.gang)
+      memberEnded(turn, job, verdict === "startsOver" ? startingOver(item) : item, named);
+    else if (verdict === "startsOver") tryAgain(turn, worker, job, startingOver(item));
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
     else if (verdict === "ask") {
       tryAgain(turn, worker, job, item);
@@ -235,16 +238,24 @@ function judge(
   const reason = endReason(item.code & ~storedBit);
   if (isHolding(job, task, attempt, worker.number)) return "release";
   if (isCurrent(job, task, attempt, worker.number)) {
+    if (mustStartOver(job, task, attempt)) return "startsOver";
     if (reason.state === "succeeded") return "final";
-    if (job.stopping === null && mustStartOver(job, task, attempt)) return "startsOver";
     if (mayRetry(job, task, reason)) return "retry";
     return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
   }
   // This attempt runs on another worker. The state does not say who ran the earlier ones.
   if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";
   const older = attempt > 0 && attempt <= attemptOf(job.tasks, task);
-  const wins = reason.state === "succeeded" && older && !job.spec.fenced;
+  // A parent that lost its pass could not read its children's results, and may have caught that error.
+  const isFenced = job.spec.fenced || job.flow?.families.has(task) === true;
+  const wins = reason.state === "succeeded" && older && !isFenced;
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
+}
+
+/** The attempt may have caught the refusal of its inputs, so not even a success counts (F2). */
+function startingOver(item: CheckedItem): CheckedItem {
+  const value = isSuccess(item) ? new Uint8Array(0) : item.value;
+  return { ...item, code: endReasons.startsOver.code, value };
 }
 
 function mayRetry(job: Job, task: number, reason: EndReason): boolean {

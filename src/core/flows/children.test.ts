@@ -281,6 +281,44 @@ describe("a parent that runs again", () => {
   });
 });
 
+describe("a parent that catches what only its attempt was refused", () => {
+  test.each([
+    ["a task", 1, {}],
+    ["a member of a gang", 2, { gang: true }],
+  ] as const)("%s that must start over does not succeed", (_who, tasks, spec) => {
+    const cluster = new FlowCluster();
+    cluster.join("w1", { cpu: 9_000 });
+    const parent = cluster.submit({ tasks, spec: { ...attempts(2), ...spec } });
+    const endAll = (code: number) => {
+      for (let task = 0; task < tasks; task++) cluster.end(parent, code, task);
+    };
+    const send = (attempt: number) => {
+      const job = cluster.child(parent, { open: true, waits: false }).number;
+      const from = { job: parent.number, task: 0, attempt };
+      return cluster.ask({ kind: "part", job, part: 0, input: lines(attempt), from });
+    };
+    send(1);
+    endAll(error);
+    expect(send(2)).toMatchObject({ code: "part_differs" });
+    endAll(0);
+    expect(cluster.letters(parent)).toBe("a".repeat(tasks));
+    expect(cluster.effects).toContainEqual(
+      expect.objectContaining({ kind: "attempt", task: 0, reason: endReasons.startsOver.code }),
+    );
+    send(3);
+    endAll(0);
+    expect(parent.ended).toBe("succeeded");
+  });
+
+  test("the success of an attempt that was believed dead does not win", () => {
+    const { cluster, worker, parent } = withParent();
+    cluster.child(parent);
+    cluster.lose(worker);
+    cluster.report(cluster.join("w1"), parent, [{ task: 0, attempt: 1 }]);
+    expect(parent.ended).toBe("");
+  });
+});
+
 describe("the end of a parent", () => {
   test.each([
     ["returns", 0, ["", "", "", ""]],

@@ -6,7 +6,6 @@ import { endReason, endReasons } from "../../protocol/model.ts";
 import { decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { CheckedItem } from "../data/absent.ts";
 import { hashesIn } from "../data/hashes-in.ts";
-import { mustStartOver } from "../marks/families.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { bareEnd, isSuccess } from "./ends.ts";
@@ -26,14 +25,13 @@ export function memberEnded(turn: Turn, job: Job, item: CheckedItem, named: Name
     const use = turn.state.payloads.get(hash);
     return use ? use.copies !== undefined : named.blobs.has(hash);
   });
-  const end = { task, code: codeOf(job, item), micros, logBytes, value, payloads, blobs };
+  const end = { task, code: codeOf(item), micros, logBytes, value, payloads, blobs };
   const lack = lacked !== undefined && { lacked };
   emit(turn, { kind: "memberEnded", v: 1, job: job.number, ...end, ...lack });
 }
 
-function codeOf(job: Job, item: CheckedItem): number {
-  if (isSuccess(item)) return item.code;
-  if (mustStartOver(job, item.task, item.attempt)) return endReasons.startsOver.code;
+function codeOf(item: CheckedItem): number {
+  if (isSuccess(item) || item.code === endReasons.startsOver.code) return item.code;
   // A verdict stops a member without saying that its round is over.
   const { state, code } = endReason(item.code & ~storedBit);
   return state === "cancelled" ? endReasons.roundOver.code : code;
