@@ -28,15 +28,24 @@ export async function manySchedules(
     const second = (start + i) % periodSeconds;
     return `${second % 60} ${Math.floor(second / 60)}-59/${periodSeconds / 60} * * * *`;
   });
-  const p99s: number[] = [];
-  for (let i = 0; i < rounds; i++) p99s.push(percentile(await latenesses(skein, roundMs), 0.99));
+  const [decided, running]: [number[], number[]] = [[], []];
+  for (let i = 0; i < rounds; i++) {
+    const late = await latenesses(skein, roundMs);
+    decided.push(percentile(late.decided, 0.99));
+    running.push(percentile(late.running, 0.99));
+  }
   const among = `${count.toLocaleString("en-US")} schedules`;
   return [
+    {
+      what: `a run is due → the leader decides it, p99, ${among}`,
+      unit: "ms",
+      ...medianOf(decided),
+    },
     {
       what: `a run is due → its job is durable and its task runs, p99, ${among}`,
       unit: "ms",
       goal: { atMost: 20 },
-      ...medianOf(p99s),
+      ...medianOf(running),
     },
     {
       what: `the master's processor while none of ${among} is due`,
@@ -65,10 +74,16 @@ async function busyPercent(cluster: ProcessCluster, ms: number): Promise<number>
 }
 
 /** The lateness of each run that comes due in the next `ms`. */
-async function latenesses(skein: Skein, ms: number): Promise<number[]> {
+async function latenesses(skein: Skein, ms: number) {
   const from = new Date().toISOString();
   await sleep(ms);
   const { items } = await skein.client.jobs({ limit: 1_000 });
   const runs = items.filter(({ labels }) => (labels["scheduled"] ?? "") > from);
-  return (await Promise.all(runs.map(({ id }) => skein.job<number>(id).results()))).flat();
+  const decided = runs.map(
+    ({ created, labels }) => Date.parse(created) - Date.parse(labels["scheduled"] ?? ""),
+  );
+  return {
+    decided,
+    running: (await Promise.all(runs.map(({ id }) => skein.job<number>(id).results()))).flat(),
+  };
 }
