@@ -258,6 +258,10 @@ function otherWords(entry: OtherEntry): string {
       return `${entry.record.name} ${entry.change.kind}`;
     case "replicaChanged":
       return `${entry.job}/${entry.task}@${entry.attempt} ${entry.state}`;
+    case "scheduleChanged":
+      return `${entry.name} ${entry.change.kind}`;
+    case "scheduleFired":
+      return `${entry.name} ${typeof entry.run === "string" ? "runs" : `skips: ${entry.run.kind}`}`;
     case "keysForgotten":
       return [...entry.clients, ...entry.userKeys].join(" ");
     case "payloadsFreed":

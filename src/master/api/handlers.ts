@@ -123,12 +123,7 @@ export function createHandlers(
     ...serviceHandlers,
     ...scheduleHandlers,
 
-    whoami: handleWhoami,
-    join: handleJoin,
-    leave: handleLeave,
-    tokens: handleTokens,
-    makeToken: handleMakeToken,
-    endTokens: handleEndTokens,
+    ...tokenHandlers,
 
     loginCode: handleLoginCode,
     openapi: handleOpenapi(version),
@@ -162,4 +157,13 @@ const serviceHandlers = {
   gateways: handleGateways,
   gatewayBeat: handleGatewayBeat,
   poolBeat: handlePoolBeat,
+};
+
+const tokenHandlers = {
+  whoami: handleWhoami,
+  join: handleJoin,
+  leave: handleLeave,
+  tokens: handleTokens,
+  makeToken: handleMakeToken,
+  endTokens: handleEndTokens,
 };
