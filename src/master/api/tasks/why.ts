@@ -267,8 +267,11 @@ function attemptText(record: AttemptRecord, failures: number, tries: number | un
   }
   const why = message === undefined ? "" : `: ${firstLine(message)}`;
   if (!charged) return `${reason}${why}. This does not count as a failure.`;
-  const of = tries === undefined ? "" : ` of ${tries}`;
-  return `${reason}${why}. Failure ${failures}${of}; it was tried again.`;
+  const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
+  // A failure for good is an outcome, unless the job has `ask`.
+  const asked = failures >= (tries ?? Infinity) || !outcomeReason(code).retry;
+  const then = asked ? "it asked what to do" : "it was tried again";
+  return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
 }
 
 /** Failures are counted for the whole gang, so one member's attempts do not tell their number. */
