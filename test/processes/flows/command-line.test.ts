@@ -1,0 +1,105 @@
+// Flows from the command line, on one processor: a command that waits must lend it, or nothing goes on.
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { fakeIo, wordsOf } from "../../../src/cli/fakes.fixture.ts";
+import { runCli } from "../../../src/cli/program.ts";
+import { startTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
+
+const main = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
+const folder = mkdtempSync(join(tmpdir(), "skein-flows-"));
+let cluster: TestCluster;
+
+beforeAll(async () => void (cluster = await startTestCluster({ cpus: 1 })));
+afterAll(async () => {
+  await cluster[Symbol.asyncDispose]();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Starts `skein`. The script runs on the worker, where it can call `skein` and write to $DIR. */
+function start(line: string, script?: string, columns?: number) {
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token, NO_COLOR: "1" };
+  const io = fakeIo({ env, ...(columns !== undefined && { columns }) });
+  const setUp = `skein() { "${process.execPath}" "${main}" "$@"; }; export DIR=${folder}`;
+  const command = script === undefined ? [] : ["--", "sh", "-c", `${setUp}; ${script}`, "sh"];
+  return { io, said: io.text, code: runCli([...wordsOf(line), ...command], io) };
+}
+
+async function jobs(filter: string) {
+  return (await cluster.skein.client.jobs({ filter })).items;
+}
+
+test("the next attempt of a command finds the child that it waited for when it was killed", async () => {
+  const child = `echo ran >> ${folder}/runs; until [ -e ${folder}/go ]; do sleep 0.05; done; cat in`;
+  const parent = start(
+    "run --name killed --queue night --priority 7 --attempts 2 --backoff 1ms",
+    `echo from a file > in
+     if [ $SKEIN_ATTEMPT = 1 ]; then (until [ -e $DIR/runs ]; do sleep 0.05; done; kill 0) & fi
+     skein run --name found --in in -- sh -c '${child}'`,
+  );
+  await expect
+    .poll(() => jobs("task:killed"))
+    .toMatchObject([{ counts: { ready: 1 }, children: 1 }]);
+  writeFileSync(join(folder, "go"), "");
+  expect(await parent.code).toBe(0);
+  expect(parent.said.stdout).toBe("from a file\n");
+  expect(readFileSync(join(folder, "runs"), "utf8")).toBe("ran\n");
+  expect(await jobs("task:found")).toMatchObject([{ queue: "night", priority: 7 }]);
+});
+
+test("a command waits for several children at once, and a detached job outlives its failure", async () => {
+  const parent = start(
+    "run",
+    `skein run -- echo one > a & skein map --input 2..3 -- echo > b & wait; cat a b
+     skein run --detach --name outlives --delay 1h -- true > /dev/null; exit 3`,
+  );
+  expect(await parent.code).toBe(3);
+  expect(parent.said.stdout).toBe("one\n2\n3\n");
+  const [detached] = await jobs("task:outlives");
+  expect(detached).toMatchObject({ state: "waiting" });
+  expect(detached?.childOf).toBeUndefined();
+});
+
+test.each(["run", "map --input 1..1"])(
+  "%s says once that its task asks, and goes on after the command that it names",
+  async (how) => {
+    const waiting = start(`${how} --on-failure ask`, "[ $SKEIN_ATTEMPT = 2 ] && echo mended");
+    const named = () => /retry: skein (\w+ retry \S+)/.exec(waiting.said.stderr)?.[1];
+    await expect.poll(named).toBeDefined();
+    expect(await start(named() ?? "").code).toBe(0);
+    expect(await waiting.code).toBe(0);
+    expect(waiting.said.stdout).toBe("mended\n");
+    expect(waiting.said.stderr.match(/what to do/g)).toHaveLength(1);
+  },
+);
+
+test("a map says that a child of its task asks", async () => {
+  const waiting = start("map --input 1..1", "skein run --name step --on-failure ask -- false");
+  await expect.poll(() => waiting.said.stderr).toContain("(step) waits for you");
+  const [step] = await jobs("task:step");
+  await start(`task cancel ${step?.id}`).code;
+  expect(await waiting.code).toBe(1);
+});
+
+test.each(["run", "map --input 1..2"])(
+  "Ctrl-C leaves the earlier job of a skipped %s alone, and a replaced one says so",
+  async (how) => {
+    const name = `--unique '${how}'`;
+    const earlier = start(`${how} ${name} --delay 1h`, "true");
+    const mine = () => jobs(`unique:"${how}"`);
+    await expect.poll(mine).toHaveLength(1);
+    const skipped = start(`${how} ${name} --overlap skip`, "true", 200);
+    await expect.poll(() => skipped.said.stderr).toContain("Nothing was submitted");
+    skipped.io.interrupt();
+    skipped.io.interrupt();
+    expect(await skipped.code).toBe(130);
+    expect(await mine()).toMatchObject([{ state: "waiting" }]);
+
+    expect(await start(`${how} ${name} --overlap replace`, "true").code).toBe(0);
+    expect(await earlier.code).toBe(1);
+    expect(earlier.said.stderr).toMatch(/because a newer job with its name took its place\.\n$/);
+  },
+);
