@@ -1,0 +1,50 @@
+// The examples of flows check themselves. These tests run them, and the program in docs/flows.md.
+
+import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
+import { programsIn, projectOf } from "../../tools/document-programs.ts";
+
+let cluster: TestCluster;
+beforeAll(async () => void (cluster = await startTestCluster({ cpus: 1 })));
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+const variables = () => ({ SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });
+
+async function example(file: string): Promise<string[]> {
+  const env = { ...process.env, ...variables() };
+  const argv = ["--import", "tsx", `examples/${file}`];
+  const { stdout } = await promisify(execFile)(process.execPath, argv, { env, timeout: 200_000 });
+  return stdout.trimEnd().split("\n");
+}
+
+test("the CI server cancels a superseded build, and publishes only a commit that passes", async () => {
+  expect(await example("ci/ci.ts")).toEqual([
+    "a1  cancelled with its cells, because b2 was pushed",
+    "b2  not published",
+    "    node 20  failed: no Object.groupBy",
+    "    node 22  passed",
+    "    node 24  passed",
+    "c3  published",
+    "    node 20  passed",
+    "    node 22  passed",
+    "    node 24  passed",
+    "main is also built every night at 03:00 UTC",
+  ]);
+});
+
+test("the hook of the nightly report runs after a success and after a failure", async () => {
+  expect((await example("nightly/nightly.ts")).slice(1)).toEqual([
+    "2026-03-01: 15 sold",
+    "2026-03-02: no report, because its job has failed",
+  ]);
+});
+
+test("the program in docs/flows.md runs as it stands there", async () => {
+  const page = await readFile(new URL("../../../docs/flows.md", import.meta.url), "utf8");
+  await using project = await projectOf(programsIn(page));
+  expect(await project.compile()).toBe("");
+  expect(await project.run("main.ts", variables())).toBe("5\n");
+});
