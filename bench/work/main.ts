@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,schedules,plain]`
+ * `npm run bench -- work [--quick] [--no-peers] [--only child,flows,schedules,plain,starts,restarts,messages,weather]`
  *
  * Measures flows, schedules and gangs on real processes. The comparison with BullMQ needs redis-server.
  * `--quick` only shows that it all runs.
@@ -7,6 +7,7 @@
 import { runSuite } from "../suite.ts";
 import { childTrips, manyFlows, plainJobs } from "./flows.ts";
 import { manySchedules } from "./schedules.ts";
+import { gangMessages, gangRestarts, gangStarts, weatherSpeedUp } from "./gangs.ts";
 
 export function runWork(args: readonly string[]): Promise<void> {
   return runSuite("work", args, (quick, withPeers) => {
@@ -16,6 +17,10 @@ export function runWork(args: readonly string[]): Promise<void> {
       flows: () => manyFlows(rounds, quick ? 20 : 1_000, withPeers),
       schedules: () => manySchedules(rounds, quick ? 100 : 10_000, quick ? 3_000 : 20_000),
       plain: () => plainJobs(rounds, quick ? 0.01 : 1),
+      starts: () => gangStarts(quick ? 3 : 200),
+      restarts: () => gangRestarts(rounds),
+      messages: () => gangMessages(rounds, quick ? 50 : 2_000),
+      weather: () => weatherSpeedUp(rounds, quick ? 64 : 768, quick ? 20 : 300),
     };
   });
 }
