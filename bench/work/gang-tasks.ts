@@ -11,7 +11,7 @@ export function machineMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }
 
-export const saysStart = defineTask({ name: "says-start", run: (_: null) => machineMs() });
+export const saysStart = defineTask({ name: "says-start", run: machineMs });
 
 /** Notes its worker in `file`, and runs until it is cancelled. Once `file`.killed exists, it returns at once. */
 export const awaitsKill = defineTask({

@@ -6,8 +6,8 @@
  */
 import { runSuite } from "../suite.ts";
 import { childTrips, manyFlows, plainJobs } from "./flows.ts";
-import { manySchedules } from "./schedules.ts";
 import { gangMessages, gangRestarts, gangStarts, weatherSpeedUp } from "./gangs.ts";
+import { manySchedules } from "./schedules.ts";
 
 export function runWork(args: readonly string[]): Promise<void> {
   return runSuite("work", args, (quick, withPeers) => {

@@ -39,7 +39,8 @@ test("every round is shown, and the exit code is that of the member that failed 
     if [ $RANK = 0 ]; then touch ${mark}; exec sleep 600; fi
     until [ -e ${mark} ]; do sleep 0.02; done; exit 7`;
   const { code, lines, stderr } = await runGang(2, script, "--attempts", "2", "--backoff", "1ms");
-  expect(lines).toEqual(["0 | begun", "0 | begun", "1 | begun", "1 | begun"]);
+  // There is one more round if a port happens to be taken.
+  expect(lines.join(",")).toMatch(/^(0 \| begun,){2,}(1 \| begun,?){2,}$/);
   expect(stderr).toMatch(/Round \d starts, because rank 1 on w\d ended: exit code 7/);
   expect(stderr).toMatch(/failed in rank 1: exit code 7/);
   expect(code).toBe(7);

@@ -177,6 +177,23 @@ describe("a rank", () => {
     expect(text(await a.gang.receive(1))).toBe("hello");
   });
 
+  it("takes a member's connection without TLS only from its own machine", async () => {
+    using round = await roundOn(far);
+    await round.join(0);
+    const key = roundKey(round.round.secret, "j", 1);
+    const greetFrom = (localAddress: string) => {
+      const socket = connect({ port: round.round.port, host: "127.0.0.1", localAddress });
+      return greet(
+        socket.on("error", () => {}),
+        key,
+        1,
+        0,
+      ).finally(() => socket.destroy());
+    };
+    await expect(greetFrom("127.0.0.2")).rejects.toThrow(/closed|ECONNRESET/);
+    await greetFrom("127.0.0.1");
+  });
+
   it("begins with TLS when it calls another machine", async () => {
     using round = await roundOn(["localhost", "127.0.0.1"]);
     await using server = createServer().listen(round.round.port + 1, "127.0.0.1");
