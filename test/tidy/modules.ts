@@ -45,7 +45,7 @@ function entryPoints(sources: readonly Source[]): readonly string[] {
 const byHand = [
   /^examples\/[\w-]+\.ts$/,
   /^examples\/data\/(samples|dataset|shuffle|sql)\.ts$/,
-  /^examples\/(ci\/ci|nightly\/nightly)\.ts$/,
+  /^examples\/(ci\/ci|nightly\/nightly|weather\/weather)\.ts$/,
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,
