@@ -59,6 +59,7 @@ export interface CallerOptions {
   readonly transport: Transport;
   readonly retryMs?: number | undefined;
   readonly lifetime?: AbortSignal | undefined;
+  readonly onRefused?: ((error: SkeinError) => void) | undefined;
 }
 
 const silenceMsDefault = 15_000;
@@ -77,6 +78,7 @@ const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 export class Caller {
   readonly hasPass: boolean;
   readonly #lifetime: AbortSignal | undefined;
+  readonly #onRefused: CallerOptions["onRefused"];
   readonly #masters: MasterList;
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
@@ -89,9 +91,10 @@ export class Caller {
   #isOlderCopy = false;
   #silent = { master: "", at: -Infinity };
 
-  constructor({ masters, token, accepts, transport, retryMs, lifetime }: CallerOptions) {
+  constructor({ masters, token, accepts, transport, retryMs, lifetime, onRefused }: CallerOptions) {
     this.hasPass = parseToken(token ?? "")?.pass !== undefined;
     this.#lifetime = lifetime;
+    this.#onRefused = onRefused;
     this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
@@ -272,6 +275,7 @@ export class Caller {
   }
 
   #refused(master: string, error: SkeinError): Tried<never> {
+    this.#onRefused?.(error);
     if (foreign.has(error.code) && this.#masters.isWrong(master)) {
       const message = `${master} is not a master of this cluster: ${error.message}`;
       return { ok: false, error: new SkeinError("unreachable", message) };

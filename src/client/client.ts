@@ -23,7 +23,7 @@ import type {
   WorkerView,
 } from "../protocol/views.ts";
 import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
-import { Caller, type CallOptions } from "./calls.ts";
+import { Caller, type CallerOptions, type CallOptions } from "./calls.ts";
 import { dataCalls, type DataClient } from "./data-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./events.ts";
@@ -58,6 +58,8 @@ export interface ClientOptions {
   readonly retryMs?: number | undefined;
   /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
+  /** Called with each error that a master answers with, whether or not the call is then retried. */
+  readonly onRefused?: CallerOptions["onRefused"];
   /** Lets small submits share requests. The SDK passes the class, so that short commands do not load it. */
   readonly SubmitGroups?: typeof SubmitGroups | undefined;
 }

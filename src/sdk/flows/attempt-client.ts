@@ -35,6 +35,9 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
     token,
     transport: (await transportFor(token)).transport,
     lifetime: over,
+    onRefused: (error) => {
+      if (error.code === "attempt_over" || error.details.ended) parent.onGivenUp(error);
+    },
     SubmitGroups,
   });
   const client = submitsChildren(plain) ? forChildren(plain, parent) : plain;

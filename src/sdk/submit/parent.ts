@@ -15,6 +15,8 @@ export interface Parent {
   readonly over: AbortSignal;
   /** Aborted when the task has returned, and only its unanswered submits delay its success. */
   readonly returned: AbortSignal;
+  /** Called when a master says that the attempt is over, which its worker may not know yet. */
+  readonly onGivenUp: (error: Error) => void;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Returns the hash of the parent's bundle. @throws SkeinError `unknown_task` */

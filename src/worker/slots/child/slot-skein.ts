@@ -36,6 +36,8 @@ export class SlotSkein {
   #onQuiet: (() => void) | undefined;
   /** An abort has cut off a change, which may or may not have been made. */
   #isCutOff = false;
+  /** The masters have refused the attempt's pass. A result that follows from catching that must not win (K5). */
+  #givenUp: Error | undefined;
 
   constructor(options: SlotSkeinOptions) {
     this.#o = options;
@@ -90,6 +92,7 @@ export class SlotSkein {
       // Node reports an unhandled rejection only now. It must fail this attempt, and not the next one.
       await setImmediate();
     } while (this.#changes > 0);
+    if (this.#givenUp) throw this.#givenUp;
     if (this.#isCutOff) this.#over.signal.throwIfAborted();
   }
 
@@ -127,6 +130,7 @@ export class SlotSkein {
       traceparent,
       over: this.#over.signal,
       returned: this.#returned.signal,
+      onGivenUp: (error) => void (this.#givenUp ??= error),
       track: this.track,
       bundleOf: (task) => {
         checkInBundle(task, name);
