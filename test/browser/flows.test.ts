@@ -32,7 +32,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     const page = await dashboard.page(look);
     for (const [path, shown] of [
       ["/jobs", "and 2 children"],
-      [`/jobs/${flow.parent}?tab=children`, "asking"],
+      [`/jobs/${flow.parent}?tab=children`, "upload"],
       [`/jobs/${flow.asking}`, "Task 11"],
       [`/jobs/${flow.asking}?tab=graph`, "release"],
       [`/jobs/${flow.asking}?tab=tasks`, "Attempt"],
