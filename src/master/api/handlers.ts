@@ -83,15 +83,7 @@ export function createHandlers(
 
     ...dataHandlers,
 
-    jobAttempts: handleJobAttempts,
-    tasks: handleTasks,
-    findTasks: handleFindTasks,
-    task: handleTask,
-    cancelTask: handleCancelTask,
-    retryTask: handleRetryTask,
-    waits: handleWaits,
-    why: handleWhy,
-    workerAttempts: handleWorkerAttempts,
+    ...taskHandlers,
 
     logs: handleLogs,
     jobLogs: handleJobLogs,
@@ -130,6 +122,18 @@ export function createHandlers(
     reference: handleReference(version),
   };
 }
+
+const taskHandlers = {
+  jobAttempts: handleJobAttempts,
+  tasks: handleTasks,
+  findTasks: handleFindTasks,
+  task: handleTask,
+  cancelTask: handleCancelTask,
+  retryTask: handleRetryTask,
+  waits: handleWaits,
+  why: handleWhy,
+  workerAttempts: handleWorkerAttempts,
+};
 
 const dataHandlers = {
   putPayload: handlePutPayload,

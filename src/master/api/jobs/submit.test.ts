@@ -93,7 +93,7 @@ describe("a submit", () => {
     [{ task: undefined }, "task is missing"],
     [{ labels: { shot: 1 } }, "labels.shot must be a string"],
     [{ retry: { attempts: 1.5 } }, "retry.attempts must be a whole number"],
-    [{ onFailure: "wait" }, 'onFailure must be "continue" or "stop"'],
+    [{ onFailure: "wait" }, 'onFailure must be "continue" or "stop" or "ask"'],
     [{ queue: "a b" }, "queue must be letters, digits and _ . : @ # -, at most 128"],
     [{ needs: { amounts: { cpu: 0 } } }, "needs.amounts: at least one amount above 0"],
     [{ code: { kind: "command", argv: [] } }, "code.argv must have at least 1 item"],
