@@ -42,9 +42,15 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import { askingIn, askingNotice } from "../task-output/say-asking.ts";
-import { askingSteps, askingText } from "../text/flow-text.ts";
-import { doneTasks, failedSteps, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
+import {
+  askingSteps,
+  askingText,
+  doneTasks,
+  failedSteps,
+  hasEnded,
+  jobCountsText,
+  lostTasks,
+} from "../text/job-text.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 const waitMsMax = 25_000;
@@ -181,8 +187,10 @@ async function getJob(
   const { signal } = cli.io;
   const limitMs = wait === undefined ? 0 : wait === true ? Infinity : parseDuration(wait, "--wait");
   const end = performance.now() + limitMs;
-  const notice = askingNotice(cli);
   let job = await client.job(id, { signal });
+  if (wait === undefined) return job;
+  const { askingIn, askingNotice } = await import("../task-output/say-asking.ts");
+  const notice = askingNotice(cli);
   while (!hasEnded(job)) {
     const leftMs = Math.ceil(end - performance.now());
     if (leftMs <= 0) break;

@@ -5,7 +5,6 @@ import type { TaskDetailView, TaskView } from "../../client/index.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { answerSteps, shownState } from "../text/flow-text.ts";
 import { between, duration, shortId } from "../text/format.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
@@ -22,7 +21,7 @@ import { plainParsed } from "../../protocol/data/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
-import { hasEnded } from "../text/job-text.ts";
+import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
 import { stepsText, type Step } from "../text/wrap.ts";
 
 const valueCharsMax = 2_000;

@@ -13,6 +13,7 @@ const build = fakeJob({
   tasks: 1,
   attempts: 1,
   counts: counts({ assigned: 1 }),
+  asleep: 1,
   children: 1_240,
   unique: "ci/main",
   schedule: "nightly",

@@ -2,7 +2,7 @@
 
 import type { JobView, TaskView } from "../../client/index.ts";
 import { isEndState, taskStates } from "../../protocol/model.ts";
-import { count, shortId } from "./format.ts";
+import { count, plural, shortId } from "./format.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Step } from "./wrap.ts";
@@ -28,18 +28,19 @@ export function countsText(counts: JobView["counts"], style: Style): string {
   return parts.join(", ") || "none";
 }
 
-/** Like `countsText`, but counts the tasks that ask apart from those in backoff. */
-export function jobCountsText(
-  {
-    counts,
-    asks,
-  }: Pick<JobView, "counts"> & { readonly asks?: { readonly tasks: number } | undefined },
-  style: Style,
-): string {
-  if (!asks) return countsText(counts, style);
-  const asking = `${count(asks.tasks)} ${state("asking", style)}`;
-  const others = countsText({ ...counts, backoff: counts.backoff - asks.tasks }, style);
-  return others === "none" ? asking : `${asking}, ${others}`;
+interface Counted extends Pick<JobView, "counts" | "asleep"> {
+  readonly asks?: { readonly tasks: number } | undefined;
+}
+
+/** Like `countsText`, but counts the tasks that ask or sleep apart from the others. */
+export function jobCountsText({ counts, asks, asleep = 0 }: Counted, style: Style): string {
+  const asking = asks?.tasks ?? 0;
+  const apart = Object.entries({ asking, sleeping: asleep }).flatMap(([word, n]) =>
+    n > 0 ? [`${count(n)} ${state(word, style)}`] : [],
+  );
+  const rest = { backoff: counts.backoff - asking, assigned: counts.assigned - asleep };
+  const others = countsText({ ...counts, ...rest }, style);
+  return (others === "none" && apart.length > 0 ? apart : [...apart, others]).join(", ");
 }
 
 export interface FailedJob {
@@ -57,4 +58,34 @@ export function failedSteps(job: FailedJob): readonly Step[] {
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
   return [look, ["retry", `skein job retry ${id}`]];
+}
+
+/** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */
+export function shownState(task: Pick<TaskView, "state" | "asks" | "asleep">): string {
+  if (task.asks) return "asking";
+  return task.asleep ? "sleeping" : task.state;
+}
+
+/** "1 task asks", "2 tasks ask". */
+export function askingText(tasks: number): string {
+  return plural(tasks, "task asks", "tasks ask");
+}
+
+/** Suggests commands for a job whose tasks ask. */
+export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Step[] {
+  const id = shortId(job.id);
+  const look: Step =
+    job.tasks === 1
+      ? ["logs", `skein logs ${id}`]
+      : ["which", `skein task list ${id} --filter asks:true`];
+  return [look, ["retry", `skein job retry ${id}`]];
+}
+
+/** Suggests the two answers to a task that asks. */
+export function answerSteps({ job, task }: Pick<TaskView, "job" | "task">): readonly Step[] {
+  const name = `${shortId(job)}/${task}`;
+  return [
+    ["retry", `skein task retry ${name}`],
+    ["give up", `skein task cancel ${name}`],
+  ];
 }

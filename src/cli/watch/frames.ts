@@ -16,8 +16,7 @@ import { between, count, duration, plural, shortId } from "../text/format.ts";
 import { bar, truncate, state } from "../text/render.ts";
 import { visible } from "../report/html.ts";
 import { widthOf, type Style } from "../text/style.ts";
-import { askingText } from "../text/flow-text.ts";
-import { doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
+import { askingText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
 
 const labelColumns = 9;
