@@ -73,7 +73,7 @@ export function encodeSave(task: TaskDefinition, step: number, value: unknown): 
     });
   }
   try {
-    const json = Buffer.from((task[codecMark]?.encode ?? serialise)(value ?? null));
+    const json = Buffer.from(task[codecMark]?.encode(value ?? null) ?? serialise(value ?? null));
     if (json.length <= limits.payloadBytesMax) return json;
   } catch (cause) {
     if (!isTooLong(cause)) {

@@ -114,7 +114,10 @@ class ProcessExecutor implements SlotExecutor {
       openFiles: options.openFiles ?? noFiles,
       issuePass: options.issuePass ?? (async () => ({})),
       openPasses: async () =>
-        options.openPasses?.().catch((error: unknown) => void log.warn(noPasses, { error })),
+        options.openPasses?.().catch((error: unknown) => {
+          log.warn(noPasses, { error });
+          return undefined;
+        }),
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
       memory: new MemoryWatch(clock),
