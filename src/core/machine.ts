@@ -55,7 +55,6 @@ type Command =
   | PartRequest
   | CloseRequest
   | WaitRequest
-  | SaveRequest
   | AnswerRequest
   | CancelJobRequest
   | CancelTaskRequest
@@ -67,11 +66,6 @@ type Command =
   | ReleaseBrakeRequest
   | DrainRequest
   | ForgetWorkerRequest
-  | FreePayloadsRequest
-  | KeepRequest
-  | RemoveNameRequest
-  | FreeResultsRequest
-  | FreeOldResultsRequest
   | SettleHeldRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -82,7 +76,16 @@ type Command =
   | EndTokensRequest
   | SetKeyRequest
   | MoveJournalRequest
+  | DataRequest
   | ServiceRequest;
+
+type DataRequest =
+  | SaveRequest
+  | FreePayloadsRequest
+  | KeepRequest
+  | RemoveNameRequest
+  | FreeResultsRequest
+  | FreeOldResultsRequest;
 
 type ServiceRequest =
   | ScheduleCommand
@@ -162,8 +165,6 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return compared(turn, request, () => audited(turn, request, close));
     case "wait":
       return wait(turn, request);
-    case "save":
-      return save(turn, request);
     case "answer":
       return audited(turn, request, answer);
     case "cancelJob":
@@ -186,16 +187,6 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, drain);
     case "forgetWorker":
       return audited(turn, request, forgetWorker);
-    case "freePayloads":
-      return freePayloads(turn, request);
-    case "keep":
-      return keep(turn, request);
-    case "removeName":
-      return removeName(turn, request);
-    case "freeResults":
-      return freeResults(turn, request);
-    case "freeOldResults":
-      return freeOldResults(turn, request);
     case "settleHeld":
       return settleHeld(turn, request);
     case "joinMaster":
@@ -216,6 +207,25 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return setKey(turn, request);
     case "moveJournal":
       return moveJournal(turn, request);
+    default:
+      return decideData(turn, request);
+  }
+}
+
+function decideData(turn: Turn, request: DataRequest | ServiceRequest): Answers[Request["kind"]] {
+  switch (request.kind) {
+    case "save":
+      return save(turn, request);
+    case "freePayloads":
+      return freePayloads(turn, request);
+    case "keep":
+      return keep(turn, request);
+    case "removeName":
+      return removeName(turn, request);
+    case "freeResults":
+      return freeResults(turn, request);
+    case "freeOldResults":
+      return freeOldResults(turn, request);
     default:
       return decideService(turn, request);
   }
