@@ -71,6 +71,9 @@ type Command =
   | ForgetMasterRequest
   | NoteSnapshotRequest
   | TrimRequest
+  | FleetRequest;
+
+type FleetRequest =
   | MakeTokenRequest
   | JoinRequest
   | EndTokensRequest
@@ -197,6 +200,13 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return noteSnapshot(turn, request);
     case "trim":
       return trim(turn, request);
+    default:
+      return decideFleet(turn, request);
+  }
+}
+
+function decideFleet(turn: Turn, request: FleetRequest): Answers[FleetRequest["kind"]] {
+  switch (request.kind) {
     case "makeToken":
       return makeToken(turn, request);
     case "join":
