@@ -28,7 +28,8 @@ export type {
   TaskRetry,
   TaskTimeouts,
 } from "./task.ts";
-export type { Gang, Saved, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
+export type { Saved } from "./data/saves.ts";
+export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { Skein, MapInputs, MapOptions } from "./skein.ts";
 export type { SubmitOptions } from "./spec.ts";
 export type {

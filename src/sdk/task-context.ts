@@ -3,6 +3,7 @@
 import type { PutSource, SourceOptions } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../lib/log.ts";
+import type { Saved } from "./data/saves.ts";
 import type { Skein } from "./skein.ts";
 
 /** Writes lines to the attempt's log: debug, info, warn, error. */
@@ -20,12 +21,6 @@ export interface SetupContext {
    * the attempt.
    */
   readonly kept: <Value = unknown>(name: string) => Promise<Value | undefined>;
-}
-
-/** What a task has saved with `ctx.save`. */
-export interface Saved<Value = unknown> {
-  readonly step: number;
-  readonly value: Value;
 }
 
 /** Given to `run` with each input. */

@@ -3,9 +3,14 @@
 import type { Client } from "../../client/index.ts";
 import { decodeValue } from "../../protocol/data/decode.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
-import type { Saved } from "../task-context.ts";
 import { filesOf } from "./files.ts";
 import { lineFor } from "./names.ts";
+
+/** What a task has saved with `ctx.save`. */
+export interface Saved<Value = unknown> {
+  readonly step: number;
+  readonly value: Value;
+}
 
 /** `json` is the encoded value. */
 export async function save(client: Client, step: number, json: Uint8Array): Promise<void> {

@@ -10,7 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
-import type { Saved } from "../../../sdk/task-context.ts";
+import type { Saved } from "../../../sdk/data/saves.ts";
 import type { SlotFiles } from "./slot-files.ts";
 import { checkInBundle } from "./slot-module.ts";
 import { standIn } from "./stand-in.ts";
