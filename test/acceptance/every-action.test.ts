@@ -29,6 +29,8 @@ const withoutCommand: Readonly<Record<string, string>> = {
   blobs: "`skein status` says which blobs lack a copy",
   gatewayBeat: "gateways alone send it",
   waits: "tasks alone send it",
+  save: "the same",
+  saved: "the same",
   poolBeat: "`skein autoscale` sends it, and runs until it is stopped",
   probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
@@ -50,6 +52,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   pushLogs: "workers alone send it",
   gatewayBeat: "gateways alone send it",
   waits: "tasks alone send it",
+  save: "the same",
   poolBeat: "the command that adds and removes machines sends it",
   loginCode: "it opens the page",
   probe: "it changes nothing, and measures the path from the machine that sends it",
@@ -128,11 +131,18 @@ describe.skipIf(chromiumFound === undefined)(
     test("each screen shows commands that are understood, and among them one for each thing it changes", async () => {
       const { id: job } = await dashboard.job("exit 1", { tasks: 2 });
       await dashboard.ended(job);
-      const { id: waits } = await dashboard.job("true", { needs: gpu });
+      const { id: waits } = await dashboard.job("true", { tasks: 2, needs: gpu });
       const code = { kind: "command" as const, argv: ["true"] };
       const { versions } = await dashboard.client.setService("shop", { code, needs: gpu });
       const page = await dashboard.page();
-      const screens = ["/", `/jobs/${job}`, `/jobs/${waits}`, `/jobs/${job}/0`, "/jobs"];
+      const screens = [
+        "/",
+        `/jobs/${job}`,
+        `/jobs/${waits}/0`,
+        `/jobs/${waits}`,
+        `/jobs/${job}/0`,
+        "/jobs",
+      ];
       const shown = new Set<string>();
       for (const path of [
         ...screens,
