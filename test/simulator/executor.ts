@@ -273,28 +273,27 @@ export class SimSlot implements Slot {
   #runMember(running: Running, size: number, input: SimInput): void {
     const { world, process } = this.#executor;
     const { task, attempt } = running;
-    const met = (hasMet: boolean) => {
+    const unlessCancelled = (act: () => void) => () => {
       if (running.cancelCode !== undefined) return;
-      if (hasMet) this.#run(running, input);
-      else this.#end(endReasons.error.code);
+      this.#cancelEnd();
+      act();
     };
-    const isRunning = () => this.#alive && this.running === running;
-    world.work?.gangs.meet(
-      { name: { job: this.job.number, task, attempt }, process, isRunning, met },
-      size,
-    );
+    const member = {
+      name: { job: this.job.number, task, attempt },
+      process,
+      isRunning: () => this.#alive && this.running === running,
+      run: unlessCancelled(() => this.#run(running, input)),
+      fail: unlessCancelled(() => this.#end(endReasons.error.code)),
+    };
+    world.work?.gangs.meet(member, size);
   }
 
   #run(next: SlotAttempt, input: SimInput): void {
-    const { process, world } = this.#executor;
+    const { process } = this.#executor;
     const { runMs } = this.job.timeouts;
     const late = runMs > 0 && input.run > runMs;
     const code = late ? endReasons.runTimeout.code : codeOf(input, next.attempt);
-    this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => {
-      const isCutOff =
-        next.round && world.work?.gangs.hasDeadPeer({ ...next, job: this.job.number });
-      this.#end(isCutOff ? endReasons.error.code : code);
-    });
+    this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));
   }
 
   #end(code: number): void {

@@ -1,5 +1,5 @@
 // The members of gangs in their slots, and the checks of rounds (R1, R5 to R7). A member runs only when all ranks
-// of its round have begun, and it fails if the process of another has died meanwhile.
+// of its round have begun, and it fails when the worker of another dies.
 
 import type { Assigned, Entry } from "../../../src/core/entry.ts";
 import type { AttemptName } from "../../../src/core/work/flow.ts";
@@ -26,8 +26,8 @@ export interface Member {
   readonly name: AttemptName;
   readonly process: Process;
   readonly isRunning: () => boolean;
-  /** Called once, if the member still runs. */
-  readonly met: (hasMet: boolean) => void;
+  readonly run: () => void;
+  readonly fail: () => void;
 }
 
 export class SimGangs {
@@ -52,19 +52,29 @@ export class SimGangs {
     this.#members.set(`${job}#${attempt}`, members);
     if (members.length === size) {
       for (const one of members)
-        one.process.later(1, "has met", () => one.isRunning() && one.met(true));
+        one.process.later(1, "has met", () => one.isRunning() && this.#run(one));
       return;
     }
     const isCalm = world.timeline.now > world.knobs.faultsMs + lateFaultsMs && !world.knobs.poison;
     member.process.later(contactMs, "meets nobody", () => {
       if (this.#membersOf(member.name).length === size || !member.isRunning()) return;
       world.check(!isCalm, `R1: only a part of round ${attempt} of gang ${job} begins`);
-      member.met(false);
+      member.fail();
     });
   }
 
-  hasDeadPeer(name: AttemptName): boolean {
-    return this.#membersOf(name).some(({ process }) => !process.alive);
+  #run(member: Member): void {
+    member.run();
+    this.#watchPeers(member);
+  }
+
+  #watchPeers(member: Member): void {
+    member.process.later(400, "hears its peers", () => {
+      if (!member.isRunning()) return;
+      if (this.#membersOf(member.name).every(({ process }) => process.alive))
+        this.#watchPeers(member);
+      else member.fail();
+    });
   }
 
   #membersOf({ job, attempt }: AttemptName): Member[] {

@@ -53,10 +53,10 @@ export const workMutants: readonly Mutant[] = [
     3_000_001,
   ),
   one(
-    "a worker that registers again goes on with a broken round",
-    "src/core/commands/reconcile.ts",
-    "return isHeld(job.tasks, task) || isBroken(job);",
-    "return isHeld(job.tasks, task);",
+    "the other members of a broken round are not told to stop",
+    "src/core/members/ends.ts",
+    `effects.push({ kind: "cancel", worker, first: task, count: 1, ...order });`,
+    "",
     3_000_001,
   ),
   one(
