@@ -271,7 +271,7 @@ export class SimSlot implements Slot {
   }
 
   #runMember(running: Running, size: number, input: SimInput): void {
-    const { world, process } = this.#executor;
+    const { world, process, plan } = this.#executor;
     const { task, attempt } = running;
     const unlessCancelled = (act: () => void) => () => {
       if (running.cancelCode !== undefined) return;
@@ -280,6 +280,7 @@ export class SimSlot implements Slot {
     };
     const member = {
       name: { job: this.job.number, task, attempt },
+      node: plan.id,
       process,
       isRunning: () => this.#alive && this.running === running,
       run: unlessCancelled(() => this.#run(running, input)),

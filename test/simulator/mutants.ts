@@ -118,8 +118,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "an older success wins although the task is fenced",
     "src/core/commands/report.ts",
-    "older && !job.spec.fenced;",
-    "older;",
+    "isFenced = job.spec.fenced || ",
+    "isFenced = ",
     25,
   ),
   {

@@ -24,6 +24,7 @@ interface Round {
 
 export interface Member {
   readonly name: AttemptName;
+  readonly node: string;
   readonly process: Process;
   readonly isRunning: () => boolean;
   readonly run: () => void;
@@ -53,7 +54,7 @@ export class SimGangs {
     if (members.length === size) {
       for (const one of members)
         one.process.later(1, "has met", () => one.isRunning() && this.#run(one));
-      return;
+      return this.#mayKillOne(members);
     }
     const isCalm = world.timeline.now > world.knobs.faultsMs + lateFaultsMs && !world.knobs.poison;
     member.process.later(contactMs, "meets nobody", () => {
@@ -61,6 +62,17 @@ export class SimGangs {
       world.check(!isCalm, `R1: only a part of round ${attempt} of gang ${job} begins`);
       member.fail();
     });
+  }
+
+  /** By chance alone, few faults would hit a round that spans workers. */
+  #mayKillOne(members: readonly Member[]): void {
+    const { world, random } = this.#work;
+    const nodes = [...new Set(members.map(({ node }) => node))];
+    if (world.calm || world.knobs.profile !== "everything" || nodes.length < 2) return;
+    if (random.chance(0.5)) return;
+    world.timeline.after(20, "kills a member", () =>
+      world.killWorker(random.pick(nodes), "machine"),
+    );
   }
 
   #run(member: Member): void {

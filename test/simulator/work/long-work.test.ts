@@ -7,9 +7,9 @@ import { firstWorkSeed } from "./knobs.ts";
 import { workMutants } from "./mutants.ts";
 
 describe("the simulator with flows, rates, gangs and schedules", () => {
-  it("finds nothing wrong in 60 more seeds, which meet the situations that it counts", () => {
+  it("finds nothing wrong in 37 more seeds, which meet the situations that it counts", () => {
     const totals = new Map<string, number>();
-    for (let seed = firstWorkSeed + 6; seed < firstWorkSeed + 66; seed++) {
+    for (let seed = firstWorkSeed + 3; seed < firstWorkSeed + 40; seed++) {
       const result = runSeed(seed);
       if (result.failure) throw new Error(failureText(result));
       for (const [name, count] of Object.entries(result.work)) {

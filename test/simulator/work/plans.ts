@@ -35,9 +35,10 @@ function asGang<Plan extends JobPlan>(plan: Plan, { isNarrow }: WorkKnobs, rando
   const isLarge = !concurrency && random.chance(0.3);
   const size = concurrency || (isNarrow && !isLarge) ? 2 : random.between(2, 4);
   const cpu = (isNarrow ? 500 : 1_000) * (isLarge ? 2 : 1);
-  // Rounds must last long enough to meet faults.
+  // Rounds must last long enough to meet faults. A member that fails does so early.
   const roundMs = random.pick([0, 5_000, 15_000]);
-  const lasting = (input: SimInput) => ({ ...input, run: input.run + roundMs });
+  const lasting = (input: SimInput) =>
+    input.fail ? input : { ...input, run: input.run + roundMs };
   const parts = plan.parts
     .map((part) => part.filter(({ n }) => n < size).map(lasting))
     .filter((part) => part.length > 0);

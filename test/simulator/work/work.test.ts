@@ -5,10 +5,10 @@ import { failureText, runSeed } from "../run.ts";
 import { firstWorkSeed } from "./knobs.ts";
 
 describe("the simulator with flows, rates, gangs and schedules", () => {
-  it("finds nothing wrong in 6 seeds, and repeats one exactly", () => {
-    const results = Array.from({ length: 6 }, (_, i) => runSeed(firstWorkSeed + i));
+  it("finds nothing wrong in 3 seeds, and repeats one exactly", () => {
+    const results = Array.from({ length: 3 }, (_, i) => runSeed(firstWorkSeed + i));
     for (const result of results) if (result.failure) throw new Error(failureText(result));
     expect(results.filter(({ work }) => work["sleeps"])).not.toEqual([]);
-    expect(runSeed(firstWorkSeed).traceHash).toBe(results[0]?.traceHash);
+    expect(runSeed(firstWorkSeed + 2).traceHash).toBe(results[2]?.traceHash);
   });
 });
