@@ -151,6 +151,13 @@ describe("unique names", () => {
     expect([cluster.submit({ ...submit, key }), second.ended]).toEqual([first, ""]);
   });
 
+  test("a job cannot replace the job that it needs", () => {
+    const cluster = withWorker();
+    const first = cluster.submit(unique({ delayMs: 500 }));
+    const second = cluster.trySubmit(unique({ after: [{ job: first.id, mode: "all" }] }));
+    expect([second.ok || second.code, first.ended]).toEqual(["conflict", ""]);
+  });
+
   test("with a delay, only the last of a burst runs", () => {
     const cluster = withWorker();
     const jobs = Array.from({ length: 100 }, () => cluster.submit(unique({ delayMs: 500 })));

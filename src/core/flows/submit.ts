@@ -8,7 +8,7 @@ import { stopJob } from "../commands/stop.ts";
 import { checkJob, createJob, type SubmitRequest } from "../commands/submit.ts";
 import { present } from "../invariants.ts";
 import { namesakesOf } from "../marks/unique.ts";
-import type { Answer } from "../refusal.ts";
+import { refuse, type Answer } from "../refusal.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Parent } from "../work/flow.ts";
@@ -100,15 +100,25 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   }
   const refusal = checkJob(turn.state, request);
   if (refusal) return refusal;
-  let follows: Job | undefined;
+  const follows = spec.overlap === "replace" ? undefined : earlier.find(hasBegun);
   for (const other of earlier) {
-    if (spec.overlap !== "replace" && other.startedWall !== 0) follows = other;
-    else stopJob(turn, other.number, "replaced", id);
+    if (other === follows || !needsSuccessOf(spec, other)) continue;
+    const message = `This job would replace job ${other.id}, which it needs, so neither would run.`;
+    return refuse("conflict", message, { hint: "Give the two jobs different unique names." });
   }
+  for (const other of earlier) if (other !== follows) stopJob(turn, other.number, "replaced", id);
   return { ok: true, job: createJob(turn, request, follows), isNew: true };
 }
 
 const none: readonly Job[] = [];
+
+function hasBegun({ startedWall }: Job): boolean {
+  return startedWall !== 0;
+}
+
+function needsSuccessOf({ after }: JobSpec, { id }: Job): boolean {
+  return after.some(({ job, on }) => job === id && on !== "ended");
+}
 
 /** A retry repeats the spec of a job, which may have been a child. */
 function withoutParent({ childOf: _childOf, ...spec }: JobSpec): JobSpec {
