@@ -11,7 +11,7 @@ import type { Skein, StoredFile, TaskContext } from "../sdk/index.ts";
 export const square = defineTask({ name: "square", run: (n: number) => n * n });
 const sum = defineTask({ name: "sum", run: (all: number[]) => all.reduce((a, b) => a + b, 0) });
 /** Its result shows whether it ran again. */
-const random = defineTask({ name: "random", run: (_: unknown) => randomUUID() });
+const random = defineTask<unknown, string>({ name: "random", run: () => randomUUID() });
 const fails = defineTask({ name: "fails", run: () => Promise.reject(new RangeError("no good")) });
 const echo = defineCommand<string>({ name: "echo", argv: ["echo", "{}"] });
 const later = { delay: "1h" } as const;
