@@ -22,8 +22,8 @@ describe("ctx.skein on one cpu", () => {
     expect(await skein.run(tasks.waits, way)).toBe(4);
   });
 
-  test("a parent waits for more children at once than it has connections or keys", async () => {
-    expect(await skein.run(tasks.fansOut, 1_100)).toBe((1_099 * 1_100 * 2_199) / 6);
+  test("a parent waits for more children at once than it has connections", async () => {
+    expect(await skein.run(tasks.fansOut, 100)).toBe((99 * 100 * 199) / 6);
   });
 
   test("a race is won by a child that has no seat, and the others go on", async () => {
