@@ -5,6 +5,8 @@ import type { Effect } from "../../src/core/effect.ts";
 import type { AttemptFailed, Entry, WorkerLost } from "../../src/core/entry.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import type { Job, State } from "../../src/core/state.ts";
+import type { FlowEntry } from "../../src/core/work/flow-entries.ts";
+import type { StepSaved } from "../../src/core/work/saves.ts";
 import { endReason, taskState, taskStates } from "../../src/protocol/model.ts";
 import { decodeOutcomes, storedBit } from "../../src/protocol/outcome-block.ts";
 
@@ -64,6 +66,28 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "childAdded":
     case "claimed":
     case "lent":
+    case "startedOver":
+    case "childrenLeft":
+    case "asking":
+    case "answered":
+    case "stepSaved":
+    case "keyNoted":
+      return taskWords(names, entry);
+    case "nameSet":
+    case "resultsFreed":
+      return dataWords(names, entry);
+    default:
+      return otherWords(entry);
+  }
+}
+
+type TaskEntry = FlowEntry | StepSaved;
+
+function taskWords(names: Names, entry: TaskEntry): string {
+  switch (entry.kind) {
+    case "childAdded":
+    case "claimed":
+    case "lent":
       return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: ${names.job(entry.child)}`;
     case "startedOver":
       return `${names.job(entry.job)}/${entry.task} #${entry.attempt}`;
@@ -76,11 +100,6 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
       return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: step ${entry.step}`;
     case "keyNoted":
       return names.job(entry.job);
-    case "nameSet":
-    case "resultsFreed":
-      return dataWords(names, entry);
-    default:
-      return otherWords(entry);
   }
 }
 
@@ -216,7 +235,7 @@ function lossWords(names: Names, { worker, gone, reason, charged }: WorkerLost):
   return `${names.worker(worker)} is ${how}: ${reason}; charged: ${deaths || "nothing"}`;
 }
 
-type OtherEntry = Exclude<Entry, JobEntry | AttemptEntry | WorkerEntry | DataEntry>;
+type OtherEntry = Exclude<Entry, JobEntry | AttemptEntry | WorkerEntry | DataEntry | TaskEntry>;
 
 function otherWords(entry: OtherEntry): string {
   switch (entry.kind) {

@@ -78,7 +78,7 @@ class History {
   fault(): void {
     const { cluster } = this;
     const all = this.attempts;
-    const [job, task = 0] = all[this.below(all.length || 1)] ?? [];
+    const [job, task] = all[this.below(all.length || 1)] ?? [undefined, 0];
     const kind = this.below(5);
     if (kind === 0) cluster.state = decodeState(structuredClone(encodeState(cluster.state)));
     else if (kind === 1 || !job) cluster.wait(limits.reserveAfterMs);
