@@ -33,11 +33,52 @@ describe("a command line that is not understood", () => {
     expect((await run("ps")).stderr).toContain("Did you mean job list?");
   });
 
+  test.each([
+    ["squeue", "Did you mean job list?"],
+    ["job wait 4f2a", "Did you mean job get JOB --wait?"],
+    ["run --time=10 -- ls", "Did you mean --timeout?"],
+    ["schedule set nightly --tz CET -- ls", "Did you mean --timezone?"],
+    ["run -n 4 -- ls", "use --gang 4"],
+    ["run --needs mem=8G -- ls", "Write memory=8GiB."],
+  ])("in the habits of Slurm, as `%s`, submits nothing and names the way", async (line, hint) => {
+    await using cluster = await fakeCluster({});
+    const { code, stderr } = await cluster.run(line);
+    expect(stderr).toContain(hint);
+    expect({ code, requests: cluster.requests }).toEqual({ code: 2, requests: [] });
+  });
+
+  test.each(["logs", "why"])("of %s with a schedule's name points to its runs", async (verb) => {
+    const unknown = () => problem("unknown_service", "Nothing here answers to that.");
+    await using cluster = await fakeCluster({
+      "GET /v1/services/nightly": unknown,
+      "GET /v1/services/nightly/why": unknown,
+      "GET /v1/services/other": unknown,
+      "GET /v1/services/other/why": unknown,
+      "GET /v1/schedules/nightly": () => ({ name: "nightly" }),
+    });
+    expect((await cluster.run(`${verb} nightly`)).stderr).toContain("skein schedule get nightly");
+    expect((await cluster.run(`${verb} other`)).stderr).toContain("Nothing here answers");
+  });
+
   test("of a group without a command gets the group's help on stderr", async () => {
     const { code, stdout, stderr } = await run("queue");
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toContain("Usage: skein queue");
   });
+});
+
+test("job retry does not claim to retry a job whose dependency has cancelled it again", async () => {
+  const old = fakeJob({
+    state: "cancelled",
+    reason: "a job it needs did not succeed",
+    after: [{ job: "9b03d5aa11223344", mode: "all" }],
+  });
+  await using cluster = await fakeCluster({
+    "GET /v1/jobs/4f2a": () => old,
+    [`POST /v1/jobs/${old.id}/retry`]: () => ({ ...old, id: "c0de00aa55667788" }),
+  });
+  const { stderr } = await cluster.run("job retry 4f2a");
+  expect(stderr).toContain("Job c0de00aa, the retry of 4f2a91c0, is cancelled");
 });
 
 describe("help", () => {

@@ -340,9 +340,10 @@ function calledOf(program: Command, argv: readonly string[]): string {
   return called;
 }
 
-/** Suggestions for commands that users know from other tools, or that are subcommands here. */
+/** Suggestions for commands and options that users know from other tools, or that are subcommands here. */
 const suggestions: Readonly<Record<string, string>> = {
   cancel: "job cancel",
+  cron: "schedule",
   deploy: "serve",
   down: "Ctrl-C, where `skein up` runs",
   drain: "worker drain",
@@ -357,14 +358,34 @@ const suggestions: Readonly<Record<string, string>> = {
   queues: "queue list",
   retry: "job retry",
   rollback: "service rollback",
+  sacct: "job list",
+  sbatch: "run --detach",
   scale: "service set",
+  scancel: "job cancel",
   services: "service list",
+  sinfo: "worker list",
+  squeue: "job list",
+  srun: "run",
   start: "up",
   stop: "job cancel",
   submit: "run",
   tasks: "task list",
   top: "watch",
+  wait: "job get JOB --wait",
   workers: "worker list",
+  "job show": "job get",
+  "job wait": "job get JOB --wait",
+  "map --array": "--input 1..100",
+  "map --dependency": "--after JOB or --after-end JOB",
+  "map --mem": "--needs memory=8GiB",
+  "map --time": "--timeout",
+  "run --array": "skein map --input 1..100",
+  "run --dependency": "--after JOB or --after-end JOB",
+  "run --mem": "--needs memory=8GiB",
+  "run --ntasks": "--gang",
+  "run --time": "--timeout",
+  "schedule set --tz": "--timezone",
+  "schedule show": "schedule get",
 };
 
 const invalid =
@@ -393,11 +414,10 @@ function fromCommander({ code, message }: CommanderError, called: string): Error
     return usageError(`${option ?? argument}: "${value}" is invalid.`, right);
   const [what = "", ...more] = text.split("\n");
   const suggestion = more.map((line) => line.replace(/^\((.*)\)$/, "$1")).join(" ");
-  const [, word = ""] = /^unknown command '(.*)'/.exec(text) ?? [];
-  const known =
-    called === "skein" && Object.hasOwn(suggestions, word) ? suggestions[word] : undefined;
-  if (known !== undefined)
-    return usageError(`Unknown command '${word}'.`, `Did you mean ${known}?`);
+  const [, kind, word = ""] = /^unknown (command|option) '([^'=]*)/.exec(text) ?? [];
+  const typed = `${called} ${word}`.slice("skein ".length);
+  if (Object.hasOwn(suggestions, typed))
+    return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
   const hint = suggestion === "" ? `\`${called} --help\` shows how it is used.` : suggestion;
   return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

@@ -364,6 +364,10 @@ function defineRetry(retry: Command, cli: Cli): void {
         return old;
       }
       const job = await client.retryJob(old.id, { signal });
+      if (job.state === "cancelled" && job.after.length > 0) {
+        if (!options.json) sayStillBlocked(old, job, cli);
+        return job;
+      }
       const { ok } = cli.err.symbols;
       const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
       const text = `${ok} Job ${shortId(job.id)} retries ${again} ${whose}.`;
@@ -372,6 +376,15 @@ function defineRetry(retry: Command, cli: Cli): void {
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: jobs });
   });
+}
+
+/** A retry depends on the same jobs as the original, even if those have been retried since. */
+function sayStillBlocked(old: JobView, { id, reason }: JobView, cli: Cli): void {
+  cli.sayNext(
+    `${cli.err.symbols.warn} Job ${shortId(id)}, the retry of ${shortId(old.id)}, is cancelled: ${reason}. ` +
+      "Retry that job, and submit this one again with --after and the new id.",
+    ["which", `skein job get ${shortId(id)}`],
+  );
 }
 
 /** If an earlier job has results too, suggests the command that combines them with the retry's. */

@@ -74,6 +74,11 @@ export function defineRun(run: Command, cli: Cli): void {
       const hint = "Leave out --out, and save the files later: skein data get JOB FOLDER";
       throw usageError("--out waits for the command, and --detach does not.", hint);
     }
+    // In srun and mpirun, -n takes the number of copies.
+    if (options.stdin === false && /^\d+$/.test(argv[0] ?? "")) {
+      const hint = `To start ${argv[0]} copies together, use --gang ${argv[0]}.`;
+      throw usageError("-n means --no-stdin, and takes no number.", hint);
+    }
     const skein = new Skein(await cli.client(options), async () => {});
     const result = await runCommand(skein, argv, options, cli);
     if (!result) return;

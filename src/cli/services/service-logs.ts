@@ -10,6 +10,7 @@ import type {
 import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { JobLines, type JobLinesOptions } from "../task-output/job-lines.ts";
+import { blameSchedule } from "./schedule-instead.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
 
 const lookMs = 500;
@@ -23,7 +24,9 @@ export async function showServiceLines(
 ): Promise<void> {
   const { signal } = cli.io;
   const all = new Map<string, JobLines>();
-  let service: ServiceDetailView | undefined = await client.service(name.service, { signal });
+  let service: ServiceDetailView | undefined = await client
+    .service(name.service, { signal })
+    .catch((error: unknown) => blameSchedule(error, client, name.service, cli));
   let shown =
     name.version === undefined ? activeVersions(service) : [keptVersion(service, name.version)];
   const began = cli.io.now();

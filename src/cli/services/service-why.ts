@@ -8,6 +8,7 @@ import type {
 import type { Cli } from "../invocation/cli.ts";
 import { fromLeader } from "../connection/connection.ts";
 import { adviceText, linesOf } from "../text/wrap.ts";
+import { blameSchedule } from "./schedule-instead.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
 import { replicaTable } from "./service-text.ts";
 
@@ -21,7 +22,7 @@ export async function showServiceWhy(
   const [why, service] = await Promise.all([
     fromLeader(cli, (call) => client.serviceWhy(name.service, call)),
     fromLeader(cli, (call) => client.service(name.service, call)),
-  ]);
+  ]).catch((error: unknown) => blameSchedule(error, client, name.service, cli));
   const version = name.version === undefined ? undefined : keptVersion(service, name.version);
   if (json) return cli.json({ ...why, ...(version && { version }) });
   const replicas = service.replicaList.filter(

@@ -177,7 +177,9 @@ function number(name: string, text: string): number {
   if (text !== "" && Number.isFinite(value) && value >= 0) return value;
   throw usageError(
     `--needs: ${name}=${text} is not a valid amount.`,
-    "Use a number of 0 or more, such as cpu=2.",
+    /^(mem|ram)$/i.test(name)
+      ? "Write memory=8GiB. Any other name is an amount of your own."
+      : "Use a number of 0 or more, such as cpu=2.",
   );
 }
 

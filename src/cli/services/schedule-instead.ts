@@ -1,0 +1,19 @@
+// Explains a name that `skein logs` or `skein why` took for a service, but that belongs to a schedule.
+
+import type { Client } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { Cli } from "../invocation/cli.ts";
+
+/** Rethrows the error of a service's lookup, with a better text if a schedule has that name. */
+export async function blameSchedule(
+  error: unknown,
+  client: Client,
+  name: string,
+  cli: Cli,
+): Promise<never> {
+  if (!(error instanceof SkeinError) || error.code !== "unknown_service") throw error;
+  await client.schedule(name, { signal: cli.io.signal }).catch(() => Promise.reject(error));
+  throw new SkeinError(error.code, `${name} is a schedule, and each of its runs is a job.`, {
+    hint: `Give the id of a run. \`skein schedule get ${name}\` names the last one.`,
+  });
+}
