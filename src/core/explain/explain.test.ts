@@ -35,7 +35,7 @@ describe("why a task does not run", () => {
     cluster.worker("w", { cpu: 9_000 });
     const concurrency = { key: "k", limit: 1 };
     const job = cluster.submit({ tasks: 2, spec: { concurrency } });
-    expect(cluster.why(job, 1)).toBe('Key "k" is running its limit of 1 tasks.');
+    expect(cluster.why(job, 1)).toBe('Key "k" is running its limit of 1 task.');
     cluster.setQueue({ runningMax: 1 });
     expect(cluster.why(job, 1)).toContain("is running its limit of 1");
     cluster.setQueue({}, true);

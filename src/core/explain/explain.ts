@@ -231,7 +231,7 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
   } else if (queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
-    const text = `Queue "${queue.name}" is running its limit of ${runningMax} tasks${held}.`;
+    const text = `Queue "${queue.name}" is running its limit of ${taskCount(runningMax)}${held}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
@@ -239,7 +239,7 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
     reasons.push(
       reason(
         "concurrency",
-        `Key "${concurrency.key}" is running its limit of ${concurrency.limit} tasks.`,
+        `Key "${concurrency.key}" is running its limit of ${taskCount(concurrency.limit)}.`,
       ),
     );
   }
@@ -293,7 +293,7 @@ function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new M
     const text =
       before === 0
         ? `It is next in queue "${job.spec.queue}".`
-        : `${before} older jobs of queue "${job.spec.queue}" with the same needs go first.`;
+        : `${before} older ${before === 1 ? "job" : "jobs"} of queue "${job.spec.queue}" with the same needs ${before === 1 ? "goes" : "go"} first.`;
     reasons.unshift(reason("order", text));
   }
   return reasons;
@@ -319,4 +319,8 @@ function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const isLasting = reasons.every(({ rule }) => rule === "size" || rule === "labels");
   const none = isLasting ? "No worker in the cluster can run it" : "No worker can take it now";
   return `${none}. ${listed(first.workers)}: ${first.text}.`;
+}
+
+function taskCount(n: number): string {
+  return n === 1 ? "1 task" : `${n} tasks`;
 }

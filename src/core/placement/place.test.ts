@@ -78,7 +78,7 @@ describe("placement", () => {
     cluster.worker("w2");
     cluster.ask({ kind: "cancelJob", job: first.number, reason: "cancelled" });
     expect(cluster.letters(second)).toBe("r");
-    expect(cluster.why(second)).toContain("limit of 1 tasks (1 of them still being stopped)");
+    expect(cluster.why(second)).toContain("limit of 1 task (1 of them still being stopped)");
     cluster.state = decodeState(encodeState(cluster.state));
     cluster.wait(1);
     expect(cluster.letters(cluster.job(second.number))).toBe("r");
