@@ -3,7 +3,7 @@
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Overlap } from "../protocol/model.ts";
-import { checkNames, ms, type SubmitOptions } from "./spec.ts";
+import { checkNames, checkObject, ms, type SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
 import type { Duration } from "./units.ts";
@@ -48,6 +48,7 @@ export async function setSchedule(
   timing: ScheduleTiming,
   { spec: whole, options, bundle, part }: Submit,
 ): Promise<ScheduleChangedView> {
+  checkObject("The timing", timing, '{ cron: "30 2 * * *" } or { every: "1h" }');
   checkNames("", timing, ["cron", "timezone", "every", "missed", "overlap"]);
   const wrong = notRepeated.find((option) => options[option] !== undefined);
   if (wrong !== undefined) {

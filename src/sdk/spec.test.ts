@@ -85,3 +85,19 @@ describe("a concurrency key", () => {
     );
   });
 });
+
+describe("an option of the wrong shape, from a program without types,", () => {
+  const task = defineCommand({ name: "ask", argv: ["true"] });
+
+  it.each<[object, string]>([
+    [{ retry: 3 }, "retry must be an object, not a number."],
+    [{ timeouts: "10m" }, "timeouts must be an object, not a string."],
+    [{ needs: 2 }, "needs must be an object, not a number."],
+    [{ concurrency: 5 }, "concurrency must be an object, not a number."],
+    [{ concurrency: [{ key: "a", limit: 1 }] }, "concurrency must be an object, not an array."],
+    [{ concurrency: { key: "a", rate: { max: 9 } } }, "concurrency.rate: an object is not a rate."],
+    [{ retry: { backoff: { delay: 9 } } }, "retry.backoff: an object is not a duration."],
+  ])("is refused by name: %j", (options, message) => {
+    expect(() => toSpec(task, { kind: "command", argv: ["true"] }, options)).toThrow(message);
+  });
+});

@@ -55,6 +55,12 @@ export function toSpec(
   checkNames("", policy, policyNames);
   checkNames("", options, submitNames);
   const spec: Mutable<JobSpecInput> = { task: task.name, code };
+  for (const given of [policy, options]) {
+    checkObject("timeouts", given.timeouts, '{ run: "10m" }');
+    checkObject("retry", given.retry, "{ attempts: 3 }");
+    checkObject("needs", given.needs, "{ cpu: 2 }");
+    checkObject("concurrency", given.concurrency, '{ key: "api", limit: 5 }');
+  }
   const timeouts = merged(policy.timeouts, options.timeouts);
   const retry = merged(policy.retry, options.retry);
   const needs = merged(policy.needs, options.needs);
@@ -140,6 +146,15 @@ export function checkNames(where: string, given: object, names: readonly string[
   const known = names.map((name) => `${where}${name}`).join(", ");
   throw new SkeinError("invalid", `There is no ${where || "option "}${wrong}.`, {
     hint: `Use one of ${known}.`,
+  });
+}
+
+/** A number has no names to check, so a program without types would otherwise lose its `retry: 3` silently. */
+export function checkObject(what: string, given: unknown, example: string): void {
+  if (!given || (typeof given === "object" && !Array.isArray(given))) return;
+  const kind = Array.isArray(given) ? "an array" : `a ${typeof given}`;
+  throw new SkeinError("invalid", `${what} must be an object, not ${kind}.`, {
+    hint: `Write one such as ${example}.`,
   });
 }
 

@@ -37,6 +37,8 @@ test("schedules outlast their leader, and a restored copy has them paused, with 
   );
   const yearly = () => skein.schedule("yearly", { every: "365d" }, measure, "x".repeat(100_000));
   expect([(await yearly()).changed, (await yearly()).changed]).toEqual([true, false]);
+  const bare = skein.schedule("bare", "30 2 * * *" as never, measure, "x");
+  await expect(bare).rejects.toThrow("The timing must be an object, not a string.");
 
   const ticks = async () =>
     (await client.jobs({ filter: "label.schedule=tick", limit: 1_000 })).items;

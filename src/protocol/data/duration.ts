@@ -17,7 +17,8 @@ export const durationUnits = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000,
  */
 export function parseDuration(value: Duration, what = "duration"): number {
   if (typeof value === "number") return checkMs(value, value, what);
-  const text = value.trim();
+  // A program without types may pass anything.
+  const text = typeof value === "string" ? value.trim() : "";
   const pieces = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|[dhms])/g)];
   const units = pieces.map((piece) => piece[2] as keyof typeof durationUnits);
   const order = Object.keys(durationUnits);
@@ -41,7 +42,8 @@ function checkMs(ms: number, value: Duration, what: string): number {
 }
 
 export function notA(what: string, kind: string, value: unknown, hint: string): SkeinError {
-  const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
+  const plain = typeof value === "string" ? JSON.stringify(value) : String(value);
+  const shown = plain === "[object Object]" ? "an object" : plain;
   return new SkeinError("invalid", `${what}: ${shown} is not a ${kind}.`, {
     hint: `Write a ${kind} ${hint}.`,
   });
