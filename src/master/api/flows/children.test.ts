@@ -223,3 +223,12 @@ test("a skipped submit names the earlier job, and a retry does not replace a new
   );
   expect(await jobsThat(world, "unique:ci/main state:unfinished")).toEqual([newer]);
 });
+
+test("the retry of a parent that still runs points to the step that asks, not to a cancel", async () => {
+  const { id, pass } = await parent();
+  const step = await submitAs(world, pass, withSpec({ onFailure: "ask" }));
+  await fail(world, step);
+  const { json } = await world.post(`/v1/jobs/${id}/retry`);
+  expect(json["hint"]).toContain("--filter asks:true");
+  expect(await jobsThat(world, "asks:true")).toEqual([step]);
+});

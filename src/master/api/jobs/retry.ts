@@ -36,6 +36,7 @@ interface Source {
   readonly id: string;
   readonly spec: JobSpec;
   readonly ended: boolean;
+  readonly hasChildren?: boolean;
 }
 
 export async function handleRetryJob(
@@ -70,7 +71,12 @@ export async function retry(
   const source = await seeJob<Source>(
     context,
     number,
-    ({ id, spec, ended }) => ({ id, spec, ended: ended !== "" }),
+    ({ id, spec, ended, flow }) => ({
+      id,
+      spec,
+      ended: ended !== "",
+      hasChildren: Boolean(flow?.children),
+    }),
     (row) => ({ id: row.id, spec: specOfRow(row), ended: true }),
   );
   if (source.spec.serves) throw toError(refuseVersion(source));
@@ -80,7 +86,10 @@ export async function retry(
   }
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
-      hint: "Wait for it to end, or cancel it first.",
+      // Whoever cancels a flow to repeat one step loses the steps that have succeeded.
+      hint: source.hasChildren
+        ? "To repeat a step that asks, retry that step's own job. `skein job list --children --filter asks:true` finds it."
+        : "Wait for it to end, or cancel it first.",
     });
   }
   const { code } = source.spec;
