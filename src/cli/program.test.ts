@@ -311,6 +311,19 @@ describe("tasks", () => {
 });
 
 describe("why", () => {
+  test("points from the name of a schedule to its page and its last run", async () => {
+    const unknown = () => problem("unknown_service", "There are no services.");
+    await using cluster = await fakeCluster({
+      "GET /v1/services/nightly": unknown,
+      "GET /v1/services/nightly/why": unknown,
+      "GET /v1/schedules/nightly": () => ({ name: "nightly", last: { job: "4f2a91c0d1e2f3a4" } }),
+    });
+    const { stderr } = await cluster.run("why nightly");
+    expect(stderr).toContain("nightly is a schedule");
+    expect(stderr).toContain("skein schedule get nightly");
+    expect(stderr).toContain("skein why 4f2a91c0");
+  });
+
   test("asks about the task of a job that tells most", async () => {
     const job = fakeJob({ state: "running", counts: counts({ ready: 12, succeeded: 988 }) });
     const why = {

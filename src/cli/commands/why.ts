@@ -1,7 +1,8 @@
 // skein why JOB[/TASK]|SERVICE: prints the cluster's explanation of the state of a task or a service.
 
 import type { Command } from "commander";
-import type { WhyView } from "../../client/index.ts";
+import type { Client, WhyView } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { parseServiceName } from "../services/service-name.ts";
@@ -32,7 +33,9 @@ export function defineWhy(why: Command, cli: Cli): void {
     const service = parseServiceName(text);
     if (service) {
       const { showServiceWhy } = await import("../services/service-why.ts");
-      return showServiceWhy(client, service, options, cli);
+      return showServiceWhy(client, service, options, cli).catch(async (error: unknown) => {
+        throw (await scheduleInstead(client, text, error, signal)) ?? error;
+      });
     }
     const name = taskArgument(text);
     let number = name.task;
@@ -63,6 +66,24 @@ export function defineWhy(why: Command, cli: Cli): void {
     const said = await client.why(name.job, number, { signal });
     if (options.json) return cli.json(said);
     cli.print(head + whyPage(said, cli));
+  });
+}
+
+/** People also ask why a schedule does not run. An answer about services would mislead them. */
+async function scheduleInstead(
+  client: Client,
+  name: string,
+  error: unknown,
+  signal: AbortSignal,
+): Promise<SkeinError | undefined> {
+  if (!(error instanceof SkeinError) || error.code !== "unknown_service") return undefined;
+  const schedule = await client.schedule(name, { signal }).catch(() => undefined);
+  if (!schedule) return undefined;
+  const last = schedule.last
+    ? ` \`skein why ${shortId(schedule.last.job)}\` explains its last run.`
+    : "";
+  return new SkeinError(error.code, `${name} is a schedule, not a job or a service.`, {
+    hint: `\`skein schedule get ${name}\` shows when it runs, and why a run was skipped.${last}`,
   });
 }
 
