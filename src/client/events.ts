@@ -16,6 +16,7 @@ export interface ClusterEventData {
   queues: ChangedView;
   masters: ChangedView;
   services: ChangedView;
+  schedules: ChangedView;
   /** Sent every second. */
   tick: TickView;
   /** The missed events cannot be replayed, so reload your lists. */
@@ -32,7 +33,7 @@ export type ClusterEvent = {
 }[keyof ClusterEventData];
 
 export interface EventsOptions extends ResumeOptions {
-  /** timeline (the default), overview, jobs, job:ID, workers, queues, masters, services. */
+  /** timeline (the default), overview, jobs, job:ID, workers, queues, masters, services, schedules. */
   readonly topics?: readonly string[] | undefined;
   /** Resume after the event with this `id`. By default, the stream starts now. */
   readonly after?: string | undefined;

@@ -44,7 +44,8 @@ describe("saves", { timeout: 120_000 }, () => {
     expect(await job.results()).toEqual([0, 1].map((rank) => ({ step: 1, value: `rank ${rank}` })));
   });
 
-  const runScript = (script: string) => skein.run(defineCommand({ name: "sh", argv: ["sh", "-c", script] }), null, { retry });
+  const runScript = (script: string) =>
+    skein.run(defineCommand({ name: "sh", argv: ["sh", "-c", script] }), null, { retry });
 
   test("work with curl as the manual shows", async () => {
     const manual = readFileSync(new URL("../../docs/gangs.md", import.meta.url), "utf8");

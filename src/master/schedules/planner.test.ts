@@ -113,7 +113,10 @@ describe("late runs", () => {
     leader.state.bytes += 2 * limits.stateBytesMax;
     leader.clock.pass(minute);
     expect(leader.runs()).toEqual(["06-01T12:01", "06-01T12:02"]);
-    expect(leader.schedule().skipped).toMatchObject({ kind: "refused", why: expect.stringContaining("memory") as string });
+    expect(leader.schedule().skipped).toMatchObject({
+      kind: "refused",
+      why: expect.stringContaining("memory") as string,
+    });
   });
 });
 
