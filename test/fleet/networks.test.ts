@@ -87,7 +87,12 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     // A command's parent is a slot, whose environment is what a function sees.
     const script = "{ env; tr '\\0' '\\n' < /proc/$PPID/environ; } | grep -e ^SHOWN -e skn_";
     const { stdout } = await a.skein(["run", "--", "sh", "-c", script]);
-    expect(stdout).toBe("SHOWN=yes\nSHOWN=yes\n");
+    // The command has only its own pass (D12), for which the worker prints stars.
+    expect(stdout.trimEnd().split("\n").sort()).toEqual([
+      "SHOWN=yes",
+      "SHOWN=yes",
+      expect.stringMatching(/^SKEIN_TOKEN=skn_\*+(\.\d+){3}$/),
+    ]);
   });
 
   test.skipIf(!mayDelay()).concurrent("work with a round trip of 400 ms (needs VDE)", async () => {

@@ -47,7 +47,9 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     ]);
     expect(stdout).toContain("searched");
     const known = { ...secrets, any: "skn_" };
-    return Object.entries(known).flatMap(([name, text]) => (stdout.includes(text) ? [name] : []));
+    // A command has its own pass (D12), and the worker prints stars for that one alone.
+    const rest = stdout.replaceAll(/skn_\*+/g, "");
+    return Object.entries(known).flatMap(([name, text]) => (rest.includes(text) ? [name] : []));
   }
 
   test("finds none under `skein up --sandbox`", async () => {

@@ -29,5 +29,12 @@ test("every command, flag, exit code, route and field of the first version is th
   const then = new Set(linesOf("asks.txt"));
   const known = linesOf("offers.txt").filter((line) => /^[A-Z]+ \S+$/.test(line));
   const isNewRoute = (line: string) => !known.some((route) => line.startsWith(`${route} `));
-  expect(routes.asks.filter((line) => !then.has(line) && !isNewRoute(line))).toEqual([]);
+  // An old program never sends a new field, so that field may require its parts. It must be optional itself.
+  const offered = linesOf("offers.txt");
+  const isInNewField = (line: string) => {
+    const [, field] = /^(.* \.\w+) \.\w+$/.exec(line) ?? [];
+    return field !== undefined && !offered.some((old) => old.startsWith(`${field} `));
+  };
+  const asks = routes.asks.filter((line) => !isNewRoute(line) && !isInNewField(line));
+  expect(asks.filter((line) => !then.has(line))).toEqual([]);
 });

@@ -432,6 +432,8 @@ describe("recall and cancel", () => {
     await using trial = new Trial({ module: waits });
     await trial.run(...Array(2_000).fill(0));
     trial.give("wait", ...Array(300).fill(0));
+    // Until it has started, the first attempt can be dropped too.
+    await trial.until(() => trial.started.includes(2_000));
     trial.slot.drop(1_000);
     await trial.until(() => trial.dropped.length === 300);
     expect(trial.ends.length).toBe(2_000);
