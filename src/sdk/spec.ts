@@ -28,7 +28,7 @@ export interface SubmitOptions extends TaskPolicy {
   readonly after?:
     | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
     | undefined;
-  /** Of your jobs with this name, only one runs at a time. */
+  /** Your jobs with this name run one at a time. */
   readonly unique?: string | undefined;
   /**
    * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default),

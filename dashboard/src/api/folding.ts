@@ -4,7 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import { client } from "./client.ts";
 import { termsOf } from "./filter.ts";
 
-/** Whoever filters by one of these looks for children, too. */
+/** A filter with one of these fields also finds children. */
 const unfolding = ["child", "parent", "asks", "label.flow"];
 
 export interface Folding {

@@ -153,7 +153,7 @@ export const useWorkerAttempts = (worker: string) =>
 /** Enough for the two newest rounds of the largest gang. */
 const roundPagesMax = 3;
 
-/** The newest rounds of a gang. A member's start or end is no event, so they are polled while the gang runs. */
+/** The newest rounds of a gang. They are polled while it runs, because members start and end without events. */
 export const useRounds = ({ id, tasks, counts, attempts, ended }: JobView) =>
   useQuery({
     queryKey: ["rounds", id, attempts, counts.assigned === 0, ended],

@@ -189,7 +189,7 @@ test("lists and the graph know a flow, also after its jobs are retired", async (
   );
 });
 
-test("the retry of a child is no child, and still comes after any end of another job", async () => {
+test("a retried child has no parent, and still comes after any end of another job", async () => {
   const { pass } = await parent();
   const before = await submitAs(world, pass);
   const after = [{ job: before, mode: "all", on: "ended" }];
@@ -201,7 +201,7 @@ test("the retry of a child is no child, and still comes after any end of another
   await running(world, String(json["id"]));
 });
 
-test("the retry of a scheduled run is no run, but its command still learns the time that was meant", async () => {
+test("a retried run leaves its schedule, but its command still learns the time that was meant", async () => {
   const body = JSON.stringify({ everyMs: 3_600_000, spec: commandSpec });
   expect(said(await world.call("PUT", "/v1/schedules/nightly", { body }))).toMatch(/^200/);
   await world.post("/v1/schedules/nightly/run", {});

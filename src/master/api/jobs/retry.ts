@@ -86,7 +86,7 @@ export async function retry(
   }
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
-      // Whoever cancels a flow to repeat one step loses the steps that have succeeded.
+      // A cancel of the flow would lose the steps that have succeeded.
       hint: source.hasChildren
         ? "To repeat a step that asks, retry that step's own job. `skein job list --children --filter asks:true` finds it."
         : "Wait for it to end, or cancel it first.",
