@@ -75,6 +75,21 @@ test("what is cut is reset, and so are new connections; others pass", async () =
   await expect(dial().then((late) => once(late.socket, "close"))).rejects.toThrow("ECONNRESET");
 });
 
+test("a caller is named although a closed connection to another server had its port", async () => {
+  const { port } = server.address() as AddressInfo;
+  // The table's order depends on the ports, so one round could pass by chance.
+  for (let round = 0; round < 20; round++) {
+    const closed = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.1" });
+    await once(closed, "connect");
+    const localPort = closed.localPort!;
+    await once(closed.end().resume(), "close");
+    const socket = connect({ port: gate.port, host: "127.0.0.1", localPort });
+    dialled.add(socket.on("error", () => {}));
+    await once(socket, "connect");
+    expect(links.nameOf(localPort, gate.port)).toBe("me");
+  }
+});
+
 test("a gate that is shut refuses, and opens on the same port", async () => {
   const { heard } = await dial();
   gate.shut();

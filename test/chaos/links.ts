@@ -66,8 +66,9 @@ export class Links implements Disposable {
     return rule ?? open;
   }
 
-  nameOf(port: number): string {
-    return ownerOf(port, this.#pids()) ?? "client";
+  /** Names the process that has dialled the port `to` from the port `from`. */
+  nameOf(from: number, to: number): string {
+    return ownerOf(from, to, this.#pids()) ?? "client";
   }
 
   #apply(): void {
@@ -132,7 +133,7 @@ export class Gate {
   }
 
   #enter(socket: Socket): void {
-    const from = this.#links.nameOf(socket.remotePort ?? 0);
+    const from = this.#links.nameOf(socket.remotePort ?? 0, this.#port);
     const flows = () => this.#links.flows(from, this.name);
     const port = this.#target();
     if (flows().there === "cut" || flows().back === "cut" || port === 0) {
@@ -222,9 +223,9 @@ function reset(socket: Socket): void {
   socket.destroy();
 }
 
-/** Finds the process that owns the socket with this local port (Linux only). */
-function ownerOf(port: number, pids: ReadonlyMap<number, string>): string | undefined {
-  const inode = inodeOf(port);
+/** Finds the process that owns the socket between these ports (Linux only). */
+function ownerOf(from: number, to: number, pids: ReadonlyMap<number, string>): string | undefined {
+  const inode = inodeOf(from, to);
   if (inode === undefined) return undefined;
   for (const [pid, name] of pids) {
     if (socketsOf(pid).includes(`socket:[${inode}]`)) return name;
@@ -232,11 +233,18 @@ function ownerOf(port: number, pids: ReadonlyMap<number, string>): string | unde
   return undefined;
 }
 
-function inodeOf(port: number): string | undefined {
-  const local = `0100007F:${port.toString(16).toUpperCase().padStart(4, "0")}`;
-  for (const line of readFileSync("/proc/net/tcp", "utf8").split("\n")) {
-    const fields = line.trim().split(/\s+/);
-    if (fields[1] === local) return fields[9];
+/** Both ports must match, because the kernel gives one local port to connections with different targets. */
+function inodeOf(from: number, to: number): string | undefined {
+  const [local, remote] = [from, to].map(
+    (port) => `0100007F:${port.toString(16).toUpperCase().padStart(4, "0")}`,
+  );
+  // The kernel writes the table page by page, and skips a line if sockets close in between.
+  for (let tries = 0; tries < 5; tries++) {
+    for (const line of readFileSync("/proc/net/tcp", "utf8").split("\n")) {
+      if (!line.includes(` ${local} ${remote} `)) continue;
+      const inode = line.trim().split(/\s+/)[9];
+      if (inode !== "0") return inode;
+    }
   }
   return undefined;
 }
