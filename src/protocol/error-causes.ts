@@ -19,6 +19,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "No job, task, worker, or queue has this id. It may have been removed: jobs leave the archive when their retention ends.",
   archive_gone:
     "The job has ended and was retired to this master's archive, which has since been lost or replaced.",
+  history_gone:
+    "A moment is rebuilt from a snapshot and all batches after it. This master has deleted some of them, never had them, or cannot read them. `--history` sets how much a master keeps.",
   ambiguous: "You can shorten an id to its first digits only if they match a single job.",
   key_reused:
     "A key makes a request take effect once, however often it is sent. This key was used for a different request within the last 24 hours.",

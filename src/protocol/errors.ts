@@ -55,6 +55,13 @@ export const errorKinds = {
     "The job's records are gone from the archive",
     "Restore the archive of this master from a backup, or submit the work again.",
   ),
+  history_gone: kind(
+    410,
+    3,
+    false,
+    "The history does not reach this moment",
+    "Ask for a later moment, or ask another master.",
+  ),
   ambiguous: kind(409, 5, false, "The prefix matches several ids", "Give more characters."),
   key_reused: kind(
     409,

@@ -33,6 +33,8 @@ const clusterEventKinds = [
   "data.freed",
   "service.changed",
   "schedule.changed",
+  "trouble.began",
+  "trouble.ended",
 ] as const;
 
 export const eventKinds = [...jobEventKinds, ...clusterEventKinds] as const;

@@ -6,6 +6,9 @@ import { describe, expect, it } from "vitest";
 import { isErrorCode } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { endReasons } from "./model.ts";
+import { pastLimits } from "./past/past-limits.ts";
+
+const all = { ...limits, ...pastLimits };
 
 const path = new URL("../../docs/limits.md", import.meta.url);
 /** The document without the padding in its tables. */
@@ -32,15 +35,15 @@ function valueText(name: string, value: number): string {
 }
 
 describe("docs/limits.md", () => {
-  it.each(Object.entries(limits))("%s stands there with its value", (name, value) => {
+  it.each(Object.entries(all))("%s stands there with its value", (name, value) => {
     const row = new RegExp(`^\\| \`${name}\` \\| ([^|]*) \\|`, "m").exec(document);
     expect(row?.[1]).toBe(valueText(name, value));
   });
 
   it("no other limit stands there, and none twice", () => {
     const named = [...document.matchAll(/^\| `(\w+)` \|/gm)].map(([, name = ""]) => name);
-    expect(new Set(named)).toEqual(new Set(Object.keys(limits)));
-    expect(named).toHaveLength(Object.keys(limits).length);
+    expect(new Set(named)).toEqual(new Set(Object.keys(all)));
+    expect(named).toHaveLength(Object.keys(all).length);
   });
 
   it("every error and end reason that it names exists", () => {

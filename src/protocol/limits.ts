@@ -465,4 +465,8 @@ export const limits = {
   membersPerWorkerMax: 32,
   /** A gang starts again at once after this many short rounds in a row that were nobody's fault. Then it pauses. */
   roundsAtOnce: 3,
+
+  // The past. Its other limits are in past/past-limits.ts.
+  /** The open troubles that the state keeps. */
+  troublesMax: 32,
 } as const;

@@ -178,6 +178,13 @@ export const whySchema = z.object({
   change: z.array(z.object({ text: z.string(), command: z.string() })),
   /** How each finished attempt ended, and why the task was retried. */
   attempts: z.array(z.object({ attempt: z.int(), worker: z.string(), text: z.string() })),
+  /** With `waited=true`: what the task waited for before it started. `ms` of a reason is an estimate (X10). */
+  waited: z
+    .object({
+      ms: z.number(),
+      reasons: z.array(z.object({ rule: z.string(), text: z.string(), ms: z.number() })),
+    })
+    .optional(),
 });
 export type WhyView = z.infer<typeof whySchema>;
 export type JobLogsView = z.infer<typeof jobLogsSchema>;
@@ -362,6 +369,16 @@ export const eventSchema = z.object({
   master: z.string().optional(),
   /** The name of the token that asked for it. */
   by: z.string().optional(),
+  /** For the beginning and the end of a trouble. It began before its event was recorded. */
+  trouble: z
+    .object({
+      name: z.string(),
+      about: z.string(),
+      hint: z.string().nullable(),
+      since: z.string(),
+      until: z.string().nullable(),
+    })
+    .optional(),
 });
 export type EventView = z.infer<typeof eventSchema>;
 

@@ -1,0 +1,58 @@
+// How a request names a moment, and how an answer says that it is about one (X8, X9). Clients load this
+// module, so it uses no schema library.
+
+/** Every answer about a moment has this header, with `AsOf.time`. Masters before 0.6.0 never send it. */
+export const atHeader = "skein-at";
+
+/** A time in ms since 1970, which means the last batch at or before it, or a batch. */
+export type When = { readonly wall: number } | { readonly index: number };
+
+/** The field `asOf` of an answer about a moment. */
+export interface AsOf {
+  /** The moment that was asked for, in ISO 8601. For a batch, it is `recorded`. */
+  readonly time: string;
+  /** The last batch at or before that moment, and when it was made. */
+  readonly batch: number;
+  readonly recorded: string;
+  /** Set if the next batch is an election after a silence: the cluster may have been down until then. */
+  readonly silentUntil?: string;
+  /** Set, as a sentence, if a digest in the history differs from the rebuilt state's. */
+  readonly contradiction?: string;
+}
+
+const eventId = /^(\d{1,15})(?:\.\d{1,6})?$/;
+const isoTime = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;
+
+/** Reads an ISO 8601 time with an offset, a batch's index, or an event's id. */
+export function parseWhen(text: string): When | undefined {
+  const index = eventId.exec(text)?.[1];
+  if (index !== undefined) return Number(index) > 0 ? { index: Number(index) } : undefined;
+  // A query string turns an unescaped plus into a space.
+  const time = text.replace(/ (?=\d\d:\d\d$)/, "+");
+  const day = isoTime.exec(time)?.[1];
+  const wall = Date.parse(time);
+  if (day === undefined || Number.isNaN(wall)) return undefined;
+  // `Date.parse` takes 30 February for 2 March.
+  return new Date(Date.parse(day)).toISOString().startsWith(day) ? { wall } : undefined;
+}
+
+/** The routes that answer `?at=`. All others refuse it. */
+export const momentRoutes = [
+  "status",
+  "jobs",
+  "job",
+  "tasks",
+  "findTasks",
+  "task",
+  "why",
+  "workers",
+  "worker",
+  "queues",
+  "queue",
+  "services",
+  "service",
+  "serviceWhy",
+  "schedules",
+  "schedule",
+] as const;
+export type MomentRoute = (typeof momentRoutes)[number];

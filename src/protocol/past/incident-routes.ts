@@ -1,0 +1,68 @@
+// The routes for incidents and reports, and their views.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import type { Route } from "../route.ts";
+import { when } from "./when-field.ts";
+
+/** One of the things that began together. */
+const findingSchema = z.object({
+  /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
+  kind: z.string(),
+  /** The workers, masters, tasks, queues or services that it names. */
+  about: z.array(z.string()),
+  text: z.string(),
+  since: z.string(),
+  until: z.string().nullable(),
+});
+
+const incidentSchema = z.object({
+  /** The index of the batch that recorded its beginning. */
+  id: z.string(),
+  since: z.string(),
+  /** Null while it goes on. */
+  until: z.string().nullable(),
+  /** The text of its first finding. */
+  text: z.string(),
+  findings: z.array(findingSchema),
+});
+export type IncidentView = z.infer<typeof incidentSchema>;
+
+const reportSchema = z.object({
+  since: z.string(),
+  until: z.string(),
+  /** The first line: what the history shows. */
+  text: z.string(),
+  findings: z.array(findingSchema),
+  /** What to do. `command` is null for advice. */
+  todo: z.array(z.object({ text: z.string(), command: z.string().nullable() })),
+  harm: z.array(z.string()),
+  proof: z.array(z.string()),
+  errors: z.array(z.object({ count: z.int(), message: z.string() })),
+  /** The changes of the ten minutes before. They are not named as the cause. */
+  before: z.array(z.object({ at: z.string(), text: z.string() })),
+  /** What the history cannot show. */
+  unknown: z.array(z.string()),
+});
+export type ReportView = z.infer<typeof reportSchema>;
+
+const span = { since: when.optional(), until: when.optional() };
+
+export const incidentRoutes = {
+  incidents: {
+    method: "GET",
+    path: "/v1/incidents",
+    may: may.view,
+    summary: "Incidents, newest first; by default those of the last week",
+    query: z.strictObject(span),
+    answer: z.object({ items: z.array(incidentSchema), partial: z.string().optional() }),
+  },
+  report: {
+    method: "GET",
+    path: "/v1/report",
+    may: may.view,
+    summary: "A report on one incident, or on a span of time",
+    query: z.strictObject({ ...span, incident: z.string().max(32).optional() }),
+    answer: reportSchema,
+  },
+} as const satisfies Record<string, Route>;

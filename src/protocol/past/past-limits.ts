@@ -1,0 +1,33 @@
+// The limits of reading the past, of troubles and of drills. See also docs/limits.md.
+
+export const pastLimits = {
+  // The process that reads the past.
+  /** The process ends after this long without a question. */
+  pastIdleMs: 60_000,
+  /** The process is ended if one question takes longer. */
+  pastAnswerMs: 60_000,
+  /** Questions that wait, including the one that is being answered. */
+  pastQuestionsMax: 8,
+  /** A state may take this share of the machine's free memory. */
+  pastMemoryShare: 0.5,
+  /** `why --waited` looks at this many moments. */
+  waitedMoments: 32,
+
+  // Troubles and incidents.
+  /** A trouble is journaled when it has lasted this long, and has ended when it has been gone for this long. */
+  troubleAfterMs: 10_000,
+  troubleGoneMs: 60_000,
+  /** What begins this soon after an incident's beginning belongs to it. */
+  incidentJoinMs: 60_000,
+  /** A report lists the changes of this time before its span. */
+  incidentBeforeMs: 600_000,
+
+  // Replays.
+  replayTasksMax: 1_000_000,
+  /** A change is not shown if the replay without it differs from reality by more than this share. */
+  replayErrorShare: 0.1,
+
+  // Drills and waits.
+  /** How long `skein status --wait` waits by default. */
+  statusWaitMs: 600_000,
+} as const;

@@ -1,0 +1,22 @@
+// The names of troubles (X11). A name that has an alert in deploy/prometheus is that alert's without "Skein".
+
+/** What the `about` of each trouble names. It is "" for a trouble of the whole cluster. */
+export const troubleSubjects = {
+  NoWorker: "cluster",
+  WorkersSilent: "cluster",
+  WorkerSilent: "worker",
+  WorkerAiling: "worker",
+  WorkerFailing: "worker",
+  TaskFailing: "task",
+  QueuePaused: "queue",
+  NothingFits: "task",
+  ArchiveTrouble: "master",
+  DiskFull: "master",
+  JournalEngine: "master",
+  JournalSlow: "master",
+  EventLoopLag: "master",
+  MasterAway: "master",
+  ClockSkew: "master",
+  ServiceShort: "service",
+} as const;
+export type TroubleName = keyof typeof troubleSubjects;

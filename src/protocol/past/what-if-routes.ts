@@ -1,0 +1,58 @@
+// The route for replays, and its view.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { name } from "../fields.ts";
+import type { Route } from "../route.ts";
+import { when } from "./when-field.ts";
+
+/** The numbers of one run of a load. */
+const runSchema = z.object({
+  tasks: z.int(),
+  /** When the last task ended, and how long that was after the work began. */
+  ended: z.string(),
+  lengthMs: z.number(),
+  waitMedianMs: z.number(),
+  /** The share of the workers' cpus that was in use, from 0 to 1. */
+  cpuShare: z.number(),
+});
+
+const whatIfSchema = z.object({
+  since: z.string(),
+  until: z.string(),
+  really: runSchema,
+  replayed: runSchema,
+  /** Null if no change was asked for, or if `refused` says why it is not shown (X24). */
+  changed: runSchema.extend({ text: z.string() }).nullable(),
+  refused: z.string().nullable(),
+  assumed: z.array(z.string()),
+});
+export type WhatIfView = z.infer<typeof whatIfSchema>;
+
+const whatIfBody = z.strictObject({
+  since: when.optional(),
+  until: when.optional(),
+  /** How many workers are added, or removed if it is negative. */
+  workers: z.int().min(-1_000).max(1_000).optional(),
+  queues: z
+    .record(
+      name,
+      z.strictObject({
+        weight: z.int().min(1).max(1_000_000).optional(),
+        runningMax: z.int().min(0).optional(),
+      }),
+    )
+    .optional(),
+});
+export type WhatIfInput = z.input<typeof whatIfBody>;
+
+export const whatIfRoutes = {
+  whatIf: {
+    method: "POST",
+    path: "/v1/what-if",
+    may: may.deploy,
+    summary: "Replay a past load with other workers or queues; it changes nothing",
+    body: whatIfBody,
+    answer: whatIfSchema,
+  },
+} as const satisfies Record<string, Route>;
