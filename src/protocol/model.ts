@@ -169,6 +169,16 @@ export interface JobSpec {
   readonly scheduled?: { readonly name: string; readonly wall: number } | undefined;
 }
 
+// ── drills ───────────────────────────────────────────────────────────────────────────────
+
+/** The queue of a drill's tasks, and the pool of its workers. Users' names cannot begin with a colon. */
+export const drillQueue = ":drill";
+
+/** Whether a drill has started the worker with this id. What happens to it is no trouble and no incident. */
+export function isDrillWorker(id: string): boolean {
+  return id.startsWith(drillQueue);
+}
+
 // ── services ─────────────────────────────────────────────────────────────────────────────
 
 /** The queue of all replicas. No user can name it, because a name cannot begin with a colon. */
