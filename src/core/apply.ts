@@ -35,9 +35,11 @@ import { applyGang } from "./gangs/rounds.ts";
 import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts";
 import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
+import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
 import type { StepSaved } from "./work/saves.ts";
+import type { TroubleSet } from "./work/trouble.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -110,6 +112,7 @@ type Rest =
   | FlowEntry
   | GangEntry
   | StepSaved
+  | TroubleSet
   | ServiceSet
   | ReplicaChanged
   | Extract<Entry, { kind: `schedule${string}` }>
@@ -143,6 +146,8 @@ function applyRest(state: State, entry: Rest, effects: Effect[]): void {
       return applyScheduleFired(state, entry, effects);
     case "stepSaved":
       return applyStepSaved(state, entry, effects);
+    case "troubleSet":
+      return applyTroubleSet(state, entry, effects);
     case "renewed":
     case "digest":
       return;

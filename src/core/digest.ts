@@ -226,6 +226,7 @@ function describeRest(state: State): string {
     ...storedPaces(state),
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
+    ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);
 }
 

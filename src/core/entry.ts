@@ -10,6 +10,7 @@ import type { FlowEntry } from "./work/flow-entries.ts";
 import type { GangEntry } from "./work/gang.ts";
 import type { RequestKey } from "./work/request-key.ts";
 import type { StepSaved } from "./work/saves.ts";
+import type { TroubleSet } from "./work/trouble.ts";
 
 export type { RequestKey };
 
@@ -466,6 +467,7 @@ export type Entry =
   | ReplicaChanged
   | ScheduleChanged<RequestKey>
   | ScheduleFired
+  | TroubleSet
   | QueueSet
   | KeysForgotten
   | PayloadsFreed

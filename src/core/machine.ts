@@ -45,6 +45,7 @@ import type { SetServiceRequest } from "./services/change.ts";
 import { replicasIdle, serving } from "./services/serving.ts";
 import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
+import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 
 /** A request that came through the API says who sent it. */
@@ -79,6 +80,7 @@ type FleetRequest =
   | EndTokensRequest
   | SetKeyRequest
   | MoveJournalRequest
+  | SetTroubleRequest
   | DataRequest
   | ServiceRequest;
 
@@ -143,6 +145,7 @@ export interface Answers extends ScheduleAnswers {
   readonly endTokens: ReturnType<typeof endTokens>;
   readonly setKey: Answer;
   readonly moveJournal: Answer;
+  readonly setTrouble: Answer;
   readonly setService: ReturnType<typeof setService>;
   readonly removeService: Answer;
   readonly scaleService: Answer;
@@ -217,6 +220,8 @@ function decideFleet(turn: Turn, request: FleetRequest): Answers[FleetRequest["k
       return setKey(turn, request);
     case "moveJournal":
       return moveJournal(turn, request);
+    case "setTrouble":
+      return setTrouble(turn, request);
     default:
       return decideData(turn, request);
   }

@@ -6,6 +6,7 @@ import type { Asked } from "./entry.ts";
 import type { ServiceChange, ServiceRecord } from "./service.ts";
 import type { Stopped, Token } from "./state.ts";
 import type { ScheduleNote } from "./work/schedule.ts";
+import type { TroubleNote } from "./work/trouble.ts";
 import type { QueueSettings } from "../protocol/model.ts";
 
 export type Note =
@@ -38,6 +39,7 @@ export type Note =
   | DataNote
   | ServiceNote
   | ScheduleNote
+  | TroubleNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }
   | (Pick<Asked, "by" | "what" | "on"> & { readonly about: "user.asked" })

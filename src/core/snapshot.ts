@@ -23,9 +23,10 @@ import type { Schedule } from "./work/schedule.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
- * services. Version 5 adds flows, schedules, rates, gangs and saves. A state is written in the lowest version that can hold it (L11).
+ * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
+ * A state is written in the lowest version that can hold it (L11).
  */
-const snapshotVersion = 5;
+const snapshotVersion = 6;
 
 /** Maps become arrays of pairs, and typed arrays become bytes. */
 export type Plain =
@@ -63,6 +64,7 @@ export function encodeState(state: State): Plain {
     names,
     services: _services,
     schedules,
+    troubles,
     ...rest
   } = state;
   const jobs = [...state.jobs.values()].map(encodeJob);
@@ -84,6 +86,7 @@ export function encodeState(state: State): Plain {
     ...(version >= 3 && { names }),
     ...(version >= 4 && { services }),
     ...(schedules.size > 0 && { schedules }),
+    ...(troubles.size > 0 && { troubles }),
     ...(paces.length > 0 && { paces }),
     jobs,
     jobNumbers: [],
@@ -102,6 +105,7 @@ function usesWork(state: State): boolean {
 }
 
 function versionFor(state: State): number {
+  if (state.troubles.size > 0) return 6;
   if (usesWork(state)) return 5;
   if (state.queues.has(servicesQueue)) return 4;
   if (state.names.size > 0 || state.copiesWanted > 0) return 3;
@@ -158,7 +162,7 @@ type Loose = Record<string, unknown>;
 /** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
 export function decodeState(data: Plain): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  if (![1, 2, 3, 4, snapshotVersion].some((version) => version === loose["version"])) {
+  if (![1, 2, 3, 4, 5, snapshotVersion].some((version) => version === loose["version"])) {
     throw new Error(
       `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
     );
@@ -188,6 +192,7 @@ export function decodeState(data: Plain): State {
   fill(state.names, loose["names"] ?? []);
   fill(state.services, loose["services"] ?? [], decodeService);
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
+  fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);
   fill(state.workers, loose["workers"], decodeWorker);
   for (const number of loose["finished"] as number[]) state.finished.add(number);

@@ -11,6 +11,7 @@ import type { Family, JobFlow } from "./work/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./work/gang.ts";
 import type { JobSaves } from "./work/saves.ts";
 import type { KeyPace, Pace } from "./work/pace.ts";
+import type { Trouble } from "./work/trouble.ts";
 
 export interface State {
   readonly journalId: string;
@@ -57,6 +58,8 @@ export interface State {
   readonly names: Map<string, KeptValue>;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
+  /** The open troubles by `troubleKey`, in the order they were recorded. */
+  readonly troubles: Map<string, Trouble>;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
@@ -449,6 +452,7 @@ export function createState(journalId: string): State {
     names: new Map(),
     services: new Map(),
     schedules: new Map(),
+    troubles: new Map(),
     brakeUntil: 0,
     snapshotIndex: 0,
     trimIndex: 0,

@@ -374,6 +374,8 @@ export const eventSchema = z.object({
     .object({
       name: z.string(),
       about: z.string(),
+      /** Whole sentences. The event of the end has the final numbers. */
+      text: z.string(),
       hint: z.string().nullable(),
       since: z.string(),
       until: z.string().nullable(),

@@ -73,6 +73,7 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   stepSaved: true,
   scheduleChanged: true,
   scheduleFired: true,
+  troubleSet: true,
   queueSet: true,
   keysForgotten: true,
   payloadsFreed: true,

@@ -64,6 +64,11 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
+  const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
+  const words = { text: "Master m3 is away.", hint: null };
+  add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
+  add(term, { kind: "troubleSet", v: 1, ...away, ...words, about: "m4", until: null });
+  add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: state.wall });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });

@@ -248,6 +248,8 @@ function otherWords(entry: OtherEntry): string {
       return entry.id;
     case "featureLevel":
       return String(entry.level);
+    case "troubleSet":
+      return `${entry.name} ${entry.about} ${entry.until === null ? "begins" : "ends"}`;
     case "queueSet": {
       const { weight, runningMax, queuedMax } = entry.settings;
       const paused = entry.paused ? `, paused: ${entry.pausedReason}` : "";

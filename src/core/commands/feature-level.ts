@@ -19,8 +19,11 @@ export const servicesLevel = 4;
 /** The level that has children, tasks that ask, unique names, rates, schedules, gangs and saves. */
 export const workLevel = 5;
 
+/** The level that has troubles and drills. */
+export const pastLevel = 6;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, workLevel] as const;
+export const featureLevels = [1, pastLevel] as const;
 
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
@@ -52,6 +55,10 @@ export function checkServicesLevel(state: State, what: string): Refusal | undefi
 
 export function checkWorkLevel(state: State, what: string): Refusal | undefined {
   return checkLevel(state, workLevel, what);
+}
+
+export function checkPastLevel(state: State, what: string): Refusal | undefined {
+  return checkLevel(state, pastLevel, what);
 }
 
 /** Whether the spec has something that came with the work level. */

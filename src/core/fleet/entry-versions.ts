@@ -55,6 +55,7 @@ const versions: Readonly<Record<EntryKind, number>> = {
   stepSaved: 1,
   scheduleChanged: 1,
   scheduleFired: 1,
+  troubleSet: 1,
   queueSet: 2,
   keysForgotten: 2,
   payloadsFreed: 1,

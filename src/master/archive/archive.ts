@@ -25,6 +25,7 @@ import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreTrouble } from "./trouble.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventKind, EventLevel } from "../../protocol/event.ts";
+import type { EventView } from "../../protocol/views.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
@@ -365,6 +366,7 @@ export interface TimelineEvent {
   readonly master: string;
   /** The name of the token that asked for it. Rows that have it are the audit (D8). */
   readonly by?: string;
+  readonly trouble?: NonNullable<EventView["trouble"]>;
 }
 
 /** `n` counts the rows of a batch from 1. */

@@ -20,3 +20,8 @@ export const troubleSubjects = {
   ServiceShort: "service",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
+
+/** Returns undefined for a name that only a newer version knows. */
+export function subjectOf(name: string): (typeof troubleSubjects)[TroubleName] | undefined {
+  return Object.entries(troubleSubjects).find(([known]) => known === name)?.[1];
+}

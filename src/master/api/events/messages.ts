@@ -15,7 +15,7 @@ export function message(event: string, data: object, at?: Position): Buffer {
 }
 
 export function eventView(row: TimelineRow): EventView {
-  const { wall, kind, level, text, job, worker, queue, master, by } = row;
+  const { wall, kind, level, text, job, worker, queue, master, by, trouble } = row;
   return {
     id: formatPosition(row),
     at: new Date(wall).toISOString(),
@@ -27,6 +27,7 @@ export function eventView(row: TimelineRow): EventView {
     ...(queue !== "" && { queue }),
     ...(master !== "" && { master }),
     ...(by !== undefined && { by }),
+    ...(trouble && { trouble }),
   };
 }
 

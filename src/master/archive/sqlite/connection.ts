@@ -13,7 +13,7 @@ import {
   sqliteExtendedCode,
 } from "../../../lib/files/sqlite-code.ts";
 import type { Agreed } from "../archive.ts";
-import { auditColumn, layouts } from "./layouts.ts";
+import { auditColumn, layouts, troubleColumn } from "./layouts.ts";
 import { describeCause, StoreTrouble } from "../trouble.ts";
 
 export interface ArchiveConnection {
@@ -105,6 +105,11 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
     if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
     if (!hasAudit) db.exec(auditColumn);
+    const hasTrouble = single(
+      db,
+      "SELECT 1 FROM pragma_table_info('timeline') WHERE name = 'trouble'",
+    );
+    if (!hasTrouble) db.exec(troubleColumn);
     db.exec("COMMIT");
   } catch (error) {
     if (db.isTransaction) db.exec("ROLLBACK");

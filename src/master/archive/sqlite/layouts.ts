@@ -88,3 +88,6 @@ export const auditColumn = `
   ALTER TABLE timeline ADD COLUMN principal TEXT NOT NULL DEFAULT '';
   CREATE INDEX timeline_principal ON timeline (principal) WHERE principal <> '';
 `;
+
+/** Adds the fields of a trouble, as JSON. It is not a numbered layout, for the same reason. */
+export const troubleColumn = "ALTER TABLE timeline ADD COLUMN trouble TEXT NOT NULL DEFAULT ''";

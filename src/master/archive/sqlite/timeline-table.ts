@@ -10,11 +10,12 @@ import type { TimelinePage, TimelineQuery, TimelineRow, TimelineSpan } from "../
 import { afterIndex, higher } from "../timeline/timeline-order.ts";
 
 const columns =
-  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master, principal";
+  "at >> 20 AS idx, at & 1048575 AS n, wall, kind, level, text, job, worker, queue, master, principal, trouble";
 
-type StoredRow = Omit<TimelineRow, "index" | "by"> & {
+type StoredRow = Omit<TimelineRow, "index" | "by" | "trouble"> & {
   readonly idx: number;
   readonly principal: string;
+  readonly trouble: string;
 };
 
 export class TimelineTable {
@@ -53,6 +54,7 @@ export class TimelineTable {
       queue,
       master,
       by,
+      row.trouble ? JSON.stringify(row.trouble) : "",
     );
   }
 
@@ -116,8 +118,10 @@ function parsed(floor: string): Position {
   return { index, n };
 }
 
-function toRow({ idx, principal, ...row }: StoredRow): TimelineRow {
-  return { ...row, index: idx, ...(principal && { by: principal }) };
+function toRow({ idx, principal, trouble, ...row }: StoredRow): TimelineRow {
+  // `insert` wrote this JSON.
+  const more = trouble && { trouble: JSON.parse(trouble) as NonNullable<TimelineRow["trouble"]> };
+  return { ...row, index: idx, ...(principal && { by: principal }), ...more };
 }
 
 /** Columns that a filter may name. */
@@ -148,8 +152,8 @@ function prepareAll({ db }: ArchiveConnection) {
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
     insert: prepare(
-      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master, principal) " +
-        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+      "INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master, principal, trouble) " +
+        "VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
     ),
     after: prepare(`SELECT ${columns} FROM timeline WHERE at > ? ORDER BY at LIMIT ?`),
     count: prepare("SELECT count(*) AS kept FROM timeline WHERE many = ?"),

@@ -148,6 +148,7 @@ function writeNote(writer: ByteWriter, note: Noted): void {
   for (const field of [note.text, note.job, note.worker, note.queue, note.master, note.by ?? ""]) {
     writeText(writer, field);
   }
+  writeText(writer, note.trouble ? JSON.stringify(note.trouble) : "");
 }
 
 function readNote(reader: ByteReader): Noted {
@@ -158,7 +159,11 @@ function readNote(reader: ByteReader): Noted {
   const [job, worker] = [readText(reader), readText(reader)];
   const [queue, master] = [readText(reader), readText(reader)];
   const by = readText(reader);
-  return { kind: "note", about, level, text, job, worker, queue, master, ...(by && { by }) };
+  const json = readText(reader);
+  // `writeNote` wrote this JSON.
+  const trouble = json && { trouble: JSON.parse(json) as NonNullable<Noted["trouble"]> };
+  const more = { ...(by && { by }), ...trouble };
+  return { kind: "note", about, level, text, job, worker, queue, master, ...more };
 }
 
 function readJob(reader: ByteReader, number: number): JobAdded {

@@ -72,8 +72,8 @@ export class TimelineMaker {
         // Programs keep values as often as they submit jobs, so these rows are limited in the same way.
         if (about === "data.named")
           return this.#addRow(about, () => ({ ...row, kind: about }), row.by);
-        // The audit must be complete, and so must the record of freed results. They have no rate limit.
-        if (row.by !== undefined || about === "data.freed")
+        // The audit must be complete, and so must the records of freed results and troubles. They have no rate limit.
+        if (row.by !== undefined || about === "data.freed" || row.trouble)
           return this.#push({ ...row, kind: about });
         return this.#addRow(about, () => ({ ...row, kind: about }));
       }

@@ -11,6 +11,7 @@ import { decodeJob, type JobRecord } from "../job-json.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
 import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
+import { troubleWords } from "./trouble-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
@@ -70,13 +71,9 @@ export function noteWords(
     case "schedule.skipped":
     case "schedule.missed":
       return { ...nobody, kind, ...scheduleWords(note) };
-    case "snapshot.taken":
-      return {
-        ...nobody,
-        kind,
-        level: "info",
-        text: `A snapshot was taken at batch ${note.index}`,
-      };
+    case "trouble.began":
+    case "trouble.ended":
+      return { ...nobody, kind, ...troubleWords(note) };
     default:
       return { ...nobody, kind, level: "info", ...fleetWords(note) };
   }
@@ -85,9 +82,11 @@ export function noteWords(
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
 
 function fleetWords(
-  note: Extract<Note, { about: FleetKind }>,
+  note: Extract<Note, { about: FleetKind | "snapshot.taken" }>,
 ): Partial<TimelineEvent> & { text: string } {
   switch (note.about) {
+    case "snapshot.taken":
+      return { text: `A snapshot was taken at batch ${note.index}` };
     case "token.made":
       return tokenMadeWords(note.token);
     case "token.ended":

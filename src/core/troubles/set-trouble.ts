@@ -1,0 +1,43 @@
+// Records the beginning and the end of a trouble (X11). The leader's watch decides what is one.
+
+import { limits } from "../../protocol/limits.ts";
+import { checkPastLevel } from "../commands/feature-level.ts";
+import type { Effect } from "../effect.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { troubleKey, type Trouble, type TroubleSet } from "../work/trouble.ts";
+
+export interface SetTroubleRequest {
+  readonly kind: "setTrouble";
+  readonly trouble: Trouble;
+  /** Null begins the trouble, and a wall-clock time ends it. */
+  readonly until: number | null;
+}
+
+/** A request may come twice: only a closed trouble can begin, and only an open one can end. */
+export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): Answer {
+  const { state } = turn;
+  const refusal = checkPastLevel(state, "troubles");
+  if (refusal) return refusal;
+  const open = state.troubles.get(troubleKey(trouble));
+  if ((open === undefined) !== (until === null)) return { ok: true };
+  if (!open && state.troubles.size >= limits.troublesMax) {
+    return refuse("overloaded", `${limits.troublesMax} troubles are open already.`);
+  }
+  const { name, about, level, text, hint } = trouble;
+  const since = open?.since ?? trouble.since;
+  // The clock may have been set back, or the trouble may have begun under a leader with another clock.
+  const times = { since, until: until === null ? null : Math.max(since, until) };
+  emit(turn, { kind: "troubleSet", v: 1, name, about, level, text, hint, ...times });
+  return { ok: true };
+}
+
+export function applyTroubleSet(state: State, entry: TroubleSet, effects: Effect[]): void {
+  const { name, about, level, text, hint, since, until } = entry;
+  const trouble = { name, about, level, text, hint, since };
+  if (until === null) state.troubles.set(troubleKey(trouble), trouble);
+  else state.troubles.delete(troubleKey(trouble));
+  const what = until === null ? "trouble.began" : "trouble.ended";
+  effects.push({ kind: "note", note: { about: what, trouble, until } });
+}

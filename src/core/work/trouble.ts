@@ -1,0 +1,33 @@
+// A trouble is something that `skein status` reports as wrong. The journal says when it began and ended (X11).
+
+export interface Trouble {
+  /** A key of `troubleSubjects`. A newer master may have written a name that this version does not know. */
+  readonly name: string;
+  /** The worker, master, task, queue or service that it is about. It is empty for the whole cluster. */
+  readonly about: string;
+  readonly level: "warn" | "bad";
+  /** Whole sentences, with the numbers of the moment when they were written. */
+  readonly text: string;
+  /** A command that helps, if there is one. */
+  readonly hint: string | null;
+  /** When it began, in wall-clock time. This is earlier than the batch that records it. */
+  readonly since: number;
+}
+
+export interface TroubleSet extends Trouble {
+  readonly kind: "troubleSet";
+  readonly v: 1;
+  /** When it ended, in wall-clock time. It is null in the entry that records the beginning. */
+  readonly until: number | null;
+}
+
+export interface TroubleNote {
+  readonly about: "trouble.began" | "trouble.ended";
+  readonly trouble: Trouble;
+  readonly until: number | null;
+}
+
+/** The key of a trouble in `state.troubles`. */
+export function troubleKey({ name, about }: Pick<Trouble, "name" | "about">): string {
+  return `${name} ${about}`;
+}
