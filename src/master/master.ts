@@ -288,6 +288,7 @@ async function createMaster(
   opening.defer(() => master.leadership.stop());
   opening.defer(() => master.absences.stop());
   opening.defer(() => master.series.stop());
+  opening.defer(() => master.past.stop());
   opening.defer(() => master.metrics.stop());
   opening.defer(() => master.peers.stop("this master stops"));
   const { loop, copies } = master;

@@ -22,6 +22,7 @@ import type { JournalTail } from "./loop/tail.ts";
 import type { Metrics } from "./metrics/metrics.ts";
 import type { Series } from "./metrics/series.ts";
 import type { WorkerEnds } from "./metrics/worker-ends.ts";
+import type { PastAsker } from "./past/asker.ts";
 import type { PayloadCopies } from "./payloads/payload-copies.ts";
 import type { Peers } from "./peers/peers.ts";
 import type { PeerFiles } from "./recovery/peer-files.ts";
@@ -102,6 +103,7 @@ export interface Master {
 
   // Readers
   readonly hub: Hub;
+  readonly past: PastAsker;
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly metrics: Metrics;

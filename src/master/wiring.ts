@@ -31,6 +31,7 @@ import { Metrics } from "./metrics/metrics.ts";
 import { traceQueued } from "./metrics/queued-spans.ts";
 import { Series } from "./metrics/series.ts";
 import { WorkerEnds } from "./metrics/worker-ends.ts";
+import { PastAsker } from "./past/asker.ts";
 import { PayloadCopies } from "./payloads/payload-copies.ts";
 import { peerDial } from "./peers/peer-link.ts";
 import { Peers } from "./peers/peers.ts";
@@ -108,6 +109,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
       live: () => peers.live(),
     }),
     hub: new Hub(),
+    past: wirePast(options, parts),
     logs,
     keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
     files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
@@ -125,6 +127,21 @@ export async function wire(options: WiringOptions): Promise<Master> {
 export function startParts(master: Master): void {
   master.leadership.start();
   master.loop.peek((state) => adopted(master, state));
+}
+
+function wirePast({ identity, dir, stores, log }: WiringOptions, parts: () => Master): PastAsker {
+  const { history, journal } = stores;
+  return new PastAsker({
+    owner: { master: identity.id, dir, journalId: journal.journalId },
+    clock: systemClock,
+    log,
+    written: () => history.written,
+    present: () => ({
+      index: history.added,
+      wall: systemClock.wall(),
+      isCurrent: parts().loop.leads || parts().leadership.leaderElsewhere() !== undefined,
+    }),
+  });
 }
 
 function wirePayloads(

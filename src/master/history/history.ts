@@ -49,6 +49,8 @@ export interface History {
   /** `bytes` is written later without being copied, so the caller must not change it. */
   add(index: number, wall: number, bytes: Uint8Array): void;
   readonly added: number;
+  /** Other processes can read the batches up to this index, except those in `lacks`. */
+  readonly written: number;
   /** Batches up to this index survive a power failure, except those in `lacks`. */
   readonly durable: number;
   readonly queuedBytes: number;
@@ -136,6 +138,10 @@ class DiskHistory implements History {
     this.added = this.durable = segments.at(-1)?.last ?? 0;
     this.#openedAt = this.#clock.now();
     for (const segment of segments.slice(0, -1)) if (!segment.sealed) this.#sealLater(segment);
+  }
+
+  get written(): number {
+    return this.#segments.at(-1)?.last ?? 0;
   }
 
   add(index: number, wall: number, bytes: Uint8Array): void {

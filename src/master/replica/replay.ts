@@ -12,12 +12,13 @@ import { JournalHalt } from "../../journal/halt.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { decodeEntries } from "./codec.ts";
 
-/** Folds in one batch and passes its effects to `seen`. */
+/** Folds in one batch and passes its effects to `seen`. `before` gets each entry just before it is applied. */
 export function foldBatch(
   state: State,
   batch: StoredBatch,
   check: DigestCheck,
   seen?: (effects: readonly Effect[]) => void,
+  before?: (entry: Entry) => void,
 ): void {
   if (batch.index !== state.index + 1) {
     throw new JournalHalt("gap", {
@@ -34,6 +35,7 @@ export function foldBatch(
       check(state, batch.index, entry.digest);
     }
     if (state.index !== batch.index) openBatch(state, batch);
+    before?.(entry);
     apply(state, entry, effects);
   }
   if (state.index !== batch.index) openBatch(state, batch);

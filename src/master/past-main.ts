@@ -1,0 +1,45 @@
+// The entry point of the process that reads the past (X1). It answers its master's questions from files alone.
+
+import { createDigestMemory, digest } from "../core/digest.ts";
+import { asError } from "../lib/as-error.ts";
+import { SkeinError, toProblem } from "../protocol/errors.ts";
+import { Moments } from "./past/moments.ts";
+import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
+
+type Answers = {
+  readonly [Name in QuestionName]: (
+    moments: Moments,
+    input: Questions[Name]["input"],
+  ) => Promise<Questions[Name]["answer"]>;
+};
+
+const answers: Answers = {
+  async moment(moments, when) {
+    const { state, asOf } = await moments.at(when);
+    return { asOf, digest: digest(state, createDigestMemory()) };
+  },
+};
+
+let moments: Moments | undefined;
+
+async function reply<Name extends QuestionName>(asked: Asked<Name>): Promise<Replied> {
+  try {
+    moments ??= new Moments(asked.owner);
+    await moments.refresh(asked.present);
+    return { answer: await answers[asked.name](moments, asked.input) };
+  } catch (error) {
+    if (error instanceof SkeinError) return { problem: toProblem(error) };
+    const message = `The past cannot be read: ${asError(error).message}`;
+    return { problem: toProblem(new SkeinError("internal", message)) };
+  }
+}
+
+process.title = "skein past";
+process.on(
+  "message",
+  (asked: Asked) => void reply(asked).then((replied) => process.send?.(replied)),
+);
+// The master has died.
+process.on("disconnect", () => process.exit());
+// Ctrl-C reaches the whole process group. The master ends this process when it stops.
+process.on("SIGINT", () => {});

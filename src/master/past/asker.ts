@@ -1,0 +1,187 @@
+// The master's side of the process that reads the past (X1). It starts the process for the first question,
+// sends one question at a time, and ends the process when it is idle or takes too long.
+//
+// A thread would not do. Node's memory limit for threads does not cover typed arrays, of which the state
+// consists, so one question could end the master.
+
+import { fork, type ChildProcess } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { constants, setPriority } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { runnableFile } from "../../lib/thread.ts";
+import { fromProblem, SkeinError } from "../../protocol/errors.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
+
+export interface PastAskerOptions {
+  readonly owner: PastOwner;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly present: () => Present;
+  /** The last batch that is in a file of the history. */
+  readonly written: () => number;
+  /** The process's module. Tests give their own. */
+  readonly main?: URL;
+}
+
+/** How long a question waits for the newest batches to reach the history's files. */
+const writing = { stepMs: 10, stepsMax: 100 };
+const stderrCharsMax = 2_000;
+
+export class PastAsker {
+  readonly #options: PastAskerOptions;
+  #child: ChildProcess | undefined;
+  /** Settles when the last question in line has been answered. */
+  #line: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+  #cancelIdle: CancelTimer | undefined;
+  #isStopped = false;
+
+  constructor(options: PastAskerOptions) {
+    this.#options = options;
+  }
+
+  /** The pid of the process, while there is one. */
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** Rejects with the process's SkeinError. A question is dropped if `signal` aborts before its turn. */
+  async ask<Name extends QuestionName>(
+    name: Name,
+    input: Questions[Name]["input"],
+    signal?: AbortSignal,
+  ): Promise<Questions[Name]["answer"]> {
+    if (this.#waiting >= pastLimits.pastQuestionsMax) throw lineIsFull();
+    this.#waiting++;
+    this.#cancelIdle?.();
+    const turn = this.#line.then(async () => {
+      signal?.throwIfAborted();
+      return this.#send({
+        owner: this.#options.owner,
+        present: await this.#present(),
+        name,
+        input,
+      });
+    });
+    this.#line = turn.catch(() => {});
+    try {
+      // The cast is safe, because the process's table of answers has the same types.
+      return (await turn) as Questions[Name]["answer"];
+    } finally {
+      if (--this.#waiting === 0 && this.#child) {
+        this.#cancelIdle = this.#options.clock.after(pastLimits.pastIdleMs, () => this.#end());
+      }
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelIdle?.();
+    this.#end();
+  }
+
+  /** Waits for the write, but asks for no sync, which would slow down the journal on the same disk. */
+  async #present(): Promise<Present> {
+    const { present, written } = this.#options;
+    const now = present();
+    for (let step = 0; step < writing.stepsMax && written() < now.index; step++) {
+      await sleep(writing.stepMs);
+    }
+    return now;
+  }
+
+  #send(asked: Asked): Promise<unknown> {
+    if (this.#isStopped) throw this.#ended();
+    const child = (this.#child ??= this.#start());
+    return new Promise((resolve, reject) => {
+      const settle = (then: () => void) => {
+        cancelTimer();
+        child.off("message", onReply).off("exit", onEnd).off("error", onEnd);
+        then();
+      };
+      const onReply = (reply: Replied) =>
+        settle(() =>
+          "answer" in reply ? resolve(reply.answer) : reject(fromProblem(reply.problem)),
+        );
+      const onEnd = () => settle(() => reject(this.#ended()));
+      const cancelTimer = this.#options.clock.after(pastLimits.pastAnswerMs, () => {
+        settle(() => reject(tookTooLong()));
+        this.#end();
+      });
+      child.on("message", onReply).on("exit", onEnd).on("error", onEnd);
+      // Without an open channel, `send` emits an error.
+      if (child.pid !== undefined) child.send(asked);
+    });
+  }
+
+  #start(): ChildProcess {
+    const { main = new URL("../past-main.ts", import.meta.url), log } = this.#options;
+    const child = fork(runnableFile(main), [], {
+      // The master's environment may hold the cluster's token and the journal's password.
+      env: { LD_LIBRARY_PATH: process.env["LD_LIBRARY_PATH"] },
+      execArgv: [],
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
+    let stderr = "";
+    child.stderr?.on("data", (bytes) => (stderr = (stderr + String(bytes)).slice(-stderrCharsMax)));
+    const onEnd = (how: unknown) => {
+      if (this.#child !== child) return;
+      this.#end();
+      log.warn("the process that reads the past has ended by itself", { how: String(how), stderr });
+    };
+    child.on("error", onEnd).on("exit", (code, signal) => onEnd(signal ?? code));
+    if (child.pid !== undefined) putLast(child.pid);
+    return child;
+  }
+
+  #end(): void {
+    // The process only reads, so it has nothing to finish.
+    this.#child?.kill("SIGKILL");
+    this.#child = undefined;
+  }
+
+  #ended(): SkeinError {
+    const { master } = this.#options.owner;
+    const why = this.#isStopped ? "the master stops" : "it may have run out of memory";
+    return new SkeinError(
+      "overloaded",
+      `The process that reads the past on ${master} ended: ${why}.`,
+      {
+        hint: "Ask another master, or ask about a shorter span.",
+        retryAfter: 5,
+      },
+    );
+  }
+}
+
+/** Makes a process the last to get the processor, and the first to be killed when memory runs out. */
+function putLast(pid: number): void {
+  const steps = [
+    () => setPriority(pid, constants.priority.PRIORITY_LOW),
+    () => writeFileSync(`/proc/${pid}/oom_score_adj`, "1000"),
+  ];
+  for (const step of steps) {
+    try {
+      step();
+    } catch {
+      // The process has ended already, or this system is not Linux.
+    }
+  }
+}
+
+function lineIsFull(): SkeinError {
+  const message = `${pastLimits.pastQuestionsMax} questions about the past are waiting.`;
+  return new SkeinError("overloaded", message, { hint: "Try again in 5 s.", retryAfter: 5 });
+}
+
+/** This error is not retryable, because the same question would take as long again. */
+function tookTooLong(): SkeinError {
+  const seconds = pastLimits.pastAnswerMs / 1_000;
+  return new SkeinError("too_large", `That question about the past takes more than ${seconds} s.`, {
+    hint: "Ask about a shorter span, or ask a master whose machine is less busy.",
+  });
+}
