@@ -1,0 +1,101 @@
+import { existsSync, readFileSync } from "node:fs";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { silentLog } from "../../lib/log.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { behaviours } from "./answers.fixture.ts";
+import { PastAsker } from "./asker.ts";
+
+let clock: HandClock;
+let asker: PastAsker;
+let written: number;
+
+beforeEach(() => {
+  clock = new HandClock();
+  written = 7;
+  asker = new PastAsker({
+    owner: { master: "m1", dir: "", journalId: "j" },
+    clock,
+    log: silentLog,
+    present: () => ({ index: 7, wall: 0, isCurrent: true }),
+    written: () => written,
+    main: new URL("./answers.fixture.ts", import.meta.url),
+  });
+});
+afterEach(() => {
+  asker.stop();
+  vi.unstubAllEnvs();
+});
+
+type Seen = { pid: number; env: Record<string, string>; nice: number };
+const ask = (how: keyof typeof behaviours, signal?: AbortSignal) =>
+  asker.ask("moment", { index: behaviours[how] }, signal) as unknown as Promise<Seen>;
+const isGone = (pid: number) => expect.poll(() => existsSync(`/proc/${pid}`)).toBe(false);
+const isStarted = () => expect.poll(() => asker.pid).toBeDefined();
+
+test("the process starts with the first question, and ends after a minute without one", async () => {
+  expect(asker.pid).toBeUndefined();
+  const { pid } = await ask("answer");
+  clock.pass(pastLimits.pastIdleMs - 1);
+  expect((await ask("answer")).pid).toBe(pid);
+  clock.pass(pastLimits.pastIdleMs - 1);
+  expect(asker.pid).toBe(pid);
+  clock.pass(1);
+  await isGone(pid);
+  expect((await ask("answer")).pid).not.toBe(pid);
+});
+
+test("the process has no token, the lowest priority, and is killed first without memory", async () => {
+  vi.stubEnv("SKEIN_TOKEN", "a secret");
+  const { pid, env, nice } = await ask("answer");
+  expect(Object.values(env)).not.toContain("a secret");
+  expect(nice).toBe(19);
+  expect(readFileSync(`/proc/${pid}/oom_score_adj`, "utf8").trim()).toBe("1000");
+});
+
+test("a refusal keeps its code, message and hint", async () => {
+  const refusal = { code: "history_gone", message: "Gone.", hint: "Ask later." };
+  await expect(ask("refuse")).rejects.toMatchObject(refusal);
+});
+
+test("a process that dies fails its question alone", async () => {
+  const [died, next] = [ask("die"), ask("answer")];
+  await expect(died).rejects.toMatchObject({ code: "overloaded" });
+  expect((await next).pid).toBe(asker.pid);
+});
+
+test("a question that takes too long ends the process, and the next one is answered", async () => {
+  const [slow, next] = [ask("hang"), ask("answer")];
+  await isStarted();
+  const pid = asker.pid!;
+  clock.pass(pastLimits.pastAnswerMs);
+  await expect(slow).rejects.toMatchObject({ code: "too_large" });
+  await isGone(pid);
+  expect((await next).pid).not.toBe(pid);
+});
+
+test("a ninth question is refused, and a stop fails those that wait", async () => {
+  const waiting = Promise.allSettled(Array.from({ length: 8 }, () => ask("hang")));
+  await expect(ask("answer")).rejects.toMatchObject({ code: "overloaded" });
+  await isStarted();
+  asker.stop();
+  expect((await waiting).map(({ status }) => status)).toEqual(Array(8).fill("rejected"));
+  expect(asker.pid).toBeUndefined();
+});
+
+test("a question whose client has left is not sent", async () => {
+  const left = new AbortController();
+  const [first, dropped, last] = [ask("answer"), ask("die", left.signal), ask("answer")];
+  left.abort(new Error("left"));
+  await expect(dropped).rejects.toThrow("left");
+  expect((await last).pid).toBe((await first).pid);
+});
+
+test("a question waits until the newest batch is in a file", async () => {
+  written = 6;
+  const answer = ask("answer");
+  await new Promise(setImmediate);
+  expect(asker.pid).toBeUndefined();
+  written = 7;
+  expect((await answer).pid).toBe(asker.pid);
+});
