@@ -35,7 +35,7 @@ import { checkJournal, copyFiles, copyPayloads } from "./recovery/first-copy.ts"
 import { loadState } from "./recovery/load-state.ts";
 import { reconcileFolder } from "./recovery/reconcile-folder.ts";
 import { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
-import { listSnapshots } from "./snapshots/snapshots.ts";
+import { recentSnapshots } from "./snapshots/snapshots.ts";
 import { serve } from "./serve.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
 import { startParts, wire } from "./wiring.ts";
@@ -57,6 +57,8 @@ export interface MasterOptions extends ListenOptions {
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
+  /** The disk space of the history. If it is given, the history has no limit of age. */
+  readonly historyBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
   /** Aborts a start that is waiting for the journal's engine. */
@@ -222,10 +224,13 @@ async function openStores(options: MasterOptions, dir: DataDir, opening: Closer)
   const path = join(dir.own, "archive.db");
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
-  const retain = { ms: limits.historyMs, bytes: limits.historyBytesMax };
+  const retain =
+    options.historyBytes === undefined
+      ? { ms: limits.historyMs, bytes: limits.historyBytesMax }
+      : { ms: Infinity, bytes: options.historyBytes };
   const historyDir = join(dir.own, "history");
-  const snapshotsKept = () => listSnapshots(join(dir.own, "snapshots"));
-  const keepHistory = { dir: historyDir, journalId, retain, snapshots: snapshotsKept, log };
+  const recent = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
+  const keepHistory = { dir: historyDir, journalId, retain, snapshots: recent, log };
   const history = opening.use(await openHistory(keepHistory));
   const { bytes, batches } = options.snapshotEvery ?? {};
   const every = { everyBytes: bytes, everyBatches: batches };

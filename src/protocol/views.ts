@@ -350,6 +350,10 @@ export const statusSchema = z.object({
   stateBytes: z.number(),
   snapshot: z.object({ index: z.int() }).nullable(),
   archive: z.object({ watermark: z.int() }),
+  /** The first moment that this master can rebuild, and the disk space of its history (X4). */
+  history: z
+    .object({ since: z.string(), batch: z.int(), bytes: z.number(), bytesMax: z.number() })
+    .optional(),
 });
 export type StatusView = z.infer<typeof statusSchema>;
 

@@ -16,6 +16,7 @@ import {
   listenForShutdown,
 } from "../daemon/daemon.ts";
 import type { LogFlags } from "../daemon/daemon.ts";
+import { historyBytesOf, historyOption, type HistoryFlag } from "../daemon/history-flag.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/format.ts";
@@ -29,7 +30,7 @@ import {
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters } from "../../sdk/locate.ts";
 
-export interface MasterOptions extends LogFlags, ListenFlags {
+export interface MasterOptions extends LogFlags, ListenFlags, HistoryFlag {
   readonly data?: string;
   readonly host?: string;
   readonly port?: number;
@@ -55,7 +56,7 @@ export function defineMaster(master: Command, cli: Cli): void {
   ]);
   ownedOption(
     logOptions(
-      listenOptions(jsonOption(master, "when ready, print one line of JSON"))
+      historyOption(listenOptions(jsonOption(master, "when ready, print one line of JSON")))
         .option("--data <dir>", "data directory: journal, token, archive (SKEIN_DATA)")
         .option(
           "--journal <url>",
@@ -104,7 +105,9 @@ export async function runMaster(
   const dataDir = given.data ?? defaultDataDir(cli.io.env);
   // A master that has joined keeps its name, and the other machines must always be able to reach it.
   const joined = readJoinedMaster(dataDir);
-  const options: MasterOptions = joined ? { id: joined.id, listen: true, ...given } : given;
+  const options: MasterOptions = joined
+    ? { id: joined.id, listen: true, history: joined.flags?.history, ...given }
+    : given;
   const log = makeLog(options, cli);
   const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.
@@ -170,7 +173,8 @@ function settingsOf(options: MasterOptions) {
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
   const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
   const join = options.join?.flatMap(parseMasters);
-  return { ...place, newKey, id, journalUrl, join, allowHosts, strictQueues };
+  const historyBytes = historyBytesOf(options);
+  return { ...place, newKey, id, journalUrl, join, allowHosts, strictQueues, historyBytes };
 }
 
 /** Environment variables that speed up tests. They are not supported settings. */

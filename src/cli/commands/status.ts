@@ -42,6 +42,7 @@ function statusPage(view: StatusView, cli: Cli): string {
       ["masters", mastersText(view, cli)],
       ["version", `${master.version} (node ${master.node}, pid ${master.pid})`],
       ["journal", `${journal.engine}, ${batches}, ${bytes(journal.bytes)}, ${snapshot}`],
+      ["history", historyText(view, cli)],
       ["memory", `${bytes(view.stateBytes)} of state`],
       ["survives", view.survives],
     ],
@@ -62,6 +63,13 @@ function servicesText({ services = {} }: StatusView): string {
   return Object.entries(services)
     .map(([state, n]) => `${count(n)} ${state}`)
     .join(", ");
+}
+
+/** Empty if the master does not say. */
+function historyText({ history }: StatusView, cli: Cli): string {
+  if (!history) return "";
+  const space = `${bytes(history.bytes)} of ${bytes(history.bytesMax)}`;
+  return `begins ${ago(history.since, cli.io.now())}, ${space}`;
 }
 
 function leaderText({ leader }: StatusView, cli: Cli): string {

@@ -14,6 +14,7 @@ import type { ShutdownRequests } from "../daemon/daemon.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { duration, homePath, plural } from "../text/format.ts";
+import { historyOption, historyWords, type HistoryFlag } from "../daemon/history-flag.ts";
 import { drainMs, LaptopCluster } from "../daemon/laptop-cluster.ts";
 import {
   checkSharedFlags,
@@ -28,7 +29,7 @@ import { sandboxOptions, sandboxWords, type SandboxFlags } from "../daemon/sandb
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 
-interface UpOptions extends ListenFlags, SandboxFlags, DataFlags {
+interface UpOptions extends ListenFlags, SandboxFlags, DataFlags, HistoryFlag {
   readonly logLevel: string;
   readonly data?: string;
   readonly port: number;
@@ -78,7 +79,7 @@ export function defineUp(up: Command, cli: Cli): void {
     .option("--no-restart", "do not restart processes that die; print how to instead")
     // For a parent process that may die before it can clean up.
     .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp());
-  dataOptions(sandboxOptions(listenOptions(up)));
+  dataOptions(sandboxOptions(historyOption(listenOptions(up))));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(options, cli),
   );
@@ -119,6 +120,7 @@ class Up {
       joinedId,
       workerWords: [...(options.workerWords ?? []), ...wordsForWorkers(options)],
       listening: options,
+      masterWords: historyWords(options),
       masters: options.masters,
       workers,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
@@ -238,9 +240,11 @@ class Up {
         several
           ? "The other masters continue without it. Start it again:"
           : "Workers continue their current tasks. Start it again:",
-        [`skein master ${only} --port ${new URL(url).port}`, ...listenWords(this.#options)].join(
-          " ",
-        ),
+        [
+          `skein master ${only} --port ${new URL(url).port}`,
+          ...listenWords(this.#options),
+          ...historyWords(this.#options),
+        ].join(" "),
       ]);
     }
   }

@@ -20,6 +20,7 @@ export interface LaptopClusterOptions {
   readonly listening: ListenFlags;
   /** The id under which this machine has joined as a master. It replaces m1. */
   readonly joinedId?: string | undefined;
+  readonly masterWords?: readonly string[];
   readonly workerWords?: readonly string[] | undefined;
   /** Ids of the workers. */
   readonly workers: readonly string[];
@@ -220,9 +221,17 @@ export class LaptopCluster {
   }
 
   #startMaster(id: string, port: number, atFirst: readonly string[] = []): void {
-    const { dataDir, masters, listening } = this.#options;
+    const { dataDir, masters, listening, masterWords = [] } = this.#options;
     const name = masters === 1 ? "master" : `master ${id}`;
-    const args = ["master", "--data", dataDir, "--id", id, ...listenWords(listening)];
+    const args = [
+      "master",
+      "--data",
+      dataDir,
+      "--id",
+      id,
+      ...listenWords(listening),
+      ...masterWords,
+    ];
     const start = (at: number, more: readonly string[] = []) =>
       this.#start(name, [...args, "--port", String(at), ...more]);
     this.masters.push(new Master(id, start(port, atFirst), start));

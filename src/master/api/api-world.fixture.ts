@@ -123,7 +123,7 @@ export class ApiWorld {
     };
     const logs = new InlineLogs(join(folder, "logs"));
     // No snapshots or history are kept.
-    const unused = { history: { add() {} }, snapshots: { serve() {}, appended() {} } };
+    const unused = { history: { add() {}, begins() {} }, snapshots: { serve() {}, appended() {} } };
     const wired = await wire({
       identity,
       token,

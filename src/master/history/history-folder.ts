@@ -46,7 +46,7 @@ export async function listSegments(dir: string): Promise<Segment[]> {
   return segments.sort((a, b) => a.first - b.first);
 }
 
-async function namesIn(dir: string): Promise<string[]> {
+export async function namesIn(dir: string): Promise<string[]> {
   return readdir(dir).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return [];
     throw error;

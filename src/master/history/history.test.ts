@@ -13,6 +13,7 @@ import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { HistoryGone, openHistory, type History, type HistoryOptions } from "./history.ts";
+import type { RecentSnapshot } from "./kept-snapshots.ts";
 
 let dir = "";
 const opened: History[] = [];
@@ -25,7 +26,11 @@ afterEach(async () => {
 });
 
 const keepAll = { ms: 1e15, bytes: 1e15 };
-const snapshots = async () => [{ index: Infinity }];
+/** A snapshot that cannot be kept, because it is damaged. */
+const damagedAt = (index: number): RecentSnapshot => {
+  return { index, wall: 1_000 + index, file: "", size: 1, isSound: async () => false };
+};
+const snapshots = async () => [damagedAt(Infinity)];
 
 async function open(more: Partial<HistoryOptions> = {}): Promise<History> {
   const history = await openHistory({ dir, journalId: "j1", retain: keepAll, snapshots, ...more });
@@ -147,11 +152,11 @@ test("a moment is found in what is sealed, in what grows, and in what waits", as
   await expect(history.at(1_000)).rejects.toMatchObject({ oldest: { index: 1 } });
 });
 
-test("pruning removes the oldest sealed segments by age and by bytes", async () => {
+test("segments that no snapshot precedes are removed by age and by bytes", async () => {
   let wall = 0;
   const clock: Clock = { ...systemClock, wall: () => wall };
   const history = await open({ segmentBytes: 300, retain: { ms: 50, bytes: 1e9 }, clock });
-  for (let index = 1; index <= 100; index += 5) {
+  for (let index = 6; index <= 100; index += 5) {
     addAll(history, index, index + 4);
     await history.flush();
   }
@@ -169,7 +174,7 @@ test("pruning removes the oldest sealed segments by age and by bytes", async () 
 });
 
 test("what no kept snapshot contains stays, however old, and a snapshot is wanted", async () => {
-  const kept = [{ index: 60 }, { index: 40 }];
+  const kept = [damagedAt(60), damagedAt(40)];
   const retain = { ms: 1, bytes: 0 };
   const history = await open({ segmentBytes: 100, retain, snapshots: async () => kept });
   for (let index = 1; index <= 100; index += 5) {
@@ -180,7 +185,7 @@ test("what no kept snapshot contains stays, however old, and a snapshot is wante
   expect(history.oldest()?.index).toBeLessThanOrEqual(41);
   expect(await indexes(history, 41)).toEqual(range(41, 100));
   expect(history.wantsSnapshot).toBe(true);
-  kept.unshift({ index: 100 }, { index: 100 });
+  kept.unshift(damagedAt(100), damagedAt(100));
   kept.length = 2;
   await history.prune();
   expect(history.oldest()?.index).toBeGreaterThan(41);

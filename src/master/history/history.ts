@@ -10,8 +10,7 @@
 // - Only whole batches are kept. Opening the history truncates a torn record at the end.
 // - A plain segment is deleted only after its sealed copy is durable.
 // - `read` yields every requested batch or throws HistoryGone.
-// - Batches after the oldest kept snapshot are never pruned, because backups and new masters rebuild the
-//   state from them. If that holds up pruning, `wantsSnapshot` is set.
+// - Pruning follows reach.ts, and goes only up to a snapshot. If that holds it up, `wantsSnapshot` is set.
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,6 +20,9 @@ import { silentLog, type Log } from "../../lib/log.ts";
 import { syncFolder } from "../../lib/files/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
 import { openFolder } from "./history-folder.ts";
+import { KeptSnapshots, listKept, type RecentSnapshot } from "./kept-snapshots.ts";
+import { bytesOf, firstMoment, planPruning, roomToKeep } from "./reach.ts";
+import type { HistoryPoint, Holdings, Retention } from "./reach.ts";
 import { headerBytes, plainName, readSegment, recordHeader, seal } from "./segment.ts";
 import type { HistoryRecord, Segment } from "./segment.ts";
 
@@ -29,20 +31,15 @@ export type { HistoryRecord } from "./segment.ts";
 export interface HistoryOptions {
   readonly dir: string;
   readonly journalId: string;
-  readonly retain: { readonly ms: number; readonly bytes: number };
-  /** Lists the kept snapshots, newest first. */
-  readonly snapshots: () => Promise<readonly { readonly index: number }[]>;
+  readonly retain: Retention;
+  /** Lists the snapshots from which the master starts, newest first. */
+  readonly snapshots: () => Promise<readonly RecentSnapshot[]>;
   readonly clock?: Clock;
   readonly log?: Log;
   /** The uncompressed size at which a segment is sealed. */
   readonly segmentBytes?: number;
   readonly segmentMs?: number;
   readonly queueBytesMax?: number;
-}
-
-export interface HistoryPoint {
-  readonly index: number;
-  readonly wall: number;
 }
 
 export interface History {
@@ -61,13 +58,18 @@ export interface History {
   /** The missing ranges between the oldest kept batch and `added`. */
   lacks(): readonly { readonly first: number; readonly last: number }[];
   oldest(): HistoryPoint | undefined;
+  /** The first moment that can be rebuilt. */
+  begins(): HistoryPoint | undefined;
   /** Yields the batches from … to, inclusive. `to` defaults to `added`. */
   read(from: number, to?: number): AsyncIterable<HistoryRecord>;
   /** Index of the last batch that was made at or before this wall clock. */
   at(wall: number): Promise<number>;
   flush(): Promise<void>;
+  /** Copies those recent snapshots into the history that it should keep. `prune` starts this, too. */
+  keepSnapshots(): Promise<void>;
   prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
-  usage(): { readonly segments: number; readonly bytes: number };
+  /** The disk space of segments and kept snapshots. */
+  usage(): { readonly bytes: number; readonly bytesMax: number };
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -90,7 +92,8 @@ export async function openHistory(options: HistoryOptions): Promise<History> {
   const log = options.log ?? silentLog;
   try {
     const segments = await openFolder(options.dir, options.journalId, log);
-    const history = new DiskHistory(options, segments, log);
+    const kept = new KeptSnapshots(options.dir, await listKept(options.dir), log);
+    const history = new DiskHistory(options, segments, kept, log);
     await history.prune();
     return history;
   } catch (cause) {
@@ -112,6 +115,9 @@ class DiskHistory implements History {
   readonly #log: Log;
   /** The segments in order. The last may still grow. The others are sealed or about to be. */
   #segments: Segment[];
+  readonly #kept: KeptSnapshots;
+  #recent: readonly RecentSnapshot[] = [];
+  #keeping: Promise<void> = Promise.resolve();
   #handle: FileHandle | undefined;
   #openedAt = 0;
   #queue: HistoryRecord[] = [];
@@ -130,11 +136,12 @@ class DiskHistory implements History {
   wantsSnapshot = false;
   trouble: StoreTrouble | undefined;
 
-  constructor(options: HistoryOptions, segments: Segment[], log: Log) {
+  constructor(options: HistoryOptions, segments: Segment[], kept: KeptSnapshots, log: Log) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#log = log;
     this.#segments = segments;
+    this.#kept = kept;
     this.added = this.durable = segments.at(-1)?.last ?? 0;
     this.#openedAt = this.#clock.now();
     for (const segment of segments.slice(0, -1)) if (!segment.sealed) this.#sealLater(segment);
@@ -326,6 +333,16 @@ class DiskHistory implements History {
     return waiting && { index: waiting.index, wall: waiting.wall };
   }
 
+  begins(): HistoryPoint | undefined {
+    const { segments, kept, recent } = this.#holdings();
+    return firstMoment(segments, [...kept, ...recent]);
+  }
+
+  #holdings(): Holdings {
+    const segments = this.#segments.filter(({ bytes }) => bytes > 0);
+    return { segments, kept: this.#kept.all, recent: this.#recent };
+  }
+
   /** The records that are not in a segment yet. */
   #waiting(): readonly HistoryRecord[] {
     return this.#inFlight.length === 0 ? this.#queue : [...this.#inFlight, ...this.#queue];
@@ -397,26 +414,26 @@ class DiskHistory implements History {
     if (this.trouble) throw this.trouble;
   }
 
-  async prune(): Promise<{ segments: number; bytes: number }> {
-    const pruned = { segments: 0, bytes: 0 };
-    const { ms, bytes: bytesMax } = this.#options.retain;
-    const before = this.#clock.wall() - ms;
-    const kept = await this.#options.snapshots();
-    this.wantsSnapshot = this.#isBroken(kept[0]?.index ?? 0);
-    for (;;) {
-      const [oldest] = this.#segments;
-      if (!oldest?.sealed) break;
-      if (oldest.wallMax >= before && this.usage().bytes <= bytesMax) break;
-      if (oldest.last > (kept.at(-1)?.index ?? 0)) {
-        this.wantsSnapshot = true;
-        break;
+  keepSnapshots(): Promise<void> {
+    this.#keeping = this.#keeping.then(async () => {
+      for (const snapshot of this.#recent.toReversed()) {
+        const room = roomToKeep(this.#holdings(), snapshot.index, this.#options.retain);
+        await this.#kept.add(snapshot, room);
       }
-      this.#segments.shift();
-      await rm(oldest.file, { force: true });
-      pruned.segments += 1;
-      pruned.bytes += oldest.bytes;
-    }
-    return pruned;
+    });
+    return this.#keeping;
+  }
+
+  async prune(): Promise<{ segments: number; bytes: number }> {
+    this.#recent = await this.#options.snapshots();
+    const plan = planPruning(this.#holdings(), this.#options.retain, this.#clock.wall());
+    this.wantsSnapshot = plan.wantsSnapshot || this.#isBroken(this.#recent[0]?.index ?? 0);
+    this.#segments = this.#segments.filter((each) => !plan.segments.includes(each));
+    // Snapshots go first, so that a crash leaves none whose batches are gone.
+    await this.#kept.remove(plan.kept);
+    for (const { file } of plan.segments) await rm(file, { force: true });
+    void this.keepSnapshots();
+    return { segments: plan.segments.length, bytes: bytesOf(plan) };
   }
 
   /** True if a batch after this index is missing. Earlier versions pruned by age alone, which left such gaps. */
@@ -424,9 +441,8 @@ class DiskHistory implements History {
     return (this.oldest()?.index ?? 0) > after + 1 || this.lacks().some(({ last }) => last > after);
   }
 
-  usage(): { segments: number; bytes: number } {
-    const bytes = this.#segments.reduce((sum, each) => sum + each.bytes, 0);
-    return { segments: this.#segments.length, bytes };
+  usage(): { bytes: number; bytesMax: number } {
+    return { bytes: bytesOf(this.#holdings()), bytesMax: this.#options.retain.bytes };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -435,5 +451,7 @@ class DiskHistory implements History {
     this.#cancelRetry?.();
     await this.#leave();
     await this.#sealing;
+    this.#kept.stop();
+    await this.#keeping;
   }
 }

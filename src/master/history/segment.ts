@@ -130,7 +130,10 @@ export async function seal(dir: string, plain: Segment): Promise<Segment> {
  * Yields one gzip member for each slice, which gunzip reads as a single file. Buffers for a whole segment would
  * live long enough to stay until a full garbage collection.
  */
-async function* zipInSlices({ file, bytes }: Segment): AsyncIterable<Uint8Array> {
+export async function* zipInSlices({
+  file,
+  bytes,
+}: Pick<Segment, "file" | "bytes">): AsyncIterable<Uint8Array> {
   await using handle = await open(file, "r");
   const slice = Buffer.allocUnsafeSlow(chunkSize);
   for (let at = 0; at < bytes;) {
@@ -189,7 +192,7 @@ function damaged({ file }: Segment, why: string, cause?: unknown): StoreTrouble 
   });
 }
 
-function padded(index: number): string {
+export function padded(index: number): string {
   return String(index).padStart(16, "0");
 }
 

@@ -17,7 +17,6 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { openHistory } from "../history/history.ts";
 import { toError } from "../loop/ask.ts";
@@ -25,7 +24,7 @@ import { loadState } from "../recovery/load-state.ts";
 import { reconcileFolder } from "../recovery/reconcile-folder.ts";
 import { Replica } from "../replica/replica.ts";
 import { decodeSnapshot, encodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, listSnapshots, readSnapshot } from "../snapshots/snapshots.ts";
+import { latestUsable, readSnapshot, recentSnapshots } from "../snapshots/snapshots.ts";
 import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
 
 export interface LastBatchOptions {
@@ -82,8 +81,9 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<R
   await using history = await openHistory({
     dir: join(dir, "history"),
     journalId,
-    retain: { ms: limits.historyMs, bytes: limits.historyBytesMax },
-    snapshots: () => listSnapshots(snapshots),
+    // Only the master knows how much history it was told to keep.
+    retain: { ms: Infinity, bytes: Infinity },
+    snapshots: () => recentSnapshots(snapshots, journalId),
     log,
   });
   const snapshot = async (indexMax: number) => {
@@ -99,6 +99,8 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<R
     });
   }
   await Promise.all([archive.flush(), history.flush()]);
+  // The snapshot that the move adds displaces an older one.
+  await history.keepSnapshots();
   return new Replica(loaded, systemClock, log);
 }
 

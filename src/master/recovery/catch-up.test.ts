@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { openJournal } from "../../journal/engines.ts";
 import { createLog, silentLog } from "../../lib/log.ts";
@@ -10,9 +10,10 @@ import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { catchUp, copySnapshot } from "./catch-up.ts";
 import { loadState } from "./load-state.ts";
 import { openHistory } from "../history/history.ts";
+import { listKept } from "../history/kept-snapshots.ts";
 import { startMaster, type RunningMaster } from "../master.ts";
 import { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
-import { listSnapshots, readSnapshot } from "../snapshots/snapshots.ts";
+import { listSnapshots, readSnapshot, recentSnapshots } from "../snapshots/snapshots.ts";
 
 let root: string;
 let source: RunningMaster;
@@ -124,7 +125,7 @@ async function followOn(): Promise<void> {
   expect(archive.added).toBeGreaterThan(await journal.trimmed());
   expect((await archive.jobs({ limit: 1, order: "newest", terms: [] })).total).toBeGreaterThan(2);
   const retain = { ms: 1e9, bytes: 1e9 };
-  const snapshots = () => listSnapshots(join(dir, "snapshots"));
+  const snapshots = () => recentSnapshots(join(dir, "snapshots"), journalId);
   const keep = { dir: join(dir, "history"), journalId, retain, snapshots };
   await using history = await openHistory(keep);
   expect(history.oldest()?.index).toBe(1);
@@ -185,6 +186,18 @@ test("a master that runs takes a snapshot of another when its own is too old", a
   expect(await listSnapshots(join(dir, "snapshots"))).toHaveLength(1);
   const nobody = { ...options, addresses: () => [], tryMs: 0 };
   await expect(copySnapshot(nobody)).rejects.toThrow("no other master gave a snapshot");
+});
+
+test("a new master copies kept snapshots, which the list of segments does not name", async () => {
+  const names = async (folder: string) =>
+    (await listKept(join(folder, "history"))).map(({ file }) => basename(file));
+  const name = "snapshot-0000000000000003-5-7.gz";
+  writeFileSync(join(from, "history", name), "packed");
+  expect((await copy([source.url])).lacks).toEqual([]);
+  expect(await names(dir)).toContain(name);
+  const list = await fetch(`${source.url}/v1/peer/history`, { headers: authorization() });
+  const { files } = (await list.json()) as { files: { name: string }[] };
+  for (const file of files) expect(file.name).toMatch(/^[\d-]+\.(gz|plain)$/);
 });
 
 test("files of the history are given by their names only", async () => {

@@ -17,6 +17,7 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
+import { isKeptName } from "../history/kept-snapshots.ts";
 import { openFromPeer, peerFilePaths, type PeerAccess } from "../peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
@@ -173,23 +174,37 @@ async function takeHistory(
 ): Promise<void> {
   const folder = join(dir, "history");
   const own = await listSegments(folder);
-  for (const { name, first, last } of await historyOf(address, { token, dialer })) {
-    if (own.some((segment) => segment.first <= last && segment.last >= first)) continue;
+  const { files, snapshots } = await historyOf(address, { token, dialer });
+  const segments = files.filter(
+    ({ first, last }) => !own.some((segment) => segment.first <= last && segment.last >= first),
+  );
+  const kept = snapshots.filter((name) => !existsSync(join(folder, name)));
+  for (const name of [...segments.map((segment) => segment.name), ...kept]) {
     const path = `${peerFilePaths.history}/${name}`;
     const file = await download.get(address, path, { token, dialer, resume: true });
     await keep(file, folder, name);
   }
 }
 
-async function historyOf(address: string, access: PeerAccess): Promise<readonly HistoryFile[]> {
+interface HistoryList {
+  readonly files: readonly HistoryFile[];
+  readonly snapshots: readonly string[];
+}
+
+async function historyOf(address: string, access: PeerAccess): Promise<HistoryList> {
   const body = await openFromPeer(address, peerFilePaths.history, access);
   const pieces: Uint8Array[] = [];
   for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding
-  const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files?: unknown };
+  const list = JSON.parse(Buffer.concat(pieces).toString()) as Record<string, unknown>;
+  const { files, snapshots } = list;
   if (!Array.isArray(files) || !files.every(isHistoryFile)) {
     throw new Error("its list of history files cannot be read");
   }
-  return files;
+  // An earlier version lists no snapshots, and a later one may list kinds that this one cannot read.
+  return {
+    files,
+    snapshots: Array.isArray(snapshots) ? snapshots.map(String).filter(isKeptName) : [],
+  };
 }
 
 /** The names become local file names, so only segment names are accepted. */

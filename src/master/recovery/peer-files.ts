@@ -1,11 +1,13 @@
 // The files that a new master copies from this one: the newest valid snapshot, a consistent copy of the
-// archive, and the history's segments. Callers ask by names that this master listed, never by path.
+// archive, and the history's segments and snapshots. Callers ask by names that this master listed, never
+// by path.
 
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { listSegments } from "../history/history-folder.ts";
+import { isKeptName, listKept } from "../history/kept-snapshots.ts";
 import { latestUsableFile } from "../snapshots/snapshots.ts";
 
 export interface PeerFile {
@@ -78,10 +80,17 @@ export class PeerFiles {
     });
   }
 
-  /** Undefined if the segment does not exist or has been pruned. */
+  /** The names of the history's snapshots. */
+  async keptSnapshots(): Promise<readonly string[]> {
+    const kept = await listKept(join(this.#options.dir, "history"));
+    return kept.map(({ file }) => basename(file));
+  }
+
+  /** Undefined if the segment or snapshot does not exist or has been pruned. */
   async historyFile(name: string): Promise<PeerFile | undefined> {
     const dir = join(this.#options.dir, "history");
-    const found = (await listSegments(dir)).find(({ file }) => basename(file) === name);
+    const files = isKeptName(name) ? await listKept(dir) : await listSegments(dir);
+    const found = files.find(({ file }) => basename(file) === name);
     return found && { ...(await fileAt(found.file)), size: found.bytes };
   }
 

@@ -1,4 +1,5 @@
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -111,12 +112,14 @@ test("a journal that has gone another way since is followed, and nothing of the 
   rmSync(own, { recursive: true });
   renameSync(join(data, "kept-m1"), own);
   await life((master) => submit(master, "new", 8));
+  const kept = "snapshot-0000000000000006-1-1.gz";
+  writeFileSync(join(data, "masters", "m2", "history", kept), "a state that holds lost jobs");
   const found = await life(jobs, "m2");
   const expected = [waits("early-0"), ...Array.from({ length: 8 }, (_, n) => waits(`new-${n}`))];
   expect(found).toEqual(expected);
   const asides = readdirSync(join(data, "masters", "m2")).filter((one) => one.startsWith("aside-"));
   expect(asides).toHaveLength(1);
-  expect(existsSync(join(data, "masters", "m2", asides[0] ?? "", "history"))).toBe(true);
+  expect(existsSync(join(data, "masters", "m2", asides[0] ?? "", "history", kept))).toBe(true);
 });
 
 function waits(name: string): string {

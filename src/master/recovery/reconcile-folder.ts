@@ -21,6 +21,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Agreed, Archive } from "../archive/archive.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { isKeptName, listKept } from "../history/kept-snapshots.ts";
 import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";
@@ -46,7 +47,8 @@ export async function reconcileFolder(options: ReconcileOptions): Promise<Archiv
   const { journalId } = journal;
   const archive = existsSync(path) ? await openArchive({ path, journalId }) : undefined;
   const [newest] = await listSnapshots(join(dir, "snapshots"));
-  const had = Math.max(archive?.added ?? 0, history.last, newest?.index ?? 0);
+  const kept = (await listKept(join(dir, "history"))).at(-1);
+  const had = Math.max(archive?.added ?? 0, history.last, newest?.index ?? 0, kept?.index ?? 0);
   if (had <= common) return archive;
   await archive?.[Symbol.asyncDispose]();
   return goBack(options, { history, common, had, archived: archive?.added ?? 0 });
@@ -76,6 +78,8 @@ async function goBack(
   const archive = await openAgain(options, state);
   const isLater = (name: string) => Number(/\d+/.exec(name)?.[0] ?? 0) > common;
   await moveAside(join(dir, "snapshots"), join(aside, "snapshots"), isLater);
+  const isKeptLater = (name: string) => isKeptName(name) && isLater(name);
+  await moveAside(join(dir, "history"), join(aside, "history"), isKeptLater);
   await history.cutAfter(common, join(aside, "history"));
   const words =
     "the journal is not the one that this master followed: continuing from the last batch that both have";

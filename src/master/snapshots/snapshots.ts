@@ -17,6 +17,7 @@ import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promise
 import { basename, join } from "node:path";
 import { renameDurably } from "../../lib/files/whole-file.ts";
 import { diskTrouble, StoreTrouble } from "../archive/trouble.ts";
+import type { RecentSnapshot } from "../history/kept-snapshots.ts";
 
 export interface SnapshotHeader {
   readonly journalId: string;
@@ -62,6 +63,7 @@ const headerBytesMax = 64 * 1024;
 const sliceBytes = 1024 * 1024;
 const namePattern = /^snapshot-(\d{16})\.skein$/;
 const keepDefault = 2;
+const wrongHash = "its hash does not match its bytes";
 
 /** Resolves once the snapshot is durable. Keeps the newest `keep` snapshots, two by default. */
 export async function writeSnapshot(
@@ -135,6 +137,15 @@ export function readSnapshot(file: string): Promise<Snapshot> {
   return verify(file, Infinity);
 }
 
+/** Verifies the bytes of a snapshot file that are in memory already. `file` names it in errors. */
+export function parseSnapshot(file: string, all: Buffer): Snapshot {
+  if (!all.subarray(0, magic.length).equals(magic)) throw unknownKind(file, all);
+  const hashed = all.subarray(0, -hashBytes);
+  const hash = createHash("sha256").update(hashed).digest();
+  if (!hash.equals(all.subarray(-hashBytes))) throw corrupt(file, wrongHash);
+  return { ...parse(file, hashed), hash: hash.toString("hex") };
+}
+
 /** Verifies a snapshot like `readSnapshot`, without holding the state in memory. */
 function checkSnapshot(file: string): Promise<SnapshotHeader> {
   return verify(file, magic.length + 4 + headerBytesMax);
@@ -154,9 +165,7 @@ async function verify(file: string, keptMax: number): Promise<Snapshot> {
     const hash = await readAndHash(handle, hashed, kept);
     const recorded = await handle.read(Buffer.alloc(hashBytes), 0, hashBytes, hashed);
     if (!kept.subarray(0, magic.length).equals(magic)) throw unknownKind(file, kept);
-    if (!hash.equals(recorded.buffer)) {
-      throw corrupt(file, "its hash does not match its bytes");
-    }
+    if (!hash.equals(recorded.buffer)) throw corrupt(file, wrongHash);
     return { ...parse(file, kept), hash: hash.toString("hex") };
   } catch (cause) {
     throw diskTrouble(cause, `Snapshot ${basename(file)} cannot be read`);
@@ -212,6 +221,23 @@ export async function listSnapshots(dir: string): Promise<SnapshotFile[]> {
     if (size !== undefined) files.push({ file, index, size });
   }
   return files.sort((a, b) => b.index - a.index);
+}
+
+/** Lists this journal's snapshots newest first, by their headers alone. Unreadable ones are left out. */
+export async function recentSnapshots(dir: string, journalId: string): Promise<RecentSnapshot[]> {
+  const recent: RecentSnapshot[] = [];
+  for (const found of await listSnapshots(dir)) {
+    const header = await peekHeader(found.file).catch(() => undefined);
+    if (header?.journalId !== journalId || !Number.isSafeInteger(header.wall)) continue;
+    recent.push({ ...found, wall: header.wall, isSound: () => isSound(found.file) });
+  }
+  return recent;
+}
+
+async function peekHeader(file: string): Promise<SnapshotHeader> {
+  await using handle = await open(file, "r");
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(4_096), 0, 4_096, 0);
+  return parse(file, buffer.subarray(0, bytesRead));
 }
 
 interface Wanted {

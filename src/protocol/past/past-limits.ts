@@ -1,6 +1,12 @@
 // The limits of reading the past, of troubles and of drills. See also docs/limits.md.
 
 export const pastLimits = {
+  // The history's space.
+  /** The least that `--history` accepts. */
+  historyBytesMin: 64 * 1024 * 1024,
+  /** A compressed snapshot is kept only if it takes at most this share of the history's space. */
+  keptSnapshotShare: 0.25,
+
   // The process that reads the past.
   /** The process ends after this long without a question. */
   pastIdleMs: 60_000,

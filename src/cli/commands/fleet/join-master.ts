@@ -13,6 +13,7 @@ import { writeJournalUrl } from "../../../lib/journal-file.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashOfToken } from "../../connection/invitation.ts";
+import { historyOption, type HistoryFlag } from "../../daemon/history-flag.ts";
 import { listenOptions, type ListenFlags } from "../../daemon/listen-flags.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { wholeNumber } from "../../invocation/options.ts";
@@ -20,7 +21,7 @@ import type { Offer } from "../../joining/redeem.ts";
 import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-words.ts";
 import { usageError } from "../../text/errors.ts";
 
-interface MasterFlags extends ListenFlags {
+interface MasterFlags extends ListenFlags, HistoryFlag {
   readonly port?: number;
   readonly workers?: number;
 }
@@ -33,15 +34,16 @@ export interface MasterJoin {
   readonly command: Command;
 }
 
-const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key"] as const;
+const masterFlags = ["workers", "port", "listen", "advertise", "cert", "key", "history"] as const;
 
 export function masterOptions(join: Command): Command {
-  return listenOptions(
+  const listening = listenOptions(
     join
       .optionsGroup("Options for a master (--port and --advertise also for a worker):")
       .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
       .option("--port <port>", "port (default: 7420; a worker: 7421)", wholeNumber(0, 65_535)),
   );
+  return historyOption(listening);
 }
 
 /** A worker would otherwise ignore these options without a word. */

@@ -3,7 +3,7 @@
 //
 //   GET /v1/peer/snapshot       the newest valid snapshot; a range resumes an interrupted copy
 //   GET /v1/peer/archive        a copy of the archive, made for this request
-//   GET /v1/peer/history        {"files": [{name, first, last, bytes}]}
+//   GET /v1/peer/history        {"files": [{name, first, last, bytes}], "snapshots": [name]}
 //   GET /v1/peer/history/:file  one of those files
 //   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
 
@@ -32,7 +32,11 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
   router.get(peerFilePaths.archive, backup, async (request, reply) => {
     return send(context, await files.archive(), request, reply);
   });
-  router.get(peerFilePaths.history, backup, async () => ({ files: await files.history() }));
+  // Snapshots have a field of their own, because earlier versions refuse a list with unknown names.
+  router.get(peerFilePaths.history, backup, async () => ({
+    files: await files.history(),
+    snapshots: await files.keptSnapshots(),
+  }));
   router.get(peerPositionPath, position, async () => ({
     position: await look(context.master, positionOf),
   }));

@@ -68,7 +68,16 @@ function statusView(master: Master, state: State, time: number): StatusView {
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
     archive: { watermark: archive.watermark },
+    ...historyView(master.history),
   };
+}
+
+function historyView(history: Master["history"]): Pick<StatusView, "history"> {
+  const first = history.begins();
+  if (!first) return {};
+  const { bytes, bytesMax } = history.usage();
+  const since = new Date(first.wall).toISOString();
+  return { history: { since, batch: first.index, bytes, bytesMax } };
 }
 
 function leaderView(master: Master, { leader, masters }: State): StatusView["leader"] {
