@@ -50,6 +50,8 @@ export interface CallRequest {
   readonly waitMs?: number | undefined;
   /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
+  /** Sees each response first, whatever its status. A SkeinError that it throws ends the call. */
+  readonly inspect?: (master: string, response: TransportResponse) => void;
 }
 
 export interface CallerOptions {
@@ -107,6 +109,16 @@ export class Caller {
   /** Adds master addresses that a master reported. */
   learn(masters: readonly string[]): void {
     this.#masters.learn(masters);
+  }
+
+  /** The number of masters that are known. */
+  get masters(): number {
+    return this.#masters.size;
+  }
+
+  /** Makes the next call begin with another master. */
+  leave(master: string): void {
+    this.#masters.leave(master);
   }
 
   /** Sends the request with retries and passes the response to `read`. A failed read counts as a disconnect. */
@@ -177,6 +189,7 @@ export class Caller {
       });
       guard.watch?.heard();
       this.#see(response);
+      request.inspect?.(master, response);
       if (response.status < 300) {
         const body = request.streams ? this.#guarded(master, response.body, guard) : undefined;
         const value = await read(body ? { ...response, body } : response);

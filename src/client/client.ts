@@ -23,6 +23,10 @@ import type {
   WorkerView,
 } from "../protocol/views.ts";
 import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
+import type { Looking } from "./ask.ts";
+import type { At, MomentReads, PastReads } from "./past-types.ts";
+import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
+import type { SubmitOptions, WhyOptions } from "./call-options.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./calls.ts";
 import { dataCalls, type DataClient } from "./data-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";
@@ -40,7 +44,7 @@ import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import type { Transport, TransportResponse } from "./transport.ts";
 import { abortReason } from "./wait.ts";
 
-export interface ClientOptions {
+export interface ClientOptions extends Looking {
   /** Addresses of masters: "http://127.0.0.1:7420". They are tried in turn. */
   readonly masters: readonly string[];
   /** Omit it if the transport authenticates, as a browser page does with its session. */
@@ -94,51 +98,17 @@ export interface LinesSubmit {
   readonly lines: Uint8Array | string;
 }
 
-export interface SubmitOptions extends CallOptions {
-  /** Wait up to this many milliseconds for the job to end. */
-  readonly waitMs?: number | undefined;
-  /** On abort, cancel the job that may have been created, and then reject. */
-  readonly cancelOnAbort?: boolean | undefined;
-  /** The idempotency key, for a caller that repeats the submit itself. */
-  readonly requestKey?: string | undefined;
-  /** W3C trace context, which goes with the job to every attempt. */
-  readonly traceparent?: string | undefined;
-}
-
-export interface PartOptions extends CallOptions {
-  /** The hashes of the stored payloads that the lines reference. */
-  readonly payloads?: readonly string[] | undefined;
-  /** The number of the part's first task. It is needed if the job may be retired already. */
-  readonly first?: number | undefined;
-}
-
-export interface OutcomesOptions extends CallOptions {
-  /** The position to resume from: "index.n". */
-  readonly after?: string | undefined;
-  /** Keep streaming until the job has ended. */
-  readonly follow?: boolean | undefined;
-}
-
-export interface LogsOptions extends CallOptions {
-  /** Defaults to the latest attempt. */
-  readonly attempt?: number | undefined;
-  readonly stream?: "stdout" | "stderr" | "both" | undefined;
-  /** The byte position to start at, such as the `end` of the last record read. */
-  readonly from?: number | undefined;
-  readonly follow?: boolean | undefined;
-  /** Only lines that contain this text. */
-  readonly grep?: string | undefined;
-  /** Only the last lines. */
-  readonly tail?: number | undefined;
-  /** Only output from this time on, by the worker's wall clock. */
-  readonly since?: number | undefined;
-}
-
 /**
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
- * `retryMs`. Failures are SkeinErrors with a `code`.
+ * `retryMs`. Failures are SkeinErrors with a `code`. With `{ at }`, a read answers for that moment.
  */
-export interface Client
+export type Client = MomentReads & PresentClient;
+
+/** A client that was created with `at`. */
+export type PastClient = PastReads<PresentClient> & Omit<PresentClient, keyof MomentReads>;
+
+/** The calls without `at`. */
+export interface PresentClient
   extends PictureClient, PayloadClient, DataClient, ScheduleClient, ServiceClient, TokenClient {
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
@@ -206,7 +176,7 @@ export interface Client
   retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
   /** Says that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
   waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
-  why(job: string, task: number, options?: CallOptions): Promise<WhyView>;
+  why(job: string, task: number, options?: WhyOptions): Promise<WhyView>;
   logs(
     job: string,
     task: number,
@@ -265,11 +235,13 @@ export interface Client
  * const client = createClient({ masters: ["http://127.0.0.1:7420"], token });
  * const { items } = await client.jobs({ filter: "state:failed created>2h" });
  */
-export function createClient(options: ClientOptions): Client {
+export function createClient(options: ClientOptions & { readonly at: At }): PastClient;
+export function createClient(options: ClientOptions): Client;
+export function createClient(options: ClientOptions): PresentClient | PastClient {
   const { clientId = newClientId(), transport = fetchTransport } = options;
   const caller = new Caller({ ...options, transport });
   const keys = new IdempotencyKeys(clientId);
-  const ask = makeAsk(caller);
+  const ask = makeAsk(caller, options);
   return {
     clientId,
     ...(caller.hasPass && { hasPass: true }),
@@ -309,7 +281,12 @@ function readCalls(ask: AskRoute) {
     tasks: (job, query, options) =>
       ask("tasks", { params: { job }, query: queryValues(query) }, options),
     task: (job, task, options) => ask("task", { params: { job, task } }, options),
-    why: (job, task, options) => ask("why", { params: { job, task } }, options),
+    why: (job, task, options) =>
+      ask(
+        "why",
+        { params: { job, task }, query: { waited: options?.waited || undefined } },
+        options,
+      ),
     eventList: (query, options) => ask("events", { query: queryValues(query) }, options),
     workers: (query, options) => ask("workers", { query: queryValues(query) }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),
@@ -320,7 +297,7 @@ function readCalls(ask: AskRoute) {
     findTasks: (query, options) => ask("findTasks", { query: queryValues(query) }, options),
     queue: (queue, options) => ask("queue", { params: { queue } }, options),
     queues: (query, options) => ask("queues", { query: queryValues(query) }, options),
-  } satisfies Partial<Client>;
+  } satisfies Partial<PresentClient>;
 }
 
 function masterCalls(ask: AskRoute, caller: Caller) {
@@ -334,7 +311,7 @@ function masterCalls(ask: AskRoute, caller: Caller) {
     },
     loginCode: (options) => ask("loginCode", { json: {} }, options),
     stepDown: (body, options) => ask("stepDown", { json: body }, options),
-  } satisfies Partial<Client>;
+  } satisfies Partial<PresentClient>;
 }
 
 function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups<SubmittedView>) {
@@ -396,7 +373,7 @@ function changeCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups
       ask("drainWorker", { params: { worker }, json: body }, options),
     poolBeat: (pool, json, options) => ask("poolBeat", { params: { pool }, json }, options),
     setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
-  } satisfies Partial<Client>;
+  } satisfies Partial<PresentClient>;
 }
 
 /** Cancels the job of an aborted submit. Resubmitting with the same key finds the job or creates it. */
@@ -482,5 +459,5 @@ function streamCalls(caller: Caller) {
         options,
       );
     },
-  } satisfies Partial<Client>;
+  } satisfies Partial<PresentClient>;
 }

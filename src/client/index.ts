@@ -14,16 +14,18 @@ export type {
   ClientOptions,
   LinesSubmit,
   LoginCode,
-  LogsOptions,
-  OutcomesOptions,
   Page,
+  PastClient,
   SteppedDown,
-  SubmitOptions,
   SubmittedView,
   UncountedPage,
   VersionView,
 } from "./client.ts";
 export type { CallOptions } from "./calls.ts";
+export type { LogsOptions, OutcomesOptions, SubmitOptions, WhyOptions } from "./call-options.ts";
+export type { At } from "./past-types.ts";
+export type { AsOf, MomentRoute } from "../protocol/past/as-of.ts";
+export type { AnyItem, AnyView, PastView } from "../protocol/past/moment-views.ts";
 export type { NamesPage } from "./data-calls.ts";
 export type { Upload, Uploaded } from "./payload-calls.ts";
 export type {

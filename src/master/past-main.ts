@@ -3,6 +3,7 @@
 import { createDigestMemory, digest } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
+import { readMoment } from "./api/past/read-moment.ts";
 import { Moments } from "./past/moments.ts";
 import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
 
@@ -14,6 +15,7 @@ type Answers = {
 };
 
 const answers: Answers = {
+  read: readMoment,
   async moment(moments, when) {
     const { state, asOf } = await moments.at(when);
     return { asOf, digest: digest(state, createDigestMemory()) };

@@ -36,9 +36,11 @@ export type {
   JobHandle,
   JobProgress,
   LogOptions,
+  MomentOptions,
   ResultsOptions,
   TaskHandle,
   WaitOptions,
+  WhyOptions,
 } from "./job-handle.ts";
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
@@ -60,4 +62,5 @@ export type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "./standard-sch
 export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";
 export type { StoredPayload, TaskError } from "../protocol/model.ts";
+export type { AsOf, At, PastView } from "../client/index.ts";
 export type { JobView, LogRecord, TaskView, WhyView } from "../client/index.ts";

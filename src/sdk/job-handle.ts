@@ -2,10 +2,13 @@
 // the same job.
 
 import type {
+  AnyView,
+  At,
   Client,
   JobView,
   LogRecord,
   OutcomeEvent,
+  PastView,
   TaskView,
   WhyView,
 } from "../client/index.ts";
@@ -26,6 +29,16 @@ import { parseDuration, type Duration } from "./units.ts";
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;
+}
+
+export interface MomentOptions extends WaitOptions {
+  /** Answers for this moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */
+  readonly at: At;
+}
+
+export interface WhyOptions extends WaitOptions {
+  /** Also say what the task waited for before it started, even if it ended long ago. */
+  readonly waited?: boolean | undefined;
 }
 
 export interface ResultsOptions extends WaitOptions {
@@ -179,7 +192,10 @@ export class JobHandle<out Output> {
     }
   }
 
+  /** Returns the job as it was at a moment. */
+  view(options: MomentOptions): Promise<PastView<"job">>;
   /** Returns the job's current state. */
+  view(options?: WaitOptions): Promise<JobView>;
   view(options: WaitOptions = {}): Promise<JobView> {
     return this.#job(options);
   }
@@ -232,8 +248,11 @@ export class JobHandle<out Output> {
     return new JobHandle(this.#client, id);
   }
 
+  /** Explains the state that a task had at a moment. */
+  why(task: number, options: WhyOptions & MomentOptions): Promise<PastView<"why">>;
   /** Explains a task's current state. */
-  why(task: number, options: WaitOptions = {}): Promise<WhyView> {
+  why(task: number, options?: WhyOptions): Promise<WhyView>;
+  why(task: number, options: WhyOptions = {}): Promise<AnyView<"why">> {
     return this.#client.why(this.id, task, options);
   }
 
@@ -303,7 +322,9 @@ export class TaskHandle<out Output> {
     return this.job.retryTask(0, options);
   }
 
-  why(options: WaitOptions = {}): Promise<WhyView> {
+  why(options: WhyOptions & MomentOptions): Promise<PastView<"why">>;
+  why(options?: WhyOptions): Promise<WhyView>;
+  why(options: WhyOptions = {}): Promise<AnyView<"why">> {
     return this.job.why(0, options);
   }
 

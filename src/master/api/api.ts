@@ -1,7 +1,7 @@
 // The HTTP API of a master. A request passes the door (http/door.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
-//   cluster, events, logs, pictures, tokens → services → data, tasks → jobs → http
+//   past → cluster, events, logs, pictures, tokens → services → data, tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the door has admitted it.
 // - Every route says which roles may use it (http/guard.ts).

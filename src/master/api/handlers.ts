@@ -39,6 +39,7 @@ import { handleSubmit } from "./jobs/submit.ts";
 import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
 import { handleLogs } from "./logs/task-logs.ts";
+import { handleMoment } from "./past/handle-moment.ts";
 import { handleErrors } from "./pictures/errors.ts";
 import { handleGraph } from "./pictures/graph.ts";
 import { handleGrid } from "./pictures/grid.ts";
@@ -116,6 +117,8 @@ export function createHandlers(
     ...scheduleHandlers,
 
     ...tokenHandlers,
+
+    atMoment: handleMoment,
 
     loginCode: handleLoginCode,
     openapi: handleOpenapi(version),

@@ -3,8 +3,11 @@
 
 import type { Problem } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
+import type { MomentAnswer, MomentRead } from "./read-questions.ts";
 
 export interface Questions {
+  /** Answers a route for a moment. */
+  read: { input: MomentRead; answer: MomentAnswer };
   /** Rebuilds a moment. The digest tells whether two masters agree on it. */
   moment: { input: When; answer: { asOf: AsOf; digest: string } };
 }

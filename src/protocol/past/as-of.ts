@@ -56,3 +56,7 @@ export const momentRoutes = [
   "schedule",
 ] as const;
 export type MomentRoute = (typeof momentRoutes)[number];
+
+export function isMomentRoute(name: string): name is MomentRoute {
+  return momentRoutes.some((one) => one === name);
+}

@@ -79,7 +79,8 @@ function forChildren(client: Client, parent: Parent): Client {
     keep: (name, line, options) => files.sendWith(line, () => client.keep(name, line, options)),
     save: (step, line, options) => files.sendWith(line, () => client.save(step, line, options)),
     cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
-    job: (job, options) => seats.job(job, options),
+    // The cast is safe: a read with `at` does not wait, and is passed on as it is.
+    job: ((job, options) => seats.job(job, options)) satisfies Seats["job"] as Client["job"],
     outcomes: (job, options = {}) =>
       seats.stream(job, options, () => client.outcomes(job, options)),
     results: (job, options = {}) => seats.stream(job, options, () => client.results(job, options)),

@@ -14,7 +14,7 @@ import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
 import { rangesText } from "../jobs/lookup.ts";
 import { scheduleProblems } from "../schedules/health.ts";
-import { serviceProblems } from "../services/problems.ts";
+import { recordedServiceProblems, serviceProblems } from "../services/problems.ts";
 import { askingProblems } from "./asking.ts";
 
 export interface ClusterProblem {
@@ -56,6 +56,18 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     ...blobProblems(master, state).map((problem) => ({ ...problem, link: "/data" })),
     ...ofStuck(state, ailing, time),
     ...ofFaults(master, state, ailing),
+    ...ofQueues(state),
+    ...askingProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link)),
+  ];
+}
+
+/** The problems that the state alone shows, in the same order. */
+export function recordedProblems(state: State, time: number): ClusterProblem[] {
+  return [
+    ...ofWorkers(state, time),
+    ...recordedServiceProblems(state, time),
+    ...scheduleProblems(state),
+    ...ofStuck(state, new Map(), time),
     ...ofQueues(state),
     ...askingProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link)),
   ];

@@ -1,31 +1,32 @@
 // The routes under /v1/queues: list queues, show one, and change its settings.
 
 import type { QueueChange } from "../../../core/commands/queue.ts";
-import type { Queue } from "../../../core/state.ts";
+import type { Queue, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
 import { ask, look } from "../../loop/ask.ts";
 import { jobQueues } from "../../metrics/series.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { pageOf, readListing } from "../http/list-query.ts";
+import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 
-/** Sorts by code unit, so that the order does not depend on the master's locale. */
 export async function handleQueues(
   { master, clock }: ApiContext,
   { query }: Call<"queues">,
 ): Promise<RouteResponse<"queues">> {
-  const scope = { resource: "queues", wall: clock.wall(), place: /^.{1,128}$/s } as const;
-  const listing = readListing(query, scope);
-  return look(master, (state) => {
-    const fitting = jobQueues(state)
-      .filter(({ paused }) => holds(listing.terms, () => (paused ? "paused" : "open")))
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
-    return pageOf(fitting, listing, {
-      isAfter: ({ name }, place) => name > place,
-      placeOf: ({ name }) => name,
-      view: queueView,
-    });
+  return look(master, (state) => queuesPage(state, query, clock.wall()));
+}
+
+/** Sorts by code unit, so that the order does not depend on the master's locale. */
+export function queuesPage(state: State, query: ListQuery, wall: number): ListPage<QueueView> {
+  const listing = readListing(query, { resource: "queues", wall, place: /^.{1,128}$/s });
+  const fitting = jobQueues(state)
+    .filter(({ paused }) => holds(listing.terms, () => (paused ? "paused" : "open")))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return pageOf(fitting, listing, {
+    isAfter: ({ name }, place) => name > place,
+    placeOf: ({ name }) => name,
+    view: queueView,
   });
 }
 
@@ -33,20 +34,22 @@ export async function handleQueue(
   { master }: ApiContext,
   { params }: Call<"queue">,
 ): Promise<QueueDetailView> {
-  return look(master, (state, time) => {
-    const found = state.queues.get(params.queue);
-    if (!found) throw noSuchQueue(params.queue);
-    const ready = [...state.classes.values()]
-      .filter((one) => one.queue === found.name && one.ready > 0)
-      .map(({ shape, priority, ready: tasks, headSince }) => ({
-        needs: shape,
-        priority,
-        tasks,
-        idleMs: headSince < 0 ? 0 : Math.max(0, time - headSince),
-      }));
-    const { by, namespace, used } = found;
-    return { ...queueView(found), by, namespace, used: Object.fromEntries(used), ready };
-  });
+  return look(master, (state, time) => queueDetail(state, params.queue, time));
+}
+
+export function queueDetail(state: State, name: string, time: number): QueueDetailView {
+  const found = state.queues.get(name);
+  if (!found) throw noSuchQueue(name);
+  const ready = [...state.classes.values()]
+    .filter((one) => one.queue === found.name && one.ready > 0)
+    .map(({ shape, priority, ready: tasks, headSince }) => ({
+      needs: shape,
+      priority,
+      tasks,
+      idleMs: headSince < 0 ? 0 : Math.max(0, time - headSince),
+    }));
+  const { by, namespace, used } = found;
+  return { ...queueView(found), by, namespace, used: Object.fromEntries(used), ready };
 }
 
 function noSuchQueue(name: string): SkeinError {

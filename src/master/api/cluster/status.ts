@@ -6,6 +6,7 @@ import { countsOf } from "../../../core/explain/job-status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
 import { servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
+import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
@@ -28,18 +29,10 @@ export async function handleStatus({ master }: ApiContext): Promise<StatusView> 
 
 function statusView(master: Master, state: State, time: number): StatusView {
   const { identity, journal, loop, archive } = master;
-  const workers = [...state.workers.values()];
-  const tasks = countTasks(state);
-  const asks = askingTasks(state);
+  const { journal: recordedJournal, leader, ...counts } = recordedStatus(state);
   return {
     verdict: healthVerdict(master, state, time),
-    journal: {
-      id: journal.journalId,
-      engine: journal.engine,
-      index: state.index,
-      trimmed: Math.max(0, state.trimIndex - 1),
-      bytes: master.usage().journalBytes,
-    },
+    journal: { ...recordedJournal, engine: journal.engine, bytes: master.usage().journalBytes },
     master: {
       id: identity.id,
       incarnation: identity.incarnation,
@@ -51,9 +44,22 @@ function statusView(master: Master, state: State, time: number): StatusView {
       address: identity.addresses[0] ?? "",
       since: new Date(master.startedWall).toISOString(),
     },
-    leader: leaderView(master, state),
+    leader: loop.leads || freshLeader(master) ? leader : null,
     masters: othersOf(master, state),
     survives: survives(master),
+    ...counts,
+    archive: { watermark: archive.watermark },
+    ...historyView(master.history),
+  };
+}
+
+/** What the state says about the cluster. */
+export function recordedStatus(state: State): Omit<StateView<"status">, "verdict"> {
+  const workers = [...state.workers.values()];
+  const asks = askingTasks(state);
+  return {
+    journal: { id: state.journalId, index: state.index, trimmed: Math.max(0, state.trimIndex - 1) },
+    leader: leaderView(state),
     workers: {
       active: countIn(workers, "active"),
       suspect: countIn(workers, "suspect"),
@@ -62,13 +68,11 @@ function statusView(master: Master, state: State, time: number): StatusView {
     },
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
     jobs: jobCounts(state),
-    tasks,
+    tasks: countTasks(state),
     ...(asks && { asks }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,
-    archive: { watermark: archive.watermark },
-    ...historyView(master.history),
   };
 }
 
@@ -80,8 +84,8 @@ function historyView(history: Master["history"]): Pick<StatusView, "history"> {
   return { history: { since, batch: first.index, bytes, bytesMax } };
 }
 
-function leaderView(master: Master, { leader, masters }: State): StatusView["leader"] {
-  if (!leader || !(master.loop.leads || freshLeader(master))) return null;
+function leaderView({ leader, masters }: State): StatusView["leader"] {
+  if (!leader) return null;
   const { id, term, electedWall } = leader;
   // The machine's address may have changed since the election.
   const { addresses } = masters.get(id) ?? leader;
@@ -127,7 +131,7 @@ export function healthVerdict(master: Master, state: State, time: number): strin
   return problems.length > 0 ? problems.join(" ") : healthy(state, time);
 }
 
-function healthy(state: State, time: number): string {
+export function healthy(state: State, time: number): string {
   const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
   const asleep = sleepingTasks(state);
   const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);

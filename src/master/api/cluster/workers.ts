@@ -7,32 +7,42 @@ import { delay } from "../../../lib/abort.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { holds, labelOf, labelPrefix } from "../../../protocol/filter.ts";
+import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { ask, look } from "../../loop/ask.ts";
 import type { Master } from "../../parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { pageOf, readListing } from "../http/list-query.ts";
+import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { noSuchWorker, ownLabels } from "../tasks/view.ts";
 
 export async function handleWorkers(
   { master, clock }: ApiContext,
   { query }: Call<"workers">,
 ): Promise<RouteResponse<"workers">> {
-  const scope = { resource: "workers", wall: clock.wall(), place: /^\d{1,15}$/ } as const;
-  const listing = readListing(query, scope);
-  return look(master, (state) => {
-    const fitting = [...state.workers.values()]
-      .filter((worker) => holds(listing.terms, (field) => valueOf(worker, field)))
-      .sort((a, b) => a.number - b.number);
-    return pageOf(fitting, listing, {
-      isAfter: ({ number }, place) => number > Number(place),
-      placeOf: ({ number }) => String(number),
-      view: (worker) => viewOf(master, state, worker),
-    });
+  return look(master, (state) =>
+    workersPage(state, query, clock.wall(), (worker) => viewOf(master, state, worker)),
+  );
+}
+
+export function workersPage<View>(
+  state: State,
+  query: ListQuery,
+  wall: number,
+  view: (worker: Worker) => View,
+): ListPage<View> {
+  const listing = readListing(query, { resource: "workers", wall, place: /^\d{1,15}$/ });
+  const fitting = [...state.workers.values()]
+    .filter((worker) => holds(listing.terms, (field) => valueOf(worker, field)))
+    .sort((a, b) => a.number - b.number);
+  return pageOf(fitting, listing, {
+    isAfter: ({ number }, place) => number > Number(place),
+    placeOf: ({ number }) => String(number),
+    view,
   });
 }
 
+/** Adds what only a running master knows. */
 function viewOf({ sessions, workerEnds, blobs }: Master, state: State, worker: Worker): WorkerView {
   const { number } = worker;
   const connected = sessions.isConnected(state, number);
@@ -42,7 +52,7 @@ function viewOf({ sessions, workerEnds, blobs }: Master, state: State, worker: W
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
-  const view = workerView(worker, { address, connected, ...hour, fault });
+  const view = { ...recordedWorker(worker), address, connected, lastHour: hour.lastHour, fault };
   const owed = blobs.worker(number)?.owed;
   return owed && owed.blobs > 0 ? { ...view, copying: { ...owed } } : view;
 }
@@ -58,21 +68,29 @@ export async function handleWorker(
   { bearer, params }: Call<"worker">,
 ): Promise<WorkerDetailView> {
   if (params.worker !== bearer.name) requireAccess(bearer, { may: may.view, act: "read this" });
-  return look(master, (state) => {
-    const found = state.workers.get(state.workerNumbers.get(params.worker) ?? 0);
-    if (!found) throw noSuchWorker(params.worker);
-    const byJob = new Map<number, number>();
-    for (const { job, count } of tasksOn(state, found)) {
-      byJob.set(job, (byJob.get(job) ?? 0) + count);
-    }
-    return {
-      ...viewOf(master, state, found),
-      changed: iso(found.changedWall),
-      reason: (isAway(found) ? found.lostReason : found.drainReason) || null,
-      exits: found.drainExit,
-      jobs: [...byJob].map(([job, tasks]) => ({ job: state.jobs.get(job)?.id ?? "", tasks })),
-    };
-  });
+  return look(master, (state) =>
+    workerDetail(state, params.worker, (worker) => viewOf(master, state, worker)),
+  );
+}
+
+export function workerDetail<View>(
+  state: State,
+  id: string,
+  view: (worker: Worker) => View,
+): View & Omit<WorkerDetailView, keyof WorkerView> {
+  const found = state.workers.get(state.workerNumbers.get(id) ?? 0);
+  if (!found) throw noSuchWorker(id);
+  const byJob = new Map<number, number>();
+  for (const { job, count } of tasksOn(state, found)) {
+    byJob.set(job, (byJob.get(job) ?? 0) + count);
+  }
+  return {
+    ...view(found),
+    changed: iso(found.changedWall),
+    reason: (isAway(found) ? found.lostReason : found.drainReason) || null,
+    exits: found.drainExit,
+    jobs: [...byJob].map(([job, tasks]) => ({ job: state.jobs.get(job)?.id ?? "", tasks })),
+  };
 }
 
 export async function handleDrainWorker(
@@ -134,15 +152,8 @@ async function numberOf(master: Master, id: string): Promise<number> {
   return number;
 }
 
-function workerView(
-  worker: Worker,
-  {
-    address,
-    connected,
-    lastHour,
-    fault,
-  }: Pick<WorkerView, "address" | "connected" | "lastHour" | "fault">,
-): WorkerView {
+/** What the state says about a worker. */
+export function recordedWorker(worker: Worker): AnyItem<"workers"> {
   const { info } = worker;
   return {
     id: info.id,
@@ -153,7 +164,6 @@ function workerView(
     pid: info.pid,
     version: info.version,
     node: info.node,
-    address,
     pool: info.pool,
     labels: ownLabels(info.labels),
     amounts: info.amounts,
@@ -161,8 +171,5 @@ function workerView(
     assigned: worker.activeCount + worker.aheadCount,
     ahead: worker.aheadCount,
     running: worker.activeCount,
-    connected,
-    lastHour,
-    fault,
   };
 }

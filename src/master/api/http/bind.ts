@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { z } from "zod";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { bearerOf } from "../../access/bearer.ts";
@@ -11,6 +12,7 @@ import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-re
 import { acts, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
+import { askedMoment, looksBack } from "./moment-query.ts";
 import { parseJson, schemaError } from "./validation.ts";
 
 /** The body limit for all routes that have none of their own. */
@@ -119,6 +121,7 @@ async function handle(
   reply: FastifyReply,
 ): Promise<unknown> {
   const route: Route = routes[name];
+  const moment = askedMoment(name, request, reply);
   const checking = context.reads.checkSeen(request);
   if (checking) await checking;
   if (route.method === "GET") {
@@ -140,7 +143,9 @@ async function handle(
     reply,
   };
   // The casts are safe: `call` was validated by the same table entry that types the handler.
-  const answer = await (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>);
+  const answer = await (moment
+    ? handlers.atMoment(context, moment, call as Call<RouteName>)
+    : (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>));
   if (answer === answered) return reply;
   reply.code(route.status ?? 200).header("content-type", jsonType);
   const text =
@@ -148,9 +153,9 @@ async function handle(
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
 }
 
-/** Returns the query without `atLeast` and `strong`. `Prefer: wait` fills in a missing `wait`. */
+/** Returns the query without `atLeast`, `strong` and `at`. `Prefer: wait` fills in a missing `wait`. */
 function ownQuery(route: Route, request: FastifyRequest, reply: FastifyReply): unknown {
-  const { atLeast: _, strong: __, ...query } = request.query as Record<string, unknown>;
+  const { atLeast: _, strong: __, at: ___, ...query } = request.query as Record<string, unknown>;
   const ms = preferredWaitMs(request);
   if (ms === undefined || query["wait"] !== undefined || !takesWait(route)) return query;
   reply.header("preference-applied", `wait=${ms / 1_000}`);
@@ -170,7 +175,7 @@ function bounded(
 ): Promise<unknown> {
   const { wait } = request.query as { wait?: string };
   const waitMs = wait === undefined ? preferredWaitMs(request) : Number(wait);
-  const ms = answerMs + (waitMs || 0);
+  const ms = answerMs + (waitMs || 0) + (looksBack(request) ? pastLimits.pastAnswerMs : 0);
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       if (!reply.sent) reject(tooLate(request, ms));

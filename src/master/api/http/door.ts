@@ -198,7 +198,8 @@ export function handleCors(
   return true;
 }
 
-const exposed = "etag, retry-after, skein-attempt, skein-index, skein-log-missing, skein-term";
+const exposed =
+  "etag, retry-after, skein-at, skein-attempt, skein-index, skein-log-missing, skein-term";
 const asked = `accept, content-type, idempotency-key, if-none-match, last-event-id, ${pageKeyHeader}`;
 
 function shown(text: string | undefined): string {

@@ -3,6 +3,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
+import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Bearers } from "../../access/bearers.ts";
@@ -79,4 +80,18 @@ export type Handler<Name extends RouteName> = (
   call: Call<Name>,
 ) => Promise<RouteResponse<Name>>;
 
-export type Handlers = { readonly [Name in RouteName]: Handler<Name> };
+export interface AskedMoment {
+  readonly route: MomentRoute;
+  readonly when: When;
+}
+
+/** Takes the place of a route's handler if the request has `at`. */
+export type MomentHandler = (
+  context: ApiContext,
+  moment: AskedMoment,
+  call: Call<RouteName>,
+) => Promise<object>;
+
+export type Handlers = { readonly [Name in RouteName]: Handler<Name> } & {
+  readonly atMoment: MomentHandler;
+};

@@ -12,7 +12,7 @@ import type { JobsQuery } from "../../archive/archive.ts";
 import { isTrait, traitsOf } from "../../archive/job-traits.ts";
 import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
+import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
@@ -31,8 +31,7 @@ export async function listJobs(
   onlyStates: readonly JobState[] = jobStates,
   onlyTerms: readonly Term[] = [],
 ): Promise<ListPage<JobView>> {
-  const wall = context.clock.wall();
-  const listing = readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
+  const listing = readJobsListing(query, context.clock.wall());
   const { limit, place } = listing;
   const order = query.sort === "created" ? "oldest" : "newest";
   const all = await resolveTerms(context, [...listing.terms, ...onlyTerms]);
@@ -51,9 +50,13 @@ export async function listJobs(
   return { items, total: found.total, nextCursor };
 }
 
+export function readJobsListing(query: ListQuery, wall: number): Listing {
+  return readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
+}
+
 const isChild: IsTerm = { kind: "is", field: "child", not: false, values: ["true"] };
 
-const wholeId = /^[0-9a-f]{16}$/;
+export const wholeId = /^[0-9a-f]{16}$/;
 
 /**
  * Brings `parent` and `child` into the form that the archive indexes.
@@ -81,7 +84,7 @@ async function idOf(context: ApiContext, ref: string): Promise<string> {
 }
 
 /** Splits a filter into the states that it allows and its remaining terms. */
-function splitStates(
+export function splitStates(
   all: readonly Term[],
   only: readonly JobState[],
 ): { readonly terms: readonly Term[]; readonly states: readonly JobState[] } {
@@ -152,9 +155,7 @@ function liveJobs(
 ): Promise<Found> {
   return look(master, (state) => {
     const fitting = [...unfinished(state)].filter(
-      (job) =>
-        states.some((one) => one === jobStateOf(job)) &&
-        holds(terms, (field) => valueOf(job, field)),
+      (job) => states.some((one) => one === jobStateOf(job)) && fitsTerms(job, terms),
     );
     if (order === "newest") fitting.reverse();
     const sign = order === "newest" ? -1 : 1;
@@ -169,11 +170,19 @@ function* unfinished(state: State): Iterable<Job> {
   for (const job of state.jobs.values()) if (job.ended === "") yield job;
 }
 
+/** Whether a job in the state matches the terms, none of which is about `state`. */
+export function fitsTerms(job: Job, terms: readonly Term[]): boolean {
+  return holds(terms, (field) => valueOf(job, field));
+}
+
 function valueOf(job: Job, field: string): string | number | null | undefined {
   const { spec, createdWall } = job;
+  if (field === "child") return String(spec.childOf !== undefined);
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(spec.labels, field);
   const { queue, task, by } = spec;
-  return { queue, task, by, created: createdWall, ended: null }[field];
+  return { queue, task, by, created: createdWall, ended: job.ended === "" ? null : job.endedWall }[
+    field
+  ];
 }

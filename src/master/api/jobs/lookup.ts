@@ -27,13 +27,19 @@ async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
   const [first, ...others] = all;
   if (!first) throw new SkeinError("not_found", `There is no job ${ref}.`);
   if (others.length === 0) return first[1];
-  const ids = [...all.keys()].toSorted();
-  const shown = ids.slice(0, matchesMax - 1).join(", ");
-  const more = ids.length >= matchesMax ? " and more" : "";
-  throw new SkeinError("ambiguous", `${ref} may be ${shown}${more}.`);
+  throw ambiguousJob(ref, [...all.keys()]);
 }
 
-function matchesIn(state: State, ref: string): Map<string, number> {
+export function ambiguousJob(ref: string, ids: readonly string[]): SkeinError {
+  const shown = ids
+    .toSorted()
+    .slice(0, matchesMax - 1)
+    .join(", ");
+  const more = ids.length >= matchesMax ? " and more" : "";
+  return new SkeinError("ambiguous", `${ref} may be ${shown}${more}.`);
+}
+
+export function matchesIn(state: State, ref: string): Map<string, number> {
   const found = new Map<string, number>();
   if (ref.length === idLength) {
     const number = state.jobNumbers.get(ref);

@@ -9,6 +9,7 @@ import { look, toError } from "../../loop/ask.ts";
 import { calendar } from "../../schedules/calendar.ts";
 import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import type { ListPage } from "../http/list-query.ts";
 import { commandOf, wholeCommandOf } from "../jobs/view.ts";
 
 /** The calendar takes about 10 ms for this many views. The loop gets a turn after each such group. */
@@ -16,16 +17,23 @@ const viewsAtOnce = 50;
 
 export async function handleSchedules(
   { master, clock }: ApiContext,
-  { query: { limit, cursor, prefix = "" } }: Call<"schedules">,
+  { query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
+  const schedules = await look(master, (state) => [...state.schedules.values()]);
+  return schedulesPage(schedules, query, clock.wall());
+}
+
+export async function schedulesPage(
+  schedules: readonly Schedule[],
+  { limit, cursor, prefix = "" }: Call<"schedules">["query"],
+  wall: number,
+): Promise<ListPage<ScheduleView>> {
   const after = afterCursor(cursor);
-  const all = await look(master, ({ schedules }) =>
-    [...schedules.values()].filter(({ name }) => name.startsWith(prefix)),
-  );
+  const all = schedules.filter(({ name }) => name.startsWith(prefix));
   const rest = all.filter(({ name }) => name > after);
   const items: ScheduleView[] = [];
   for (const schedule of firstByName(rest, limit)) {
-    if (items.push(scheduleView(schedule, clock.wall())) % viewsAtOnce === 0) await setImmediate();
+    if (items.push(scheduleView(schedule, wall)) % viewsAtOnce === 0) await setImmediate();
   }
   const last = items.length < rest.length ? items.at(-1) : undefined;
   return { items, total: all.length, nextCursor: last ? cursorOf(last.name) : null };
@@ -36,9 +44,17 @@ export async function handleSchedule(
   { params }: Pick<Call<"schedule">, "params">,
 ): Promise<ScheduleView> {
   const schedule = await look(master, ({ schedules }) => schedules.get(params.schedule));
-  if (!schedule) throw toError(noSuchSchedule(params.schedule));
+  return wholeScheduleView(params.schedule, schedule, clock.wall());
+}
+
+export function wholeScheduleView(
+  name: string,
+  schedule: Schedule | undefined,
+  wall: number,
+): ScheduleView {
+  if (!schedule) throw toError(noSuchSchedule(name));
   const { code } = schedule.settings.spec;
-  return { ...scheduleView(schedule, clock.wall()), ...wholeCommandOf(code) };
+  return { ...scheduleView(schedule, wall), ...wholeCommandOf(code) };
 }
 
 function scheduleView(schedule: Schedule, wall: number): ScheduleView {

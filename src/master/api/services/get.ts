@@ -9,10 +9,13 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { serviceDetail, serviceView } from "./view.ts";
 
 export function handleServices({ master }: ApiContext): Promise<RouteResponse<"services">> {
-  return look(master, (state) => {
-    const items = [...state.services.values()].map((one) => serviceView(master, state, one));
-    return { items: items.sort((a, b) => (a.name < b.name ? -1 : 1)) };
-  });
+  return look(master, (state) => ({
+    items: servicesByName(state).map((one) => serviceView(master, state, one)),
+  }));
+}
+
+export function servicesByName(state: State): Service[] {
+  return [...state.services.values()].sort((a, b) => (a.record.name < b.record.name ? -1 : 1));
 }
 
 export function handleService(

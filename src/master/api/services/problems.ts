@@ -2,6 +2,7 @@
 
 import { isStuck } from "../../../core/explain/stuck.ts";
 import type { Service } from "../../../core/service.ts";
+import { explainService } from "../../../core/services/explain.ts";
 import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
@@ -27,15 +28,33 @@ export function serviceCounts(state: State): NonNullable<StatusView["services"]>
 
 /** The worst come first. */
 export function serviceProblems(master: Master, state: State, time: number): Problem[] {
-  const services = [...state.services.values()].filter(({ record }) => !record.removed);
-  const problems = services
-    .flatMap((service) => problemOf(master, state, service, time) ?? [])
-    .sort((a, b) => Number(b.level === "bad") - Number(a.level === "bad"))
-    .slice(0, shownMax);
+  const services = servicesInUse(state);
+  const problems = worstOf(services, (service) => problemOf(master, state, service, time));
   const missing = services.length > 0 && missingGateway(master);
   if (!missing) return problems;
   const { text, step } = missing;
   return [{ level: "bad", text, hint: step.command, link: "/services" }, ...problems];
+}
+
+/** The problems that the state alone shows. */
+export function recordedServiceProblems(state: State, time: number): Problem[] {
+  return worstOf(servicesInUse(state), (service) =>
+    shortage(state, service, new Map(), () => explainService(state, service, time).verdict),
+  );
+}
+
+function servicesInUse(state: State): Service[] {
+  return [...state.services.values()].filter(({ record }) => !record.removed);
+}
+
+function worstOf(
+  services: readonly Service[],
+  find: (one: Service) => Problem | undefined,
+): Problem[] {
+  return services
+    .flatMap((service) => find(service) ?? [])
+    .sort((a, b) => Number(b.level === "bad") - Number(a.level === "bad"))
+    .slice(0, shownMax);
 }
 
 function problemOf(
@@ -48,14 +67,26 @@ function problemOf(
   const link = `/services/${name}`;
   const lost = lostSecrets(master, state, service);
   if (lost) return { level: "bad", text: lost.text, hint: lost.step.command, link };
+  const ailing = master.sessions.conditions.ailing(state);
+  return shortage(state, service, ailing, () => explained(master, state, service, time).verdict);
+}
+
+function shortage(
+  state: State,
+  service: Service,
+  ailing: ReadonlyMap<number, string>,
+  verdictOf: () => string,
+): Problem | undefined {
+  const { name } = service.record;
+  const link = `/services/${name}`;
   const word = serviceState(state, service);
   if (word === "ready" || word === "asleep") return undefined;
   const all = replicasOf(state, service);
   // A start or a deploy needs attention only if no worker could ever run the version.
   const waits = all.findLast(needsRoom);
-  const isHopeless = waits && isStuck(state, waits.job, master.sessions.conditions.ailing(state));
+  const isHopeless = waits && isStuck(state, waits.job, ailing);
   if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
-  const { verdict } = explained(master, state, service, time);
+  const verdict = verdictOf();
   const text = `Service ${verdict.startsWith(`${name} `) ? "" : `${name} `}${verdict}`;
   return { level: all.some(isHealthy) ? "warn" : "bad", text, hint: `skein why ${name}`, link };
 }

@@ -4,10 +4,11 @@ import { startWorkerAdvice } from "../../../core/explain/explain.ts";
 import type { Service, Version } from "../../../core/service.ts";
 import { explainService, type ServiceExplanation } from "../../../core/services/explain.ts";
 import { isHealthy, jobOf, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
-import { servesOf, zoneOf } from "../../../core/services/replicas.ts";
+import { servesOf, zoneOf, type Replica } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { commandLine } from "../../../protocol/command-line.ts";
+import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";
 import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/service-views.ts";
@@ -17,6 +18,12 @@ import type { Master } from "../../parts.ts";
 type Parts = Pick<Master, "services" | "sessions" | "pools">;
 
 export function serviceView({ services }: Parts, state: State, service: Service): ServiceView {
+  const calls = services.term?.traffic.callsOf(service.record.name) ?? null;
+  return { ...recordedService(state, service), calls };
+}
+
+/** What the state says about a service. */
+export function recordedService(state: State, service: Service): AnyItem<"services"> {
   const { name, by, current, next, replicas, routes, versions } = service.record;
   const inUse = versions.filter(({ number }) => number === current || number === next);
   const functions = inUse.flatMap((version) => version.functions ?? []).map((one) => one.name);
@@ -30,7 +37,6 @@ export function serviceView({ services }: Parts, state: State, service: Service)
     replicas: { ...replicas, ready },
     routes: routes.map(routeText),
     functions: [...new Set(functions)],
-    calls: services.term?.traffic.callsOf(name) ?? null,
   };
 }
 
@@ -40,10 +46,10 @@ export function serviceDetail(
   service: Service,
   time: number,
 ): ServiceDetailView {
-  const { name, versions } = service.record;
+  const { name } = service.record;
   return {
     ...serviceView(master, state, service),
-    versions: versions.toReversed().map((one) => versionView(state, service, one)),
+    versions: versionViews(state, service),
     replicaList: replicaViews(master, state, service),
     rollbackTo: rollbackTarget(service),
     verdict: explained(master, state, service, time).verdict,
@@ -66,6 +72,10 @@ export function explained(
   // Nobody should start a worker by hand while a pool is getting one.
   const verdict = `${said.verdict.replace(` ${startWorkerAdvice}.`, "")} ${first}`;
   return { ...said, verdict, reasons: [...more, ...said.reasons] };
+}
+
+export function versionViews(state: State, service: Service): ServiceVersionView[] {
+  return service.record.versions.toReversed().map((one) => versionView(state, service, one));
 }
 
 function versionView(state: State, service: Service, version: Version): ServiceVersionView {
@@ -103,20 +113,27 @@ function versionState({ record }: Service, version: Version): ServiceVersionView
 
 function replicaViews({ services }: Parts, state: State, service: Service): ReplicaView[] {
   return replicasOf(state, service).map((replica) => {
-    const { version, job, task, attempt, worker, record, since } = replica;
+    const id = replicaId(replica.job.number, replica.task, replica.attempt);
     return {
-      version,
-      job: job.id,
-      task,
-      attempt,
-      state: replica.state,
-      worker: worker?.info.id ?? null,
-      zone: zoneOf(worker) || null,
-      // While a replica waits for its restart, the core has the time of that restart.
-      since: new Date(state.wall - Math.max(0, state.time - since)).toISOString(),
-      ends: record?.ends ?? 0,
-      lastEnd: record?.lastEnd || null,
-      calls: services.term?.traffic.callsAt(replicaId(job.number, task, attempt)) ?? null,
+      ...recordedReplica(state, replica),
+      calls: services.term?.traffic.callsAt(id) ?? null,
     };
   });
+}
+
+export function recordedReplica(state: State, replica: Replica): Omit<ReplicaView, "calls"> {
+  const { version, job, task, attempt, worker, record, since } = replica;
+  return {
+    version,
+    job: job.id,
+    task,
+    attempt,
+    state: replica.state,
+    worker: worker?.info.id ?? null,
+    zone: zoneOf(worker) || null,
+    // While a replica waits for its restart, the core has the time of that restart.
+    since: new Date(state.wall - Math.max(0, state.time - since)).toISOString(),
+    ends: record?.ends ?? 0,
+    lastEnd: record?.lastEnd || null,
+  };
 }

@@ -9,10 +9,9 @@ import type { Job, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Master } from "../../parts.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
-import { isRunning, liveTaskView } from "./view.ts";
+import type { TaskSight } from "./view.ts";
 
 /** The most tasks that one request checks individually, so that it does not stall the loop. */
 export const liveScanMax = 1_000_000;
@@ -29,7 +28,7 @@ export interface MatchCount {
 type Fit = "all" | "none" | "some";
 
 export class TaskFilter {
-  readonly #master: Master;
+  readonly #sight: TaskSight;
   readonly #state: State;
   readonly #others: readonly Term[];
   readonly #fits: readonly Fit[];
@@ -42,8 +41,8 @@ export class TaskFilter {
   /** Whether ended tasks are omitted only because the filter names a worker. */
   readonly leavesOutEnded: boolean;
 
-  constructor(master: Master, state: State, terms: readonly Term[]) {
-    this.#master = master;
+  constructor(sight: TaskSight, state: State, terms: readonly Term[]) {
+    this.#sight = sight;
     this.#state = state;
     const onState = terms.filter(({ field }) => field === "state");
     this.#others = terms.filter(({ field }) => field !== "state" && field !== "asks");
@@ -106,7 +105,7 @@ export class TaskFilter {
       return isAsking(job, task) ? this.#fitsAsking : this.#fitsSilent;
     if (byte !== taskState.assigned) return true;
     if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
-    return isRunning(this.#master, job, task) ? this.#fitsBegun : this.#fitsAssigned;
+    return this.#sight.isRunning(job, task) ? this.#fitsBegun : this.#fitsAssigned;
   }
 
   #fitsOthers({ tasks }: Job, task: number, byte: number): boolean {
@@ -165,19 +164,19 @@ export interface LiveTasks {
 
 /** Lists and counts the job's matching tasks. */
 export function liveTasks(
-  master: Master,
+  sight: TaskSight,
   state: State,
   job: Job,
   { terms, limit, place }: Listing,
 ): LiveTasks {
-  const filter = new TaskFilter(master, state, terms);
+  const filter = new TaskFilter(sight, state, terms);
   const from = Number(place ?? 0);
   const { count } = job.tasks;
   const search = filter.search(job);
   const items: TaskView[] = [];
   let task = search.next(from);
   for (let looked = 0; task < count && items.length < limit && looked < liveScanMax; looked++) {
-    if (filter.fits(job, task)) items.push(liveTaskView(master, state, job, task));
+    if (filter.fits(job, task)) items.push(sight.view(state, job, task));
     task = search.next(task + 1);
   }
   const { total, isAll, looked } = filter.count(job);

@@ -6,11 +6,10 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
-import type { Master } from "../../parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { readListing, type Listing, type ListPage } from "../http/list-query.ts";
+import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
-import { liveTaskView } from "./view.ts";
+import { liveSight, type TaskSight } from "./view.ts";
 
 const narrowing = ["state", "worker", "asks"];
 
@@ -19,12 +18,12 @@ export async function handleFindTasks(
   { query }: Call<"findTasks">,
 ): Promise<ListPage<TaskView>> {
   const { master, clock } = context;
-  const scope = {
-    resource: "tasks",
-    of: "all",
-    wall: clock.wall(),
-    place: /^\d{1,15}\.\d{1,9}$/,
-  } as const;
+  const listing = readSearch(query, clock.wall());
+  return look(master, (state) => foundPage(liveSight(master), state, listing));
+}
+
+export function readSearch(query: ListQuery, wall: number): Listing {
+  const scope = { resource: "tasks", of: "all", wall, place: /^\d{1,15}\.\d{1,9}$/ } as const;
   const listing = readListing(query, scope);
   if (!listing.terms.some(({ field, not }) => !not && narrowing.includes(field))) {
     throw new SkeinError(
@@ -36,15 +35,15 @@ export async function handleFindTasks(
       },
     );
   }
-  return look(master, (state) => pageIn(master, state, listing));
+  return listing;
 }
 
-function pageIn(master: Master, state: State, listing: Listing): ListPage<TaskView> {
-  const filter = new TaskFilter(master, state, listing.terms);
+export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
+  const filter = new TaskFilter(sight, state, listing.terms);
   const jobs = candidates(state, listing.terms)
     .filter((job) => filter.mayFit(job))
     .reverse();
-  const { items, nextCursor } = itemsIn(master, state, jobs, filter, listing);
+  const { items, nextCursor } = itemsIn(sight, state, jobs, filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
     said.push("Ended tasks are shown only for jobs that are not yet retired.");
@@ -78,7 +77,7 @@ function candidates(state: State, terms: readonly Term[]): Job[] {
 }
 
 function itemsIn(
-  master: Master,
+  sight: TaskSight,
   state: State,
   jobs: readonly Job[],
   filter: TaskFilter,
@@ -95,7 +94,7 @@ function itemsIn(
       if (++looked > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
       if (!filter.fits(job, task)) continue;
       if (items.length === limit) return { items, nextCursor: next(`${job.number}.${task}`) };
-      items.push(liveTaskView(master, state, job, task));
+      items.push(sight.view(state, job, task));
     }
   }
   return { items, nextCursor: null };

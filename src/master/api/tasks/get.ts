@@ -130,7 +130,7 @@ function lastView(
 }
 
 /** Parses an input line. A reference is shown unresolved: {"stored": …} or {"value": …, "refs": …}. */
-function inputOf(line: Uint8Array): unknown {
+export function inputOf(line: Uint8Array): unknown {
   const end = line.at(-1) === 10 ? line.length - 1 : line.length;
   return parsed(line.subarray(isReferenceLine(line) ? 1 : 0, end));
 }

@@ -30,7 +30,7 @@ export async function withInputs(
     const offsets = splitLines(bytes, count);
     for (let i = 0; i < count; i++) {
       const line = bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1);
-      const text = textOf(line);
+      const text = previewOf(line);
       if (text !== undefined) texts.set(first + i, text);
     }
   };
@@ -52,7 +52,7 @@ function runsOf(tasks: readonly number[]): Run[] {
 }
 
 /** Returns undefined for a command without an input, and for a reference. */
-function textOf(line: Uint8Array): string | undefined {
+export function previewOf(line: Uint8Array): string | undefined {
   if (isReferenceLine(line)) return undefined;
   // A character has at most four bytes. A truncated character is dropped.
   const start = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");

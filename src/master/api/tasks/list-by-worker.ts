@@ -9,7 +9,7 @@ import type { ApiContext } from "../http/handler.ts";
 import type { Listing, ListPage } from "../http/list-query.ts";
 import { lackingPart, seeJob } from "../jobs/lookup.ts";
 import { liveTasks, type LiveTasks } from "./filter.ts";
-import { endedTaskView, ranOf } from "./view.ts";
+import { endedTaskView, liveSight, ranOf } from "./view.ts";
 
 interface Seen extends LiveTasks {
   /** The job's id. */
@@ -27,7 +27,7 @@ export async function tasksByWorker(
   const live = await seeJob<Seen>(
     context,
     job,
-    (found, state) => ({ id: found.id, ...liveTasks(master, state, found, listing) }),
+    (found, state) => ({ id: found.id, ...liveTasks(liveSight(master), state, found, listing) }),
     ({ id }) => ({ id, ...nothing }),
   );
   const ended = await endedTasks(context, job, listing);

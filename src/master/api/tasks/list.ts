@@ -10,14 +10,14 @@ import { archiveLimits, type Archive, type JobRow } from "../../archive/archive.
 import { errorMessage } from "../../archive/error-message.ts";
 import { messageCharsMax } from "../../archive/ran-tasks.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { readListing, type Listing, type ListPage } from "../http/list-query.ts";
+import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
-import { endedTaskView, ranOf } from "./view.ts";
+import { endedTaskView, liveSight, ranOf, type TaskSight } from "./view.ts";
 
 /** The most archived tasks that one page scans. */
 const archiveScanMax = 64 * archiveLimits.resultsMax;
@@ -27,9 +27,7 @@ export async function handleTasks(
   call: Call<"tasks">,
 ): Promise<ListPage<TaskView>> {
   const number = await findJob(context, call.params.job);
-  const wall = context.clock.wall();
-  const scope = { resource: "tasks", of: number, wall, place: /^\d{1,9}$/ } as const;
-  const listing = readListing(call.query, scope);
+  const listing = readTasksListing(call.query, number, context.clock.wall());
   const page = isByWorker(listing.terms)
     ? await tasksByWorker(context, number, listing)
     : await pageOfJob(context, number, listing);
@@ -37,6 +35,10 @@ export async function handleTasks(
   const ran = await withRuns(archive, number, page);
   const items = await withErrors(archive, number, ran.items);
   return { ...page, items: await withInputs(archive, number, items) };
+}
+
+export function readTasksListing(query: ListQuery, job: number, wall: number): Listing {
+  return readListing(query, { resource: "tasks", of: job, wall, place: /^\d{1,9}$/ });
 }
 
 function pageOfJob(
@@ -47,7 +49,7 @@ function pageOfJob(
   return seeJob(
     context,
     number,
-    (job, now) => livePage(context, now, job, listing),
+    (job, now) => pageInState(liveSight(context.master), now, job, listing),
     (row) => archivedPage(context, row, listing),
   );
 }
@@ -95,13 +97,13 @@ async function withErrors(
   return Promise.all(items.map(async (view) => (view.asks ? withError(view) : view)));
 }
 
-function livePage(
-  { master }: ApiContext,
+export function pageInState(
+  sight: TaskSight,
   state: State,
   job: Job,
   listing: Listing,
 ): ListPage<TaskView> {
-  const { items, next, total, partial } = liveTasks(master, state, job, listing);
+  const { items, next, total, partial } = liveTasks(sight, state, job, listing);
   const nextCursor = next === undefined ? null : listing.next(String(next));
   return { items, total, nextCursor, ...(partial !== undefined && { partial }) };
 }

@@ -4,6 +4,7 @@ import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { isAsking } from "../../../core/marks/asks.ts";
 import { isAsleep } from "../../../core/marks/sleep.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { partOf } from "../../../core/tasks.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReason, isHiddenLabel, taskState, taskStates } from "../../../protocol/model.ts";
@@ -14,15 +15,40 @@ import type { RecordedOutcome } from "../../archive/archive.ts";
 import type { Master } from "../../parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 
+/** How a list sees the tasks in the state. Only a running master has the reports of workers. */
+export interface TaskSight {
+  readonly isRunning: (job: Job, task: number) => boolean;
+  readonly view: (state: State, job: Job, task: number) => TaskView;
+}
+
+export function liveSight(master: Master): TaskSight {
+  return {
+    isRunning: (job, task) => isRunning(master, job, task),
+    view: (state, job, task) => liveTaskView(master, state, job, task),
+  };
+}
+
 /** The view of a task in the state, including the start and progress that its worker has reported. */
 export function liveTaskView(master: Master, state: State, job: Job, task: number): TaskView {
-  const view = taskView(state, job, task);
-  if (isAsking(job, task)) return { ...view, asks: true };
+  const view = recordedTaskView(state, job, task);
   if (view.state !== "assigned") return view;
   const running = isRunning(master, job, task);
   const progress = master.sessions.progressOf(job.number, task) ?? null;
-  const asleep = isAsleep(job, task) && { asleep: true as const };
-  return { ...view, state: running ? "running" : "assigned", progress, ...asleep };
+  return { ...view, state: running ? "running" : "assigned", progress };
+}
+
+/** What the state says about a task. */
+export function recordedTaskView(state: State, job: Job, task: number): TaskView {
+  const view = taskView(state, job, task);
+  if (isAsking(job, task)) return { ...view, asks: true };
+  return view.state === "assigned" && isAsleep(job, task) ? { ...view, asleep: true } : view;
+}
+
+/** The task's input with its newline. It is empty once the state has dropped the task's part. */
+export function inputLine(job: Job, task: number): Uint8Array {
+  const part = partOf(job, task);
+  const at = task - (part?.first ?? 0);
+  return part?.bytes?.subarray(part.offsets?.[at], part.offsets?.[at + 1]) ?? new Uint8Array(0);
 }
 
 export function isRunning({ sessions }: Master, job: Job, task: number): boolean {

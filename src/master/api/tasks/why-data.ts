@@ -4,13 +4,13 @@ import { stateOf, workerOf } from "../../../core/columns.ts";
 import type { Reason } from "../../../core/explain/explain.ts";
 import { isSuitable } from "../../../core/placement/filters.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { partOf } from "../../../core/tasks.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { KeeperFacts } from "../../blobs/blobs.ts";
 import type { Master } from "../../parts.ts";
 import { numberText, sizeText, whereText } from "../../relay/words.ts";
+import { inputLine } from "./view.ts";
 
 export interface TaskInState {
   readonly state: State;
@@ -94,9 +94,7 @@ function inputName({ state, job, task }: TaskInState, hash: string): string | un
   const { code, after } = job.spec;
   if (code.kind === "function" && code.bundle === hash) return "its code";
   if (code.kind === "command" && code.pieces?.some((one) => one.hash === hash)) return "its stdin";
-  const part = partOf(job, task);
-  const at = task - (part?.first ?? 0);
-  const line = Buffer.from(part?.bytes?.subarray(part.offsets?.[at], part.offsets?.[at + 1]) ?? []);
+  const line = Buffer.from(inputLine(job, task));
   const files = [...filesIn(line), ...((code.kind === "command" && code.files) || [])];
   const name = files.find((file) => file.hash === hash)?.name;
   if (name === ".") return "its folder";

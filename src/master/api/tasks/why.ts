@@ -120,15 +120,28 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
   const stopped = live.state === "ready" ? dispatchStopped(master) : undefined;
   const reasons = stopped ? [stopped, ...live.reasons] : live.reasons;
   return {
-    task: taskName(live.id, task),
+    ...whyView(live.id, task, { ...live, verdict: stopped?.text ?? live.verdict, reasons }),
     state: live.running ? "running" : live.state,
-    verdict: stopped?.text ?? live.verdict,
-    reasons: reasons.map((reason) => ({ ...reason, workers: [...reason.workers] })),
-    line: live.line && { tasks: live.line.tasks, jobs: live.line.jobs, text: lineText(live.line) },
-    forecast: live.forecast,
     stuck: live.stuck || stopped !== undefined,
-    change: live.change.map(toStep),
     attempts: attemptsOf(record, live.tries, live.isGang),
+  };
+}
+
+/** The view of what the core says about a task. */
+export function whyView(
+  job: string,
+  task: number,
+  said: Explanation & Outlook,
+): Omit<WhyView, "attempts"> {
+  const { state, verdict, reasons, line, forecast, change } = said;
+  return {
+    task: taskName(job, task),
+    state,
+    verdict,
+    reasons: reasons.map((reason) => ({ ...reason, workers: [...reason.workers] })),
+    line: line && { tasks: line.tasks, jobs: line.jobs, text: lineText(line) },
+    forecast,
+    change: change.map(toStep),
   };
 }
 

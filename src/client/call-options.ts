@@ -1,0 +1,48 @@
+// The options of the calls that have some of their own.
+
+import type { CallOptions } from "./calls.ts";
+
+export interface SubmitOptions extends CallOptions {
+  /** Wait up to this many milliseconds for the job to end. */
+  readonly waitMs?: number | undefined;
+  /** On abort, cancel the job that may have been created, and then reject. */
+  readonly cancelOnAbort?: boolean | undefined;
+  /** The idempotency key, for a caller that repeats the submit itself. */
+  readonly requestKey?: string | undefined;
+  /** W3C trace context, which goes with the job to every attempt. */
+  readonly traceparent?: string | undefined;
+}
+
+export interface PartOptions extends CallOptions {
+  /** The hashes of the stored payloads that the lines reference. */
+  readonly payloads?: readonly string[] | undefined;
+  /** The number of the part's first task. It is needed if the job may be retired already. */
+  readonly first?: number | undefined;
+}
+
+export interface OutcomesOptions extends CallOptions {
+  /** The position to resume from: "index.n". */
+  readonly after?: string | undefined;
+  /** Keep streaming until the job has ended. */
+  readonly follow?: boolean | undefined;
+}
+
+export interface LogsOptions extends CallOptions {
+  /** Defaults to the latest attempt. */
+  readonly attempt?: number | undefined;
+  readonly stream?: "stdout" | "stderr" | "both" | undefined;
+  /** The byte position to start at, such as the `end` of the last record read. */
+  readonly from?: number | undefined;
+  readonly follow?: boolean | undefined;
+  /** Only lines that contain this text. */
+  readonly grep?: string | undefined;
+  /** Only the last lines. */
+  readonly tail?: number | undefined;
+  /** Only output from this time on, by the worker's wall clock. */
+  readonly since?: number | undefined;
+}
+
+export interface WhyOptions extends CallOptions {
+  /** Also say what the task waited for before it started, in the field `waited`. */
+  readonly waited?: boolean | undefined;
+}

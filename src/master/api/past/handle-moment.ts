@@ -1,0 +1,44 @@
+// The running master's part of a read with `at`: it decides who may ask, and passes the question on to the
+// process of the past. It adds nothing to the answer. It uses its archive only to say why a job is not there.
+
+import { may } from "../../../protocol/access/may.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { atHeader, type AsOf } from "../../../protocol/past/as-of.ts";
+import { requireAccess } from "../../access/bearer.ts";
+import type { Master } from "../../parts.ts";
+import type { MissingJob, MomentRead } from "../../past/read-questions.ts";
+import type { MomentHandler } from "../http/handler.ts";
+import { untilClosed } from "../http/moment-query.ts";
+
+export const handleMoment: MomentHandler = async ({ master }, { route, when }, call) => {
+  // A worker may read itself as it is now, but the past is for viewers.
+  requireAccess(call.bearer, { may: may.view, act: "look back" });
+  // The cast is safe: `call` was validated by the schemas of this route.
+  const read = { route, when, params: call.params, query: call.query } as MomentRead;
+  const found = await master.past.ask("read", read, untilClosed(call.reply));
+  const { asOf } = found;
+  call.reply.header(atHeader, asOf.time);
+  if ("missing" in found) throw await missingJob(master, found.missing, asOf);
+  return { ...found.view, asOf };
+};
+
+/** The state of a moment has only the jobs that were in memory then (X7). */
+async function missingJob(
+  { archive }: Master,
+  { ref, nextJob }: MissingJob,
+  { time }: AsOf,
+): Promise<SkeinError> {
+  const rows = await archive.job(ref);
+  const ended = rows.find(({ number }) => number < nextJob);
+  if (ended) {
+    return new SkeinError("not_found", `Job ${ref} had ended before ${time}.`, {
+      hint: `What has ended does not change, so ask without a moment: skein job get ${ref}`,
+    });
+  }
+  const [later] = rows.toSorted((a, b) => a.number - b.number);
+  if (!later) return new SkeinError("not_found", `There was no job ${ref} at ${time}.`);
+  const created = new Date(later.created).toISOString();
+  return new SkeinError("not_found", `Job ${ref} was submitted at ${created}, after that moment.`, {
+    hint: "Ask for a later moment.",
+  });
+}

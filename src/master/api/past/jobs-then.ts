@@ -1,0 +1,58 @@
+// Jobs at a moment. The state has all unfinished jobs, and those that had ended recently (X7).
+
+import { jobStateOf } from "../../../core/explain/job-status.ts";
+import type { Job, State } from "../../../core/state.ts";
+import type { Term } from "../../../protocol/filter.ts";
+import { isEndState, jobStates } from "../../../protocol/model.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import { pageOf, type ListPage, type ListQuery } from "../http/list-query.ts";
+import { fitsTerms, readJobsListing, splitStates, wholeId } from "../jobs/list.ts";
+import { ambiguousJob, matchesIn } from "../jobs/lookup.ts";
+import { jobView } from "../jobs/view.ts";
+
+/** The state has no job with this id or prefix. */
+export class NotInState extends Error {
+  readonly ref: string;
+
+  constructor(ref: string) {
+    super(`The state has no job ${ref}.`);
+    this.ref = ref;
+  }
+}
+
+/** @throws NotInState, or SkeinError `ambiguous` */
+export function jobThen(state: State, ref: string): Job {
+  const matches = matchesIn(state, ref);
+  if (matches.size > 1) throw ambiguousJob(ref, [...matches.keys()]);
+  const [number = 0] = matches.values();
+  const job = state.jobs.get(number);
+  if (!job) throw new NotInState(ref);
+  return job;
+}
+
+const leftOut =
+  "This list has the jobs that were unfinished at that moment or had ended recently. " +
+  "Jobs that had ended earlier are in the list without a moment.";
+
+export function jobsThen(state: State, query: ListQuery, wall: number): ListPage<JobView> {
+  const listing = readJobsListing(query, wall);
+  const all = listing.terms.map((term) => withWholeIds(state, term));
+  const { terms, states } = splitStates(all, jobStates);
+  const sign = query.sort === "created" ? 1 : -1;
+  const fitting = [...state.jobs.values()]
+    .filter((job) => states.includes(jobStateOf(job)) && fitsTerms(job, terms))
+    .sort((a, b) => (a.number - b.number) * sign);
+  const page = pageOf(fitting, listing, {
+    isAfter: ({ number }, place) => (number - Number(place)) * sign > 0,
+    placeOf: ({ number }) => String(number),
+    view: jobView,
+  });
+  const isAnyRetired = state.jobs.size < state.nextJob - 1;
+  return isAnyRetired && states.some(isEndState) ? { ...page, partial: leftOut } : page;
+}
+
+function withWholeIds(state: State, term: Term): Term {
+  if (term.kind !== "is" || term.field !== "parent") return term;
+  const values = term.values.map((ref) => (wholeId.test(ref) ? ref : jobThen(state, ref).id));
+  return { ...term, values };
+}

@@ -1,0 +1,64 @@
+// Answers a read with `at`, in the process of the past. Each route uses the part of its handler that takes only
+// the state and the time, so no number of now can get into the answer (X5).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { MomentRoute } from "../../../protocol/past/as-of.ts";
+import type { StateView } from "../../../protocol/past/moment-views.ts";
+import type { Moment, Moments } from "../../past/moments.ts";
+import type { MomentAnswer, MomentRead } from "../../past/read-questions.ts";
+import { queueDetail, queuesPage } from "../cluster/queues.ts";
+import { recordedWorker, workerDetail, workersPage } from "../cluster/workers.ts";
+import { wholeJobView } from "../jobs/view.ts";
+import { schedulesPage, wholeScheduleView } from "../schedules/get.ts";
+import { foundTasksThen, taskThen, tasksThen, whyThen } from "./tasks-then.ts";
+import { jobsThen, jobThen, NotInState } from "./jobs-then.ts";
+import { serviceThen, servicesThen, serviceWhyThen } from "./services-then.ts";
+import { statusThen } from "./status-then.ts";
+
+type Readers = {
+  readonly [Name in MomentRoute]: (
+    moment: Moment,
+    read: MomentRead<Name>,
+  ) => StateView<Name> | Promise<StateView<Name>>;
+};
+
+const readers: Readers = {
+  status: ({ state, time }) => statusThen(state, time),
+  jobs: ({ state, wall }, { query }) => jobsThen(state, query, wall),
+  job: ({ state }, { params }) => wholeJobView(jobThen(state, params.job)),
+  tasks: ({ state, wall }, { params, query }) =>
+    tasksThen(state, jobThen(state, params.job), query, wall),
+  findTasks: ({ state, wall }, { query }) => foundTasksThen(state, query, wall),
+  task: ({ state }, { params }) => taskThen(state, jobThen(state, params.job), params.task),
+  why: ({ state, time }, { params }) =>
+    whyThen(state, jobThen(state, params.job), params.task, time),
+  workers: ({ state, wall }, { query }) => workersPage(state, query, wall, recordedWorker),
+  worker: ({ state }, { params }) => workerDetail(state, params.worker, recordedWorker),
+  queues: ({ state, wall }, { query }) => queuesPage(state, query, wall),
+  queue: ({ state, time }, { params }) => queueDetail(state, params.queue, time),
+  services: ({ state }) => servicesThen(state),
+  service: ({ state, time }, { params }) => serviceThen(state, params.service, time),
+  serviceWhy: ({ state, time }, { params }) => serviceWhyThen(state, params.service, time),
+  schedules: ({ state, wall }, { query }) =>
+    schedulesPage([...state.schedules.values()], query, wall),
+  schedule: ({ state, wall }, { params }) =>
+    wholeScheduleView(params.schedule, state.schedules.get(params.schedule), wall),
+};
+
+export async function readMoment<Name extends MomentRoute>(
+  moments: Pick<Moments, "at">,
+  read: MomentRead<Name>,
+): Promise<MomentAnswer> {
+  const moment = await moments.at(read.when);
+  const { asOf, state } = moment;
+  try {
+    return { asOf, view: await readers[read.route](moment, read) };
+  } catch (error) {
+    if (error instanceof NotInState) {
+      return { asOf, missing: { ref: error.ref, nextJob: state.nextJob } };
+    }
+    if (!(error instanceof SkeinError) || error.kind.status !== 404) throw error;
+    // "There is no worker w3" must not be taken for the present.
+    throw new SkeinError(error.code, `As of ${asOf.time}: ${error.message}`, { hint: error.hint });
+  }
+}

@@ -1,0 +1,84 @@
+// What an answer about a moment lacks, and its types (X5). The state does not hold what only a running process
+// knew, so those fields are absent. Clients load this module, so it imports only types.
+
+import type { z } from "zod";
+import type { routes } from "../routes.ts";
+import type { AsOf, MomentRoute } from "./as-of.ts";
+
+const ofTask = ["runMs", "progress", "message"] as const;
+const ofWorker = ["address", "connected", "lastHour", "fault", "copying"] as const;
+
+function inItems<Field extends string>(fields: readonly Field[]): `items.${Field}`[] {
+  return fields.map((field) => `items.${field}` as const);
+}
+
+/** The fields that no answer about a moment has. A dot leads into an object, or into each item of an array. */
+export const absentFields = {
+  status: [
+    "journal.engine",
+    "journal.bytes",
+    "master",
+    "masters",
+    "survives",
+    "archive",
+    "history",
+  ],
+  jobs: [],
+  job: [],
+  tasks: inItems(ofTask),
+  findTasks: inItems(ofTask),
+  task: [...ofTask, "attempts", "result", "error"],
+  why: ["attempts"],
+  workers: inItems(ofWorker),
+  worker: ofWorker,
+  queues: [],
+  queue: [],
+  services: ["items.calls"],
+  service: ["calls", "series", "replicaList.calls"],
+  serviceWhy: [],
+  schedules: [],
+  schedule: [],
+} as const satisfies Record<MomentRoute, readonly string[]>;
+
+/** A task that had ended at the moment lacks these fields, too. Only the archive keeps them. */
+export const absentOnceEnded = ["worker", "inputText", "input", "command"] as const;
+
+interface AbsentOnceEnded {
+  tasks: "items.worker";
+  findTasks: "items.worker";
+  task: "worker";
+}
+
+type Absent<Name extends MomentRoute> =
+  | (typeof absentFields)[Name][number]
+  | (Name extends keyof AbsentOnceEnded ? AbsentOnceEnded[Name] : never);
+
+type Below<Key, Paths> = Paths extends `${Key & string}.${infer Rest}` ? Rest : never;
+
+/** Makes the fields at `Paths` optional. */
+type Lacking<View, Paths> = [Paths] extends [never]
+  ? View
+  : View extends readonly (infer Item)[]
+    ? readonly Lacking<Item, Paths>[]
+    : { [Key in keyof View as Exclude<Key, Paths>]: Lacking<View[Key], Below<Key, Paths>> } & {
+        [Key in keyof View as Extract<Key, Paths>]?: View[Key];
+      };
+
+type Answer<Name extends MomentRoute> = z.output<(typeof routes)[Name]["answer"]>;
+/** Clients give pages as read-only. */
+type Paged<View> = View extends { items: (infer Item)[] }
+  ? Omit<View, "items"> & { readonly items: readonly Item[] }
+  : View;
+
+/** The part of a route's answer that the state fills. */
+export type StateView<Name extends MomentRoute> = Lacking<Paged<Answer<Name>>, Absent<Name>>;
+
+/** A route's answer about a moment: `PastView<"status">`. */
+export type PastView<Name extends MomentRoute> = StateView<Name> & { readonly asOf: AsOf };
+
+/** A route's answer about now or about a moment, for code that shows both. */
+export type AnyView<Name extends MomentRoute> = StateView<Name> & { readonly asOf?: AsOf };
+
+/** An item of a list about now or about a moment: `AnyItem<"workers">`. */
+export type AnyItem<Name extends MomentRoute> =
+  StateView<Name> extends { readonly items: readonly (infer Item)[] } ? Item : never;
