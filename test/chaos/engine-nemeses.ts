@@ -6,30 +6,30 @@ export const engineNemeses = {
   "kill-member": {
     text: "an etcd member is killed and started again",
     etcd: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const at = random.between(0, world.members.length - 1);
       await world.killMember(at);
-      await sleep(random.between(0, 2_000));
+      await hold(random.between(0, 2_000));
       await world.startMember(at);
     },
   },
   "kill-etcd-leader": {
     text: "the etcd leader is killed and started again",
     etcd: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const at = await world.etcd.leader();
       await world.killMember(at);
-      await sleep(random.between(0, 2_000));
+      await hold(random.between(0, 2_000));
       await world.startMember(at);
     },
   },
   "pause-etcd-leader": {
     text: "the etcd leader stands still, and goes on",
     etcd: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const at = await world.etcd.leader();
       world.pauseMember(at);
-      await sleep(random.between(300, 4_000));
+      await hold(random.between(300, 4_000));
       world.resumeMember(at);
     },
   },
@@ -61,22 +61,22 @@ export const engineNemeses = {
   "kill-quorum": {
     text: "two etcd members are killed: nothing can be decided until one is back",
     etcd: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const spared = random.between(0, world.members.length - 1);
       const struck = world.members.map((_, at) => at).filter((at) => at !== spared);
       await Promise.all(struck.map((at) => world.killMember(at)));
-      await sleep(random.between(500, 3_000));
+      await hold(random.between(500, 3_000));
       await Promise.all(struck.map((at) => world.startMember(at)));
     },
   },
   "kill-both-leaders": {
     text: "the leader and the etcd leader are killed together",
     etcd: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const leader = await world.cluster.leader();
       const at = await world.etcd.leader();
       await Promise.all([world.killMaster(leader), world.killMember(at)]);
-      await sleep(random.between(0, 2_000));
+      await hold(random.between(0, 2_000));
       await Promise.all([world.startMaster(leader), world.startMember(at)]);
     },
   },
@@ -84,7 +84,7 @@ export const engineNemeses = {
     text: "the leader does not reach etcd, or does not hear it",
     etcd: true,
     gates: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const { id } = await world.cluster.leader();
       const flows = random.pick([
         { there: "hold", back: "hold" },
@@ -93,7 +93,7 @@ export const engineNemeses = {
         { there: "cut", back: "cut" },
       ] as const);
       world.partition("master", [`${id}|etcd`], { from: [id], to: world.members, ...flows });
-      await sleep(random.between(1_000, 4_000));
+      await hold(random.between(1_000, 4_000));
       world.healLinks();
     },
   },
@@ -101,11 +101,11 @@ export const engineNemeses = {
     text: "no master reaches etcd",
     etcd: true,
     gates: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const from = world.masters.map(({ id }) => id);
       const rule = { from, to: world.members, there: "hold", back: "hold" } as const;
       world.partition("master", ["masters|etcd"], rule);
-      await sleep(random.between(1_000, 3_000));
+      await hold(random.between(1_000, 3_000));
       world.healLinks();
     },
   },

@@ -1,33 +1,32 @@
 /** Graceful disruptions: SIGTERM and `step-down`. */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Nemesis } from "./nemesis.ts";
 
 export const gentleNemeses = {
   "end-leader": {
     text: "the leader is told to end, and started again",
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const leader = await world.cluster.leader();
       await world.endMaster(leader);
-      await sleep(random.between(0, 1_000));
+      await hold(random.between(0, 1_000));
       await world.startMaster(leader);
     },
   },
   "end-standby": {
     text: "a standby is told to end, and started again",
     masters: 2,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const standby = random.pick(await world.cluster.standbys());
       await world.endMaster(standby);
-      await sleep(random.between(0, 500));
+      await hold(random.between(0, 500));
       await world.startMaster(standby);
     },
   },
   "end-worker": {
     text: "a worker is told to end, and started again",
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const id = random.pick(world.workers);
       await world.endWorker(id);
-      await sleep(random.between(0, 500));
+      await hold(random.between(0, 500));
       world.startWorker(id);
     },
   },

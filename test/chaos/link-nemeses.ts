@@ -1,8 +1,7 @@
 /** One-way and two-way partitions (links.ts) that separate masters from workers, from each other or from etcd. */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Random } from "../simulator/random.ts";
 import type { Flow } from "./links.ts";
-import type { Nemesis } from "./nemesis.ts";
+import type { Hold, Nemesis } from "./nemesis.ts";
 import type { World } from "./world.ts";
 
 interface Direction {
@@ -21,9 +20,9 @@ function direction(random: Random): Direction {
   return random.pick([both, both, reset, ...oneWay]);
 }
 
-async function hold(world: World, random: Random): Promise<void> {
+async function healLater(world: World, random: Random, hold: Hold): Promise<void> {
   // Stay below 15 s, after which a silent worker is lost and its tasks may restart.
-  await sleep(random.between(1_000, 5_000));
+  await hold(random.between(1_000, 5_000));
   world.healLinks();
 }
 
@@ -32,45 +31,45 @@ export const linkNemeses = {
     text: "no worker reaches the leader, or hears it",
     masters: 2,
     gates: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const { id } = await world.cluster.leader();
       const rule = { from: world.workers, to: [id], ...direction(random) };
       world.partition("master", [`${id}|workers`], rule);
-      await hold(world, random);
+      await healLater(world, random, hold);
     },
   },
   "cut-leader-standbys": {
     text: "standbys do not reach the leader",
     masters: 2,
     gates: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const { id } = await world.cluster.leader();
       const standbys = await world.cluster.standbys();
       const from = standbys.map((standby) => standby.id);
       const rule = { from, to: [id], ...direction(random) };
       world.partition("master", [`${id}|standbys`], rule);
-      await hold(world, random);
+      await healLater(world, random, hold);
     },
   },
   "cut-leader": {
     text: "nobody reaches the leader: not workers, not clients, not standbys; it still reaches the journal",
     masters: 2,
     gates: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const { id } = await world.cluster.leader();
       world.partition("master", [`${id}|all`], { to: [id], ...direction(random) });
-      await hold(world, random);
+      await healLater(world, random, hold);
     },
   },
   "cut-worker": {
     text: "a worker reaches no master, until it is suspect or lost",
     gates: true,
     silence: true,
-    strike: async (world, random) => {
+    strike: async (world, random, hold) => {
       const id = random.pick(world.workers);
       const to = world.masters.map((master) => master.id);
       world.partition("worker", [id], { from: [id], to, ...direction(random) });
-      await sleep(random.between(2_000, 8_000));
+      await hold(random.between(2_000, 8_000));
       world.healLinks();
     },
   },

@@ -5,6 +5,9 @@
 import type { Random } from "../simulator/random.ts";
 import type { World } from "./world.ts";
 
+/** Waits between a fault and its repair. `ms` is the length in a chaos round; `npm run incidents` waits longer. */
+export type Hold = (ms: number) => Promise<void>;
+
 export interface Nemesis {
   /** A one-sentence description. */
   readonly text: string;
@@ -15,5 +18,5 @@ export interface Nemesis {
   readonly whims?: boolean;
   /** Declares silent workers lost sooner than usual, to keep the round short. */
   readonly silence?: boolean;
-  readonly strike: (world: World, random: Random) => Promise<void>;
+  readonly strike: (world: World, random: Random, hold: Hold) => Promise<void>;
 }

@@ -106,7 +106,7 @@ async function strike(world: World, random: Random, options: RoundOptions): Prom
     if (name === undefined) break;
     const nemesis: Nemesis = nemeses[name];
     options.tell?.(`${name}: ${nemesis.text}`);
-    await nemesis.strike(world, random);
+    await nemesis.strike(world, random, (ms) => sleep(ms));
   }
   return strikes;
 }

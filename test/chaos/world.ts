@@ -12,6 +12,7 @@ import {
   isAlive,
   ProcessCluster,
   until,
+  type ProcessClusterOptions,
 } from "../processes/process-cluster.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { JournalWatch } from "./facts.ts";
@@ -31,6 +32,10 @@ export interface WorldOptions {
   readonly whims: boolean;
   /** Added to the environment of all processes. */
   readonly env: Readonly<Record<string, string>>;
+  /** Replaces options of the cluster. */
+  readonly cluster?: Partial<ProcessClusterOptions>;
+  /** Leaves the journal to the masters, so that their disk can be unmounted. */
+  readonly unwatched?: boolean;
   /** Receives progress messages. */
   readonly tell: (line: string) => void;
 }
@@ -90,7 +95,9 @@ export class World implements AsyncDisposable {
         mkdirSync(folder, { recursive: true });
         return { ...env, ...(whims ? whimsEnv(folder) : {}) };
       },
+      ...this.#options.cluster,
     });
+    if (this.#options.unwatched) return;
     const file = join(this.cluster.dir, "journal.db");
     this.#journal = await JournalWatch.open(this.#etcd?.url(prefix) ?? `sqlite:${file}`);
   }
