@@ -1,0 +1,27 @@
+// The process of one round. side-by-side.ts starts it with the round's name and its options as JSON.
+
+import { development, heldOut } from "./halves.ts";
+import { playRound, type RoundOptions } from "./round.ts";
+import type { Outcome } from "./side-by-side.ts";
+
+const [name, json = "{}"] = process.argv.slice(2);
+const fault = [...development, ...heldOut].find((one) => one.name === name);
+if (!fault) throw new Error(`there is no round "${name}"`);
+// The parent has made the JSON from this type.
+const options = JSON.parse(json) as RoundOptions;
+
+const outcome: Outcome = await playRound(fault, {
+  ...options,
+  started: () => process.send?.("started"),
+}).then(
+  (played) => ({ kind: "played", ...played }),
+  (error: unknown) => ({ kind: "void", why: reasonOf(error) }),
+);
+// Exit explicitly, because Node 20 spins forever in its cleanup after sockets were reset (chaos/links.ts).
+process.send?.(outcome, () => process.exit(0));
+
+/** If the cleanup fails too, the first error is in `suppressed`. */
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return "suppressed" in error ? reasonOf(error.suppressed) : error.message.slice(0, 2_000);
+}
