@@ -18,7 +18,7 @@ export interface Fault {
   readonly strike: (scene: Scene) => Promise<void>;
 }
 
-/** The default is three masters on SQLite, and three workers. */
+/** The default is two masters on SQLite, and three workers. */
 export interface Setup {
   readonly masters?: number;
   readonly workers?: number;
@@ -56,7 +56,8 @@ export function fromNemesis(
     name,
     family,
     text,
-    setup: { etcd, gates, whims },
+    // A third master makes it harder to name the right one, but its start takes time.
+    setup: { etcd, gates, whims, masters: family === "leader" || family === "network" ? 3 : 2 },
     ...due,
     strike: async (scene) => {
       const { world, random } = scene;

@@ -1,4 +1,4 @@
-/** Rounds without a fault, but with much normal activity. None may cause an incident (X16). */
+/** Rounds without a fault, but with much normal activity. None may cause an incident. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { nemeses, type NemesisName } from "../chaos/nemeses.ts";
 import type { Nemesis } from "../chaos/nemesis.ts";
@@ -90,12 +90,13 @@ export const healthyRounds: readonly Fault[] = [
 ];
 
 function gentle(name: NemesisName, shows?: (scene: Scene) => Promise<boolean>): Fault {
-  const { text, etcd = false, strike }: Nemesis = nemeses[name];
+  const { text, etcd = false, masters: least = 1, strike }: Nemesis = nemeses[name];
+  const masters = least + 1;
   return {
     name,
     family,
     text,
-    setup: { etcd },
+    setup: { etcd, masters },
     strike: async (scene) => {
       await scene.repeat(async () => {
         await strike(scene.world, scene.random, (ms) => sleep(ms));

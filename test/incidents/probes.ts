@@ -32,7 +32,8 @@ export class Probes {
   }
 
   masterMissed(): Promise<boolean> {
-    return this.status(({ master, masters }) => master.leads && masters.standingBy.length < 2);
+    const all = this.#world.masters.length - 1;
+    return this.status(({ master, masters }) => master.leads && masters.standingBy.length < all);
   }
 
   workersMissed(count = 1): Promise<boolean> {

@@ -83,7 +83,7 @@ interface Places {
 }
 
 function startWorld(setup: Setup, { folder, disk, cli }: Places): Promise<World> {
-  const { masters = 3, workers = 3, etcd, gates = false, whims = false } = setup;
+  const { masters = 2, workers = 3, etcd, gates = false, whims = false } = setup;
   const workerArgs = ["--data", join(folder, "workers"), ...(setup.workerArgs ?? [])];
   const dir = disk && { dir: mkdtempSync(join(disk.path, "data-")) };
   return World.start({
