@@ -81,7 +81,7 @@ test("a caller is named although a closed connection to another server had its p
   for (let round = 0; round < 20; round++) {
     const closed = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.1" });
     await once(closed, "connect");
-    const localPort = closed.localPort!;
+    const localPort = closed.localPort ?? 0;
     await once(closed.end().resume(), "close");
     const socket = connect({ port: gate.port, host: "127.0.0.1", localPort });
     dialled.add(socket.on("error", () => {}));
