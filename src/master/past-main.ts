@@ -6,6 +6,7 @@ import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
 import { Moments } from "./past/moments.ts";
 import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
+import { waited } from "./past/waited.ts";
 
 type Answers = {
   readonly [Name in QuestionName]: (
@@ -16,6 +17,7 @@ type Answers = {
 
 const answers: Answers = {
   read: readMoment,
+  waited,
   async moment(moments, when) {
     const { state, asOf } = await moments.at(when);
     return { asOf, digest: digest(state, createDigestMemory()) };

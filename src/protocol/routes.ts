@@ -42,6 +42,10 @@ const bulkBody = {
   expectedCount: z.int().min(0).optional(),
   dryRun: z.boolean().default(false),
 };
+const flag = z
+  .enum(["true", "false"])
+  .transform((word) => word === "true")
+  .optional();
 const ownJobs = "A submitter may change only the jobs of its own name.";
 const workerPath = z.object({ worker: name });
 const jobPath = z.object({ job: jobRef });
@@ -50,10 +54,7 @@ const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) })
 /** The query parameters that every GET accepts in addition to its own (L5). */
 export const readQuery = z.object({
   atLeast: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER).optional(),
-  strong: z
-    .enum(["true", "false"])
-    .transform((word) => word === "true")
-    .optional(),
+  strong: flag,
 });
 export type ReadQuery = z.output<typeof readQuery>;
 
@@ -252,8 +253,9 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/why",
     may: may.view,
-    summary: "Explain a task's current state",
+    summary: "Explain a task's current state; ?waited=true adds what it waited for",
     params: taskPath,
+    query: z.object({ waited: flag }),
     answer: whySchema,
   },
   logs: {

@@ -20,6 +20,7 @@ import { protocolVersion } from "../../protocol/messages.ts";
 import { taskState, type WorkerInfo } from "../../protocol/model.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
+import { openHistory, type History } from "../history/history.ts";
 import { ask } from "../loop/ask.ts";
 import type { Master } from "../parts.ts";
 import { InlineLogs } from "../logs/inline-logs.fixture.ts";
@@ -101,6 +102,7 @@ export class ApiWorld {
     options: ApiOptions = {},
     id = "m1",
     store = new MemoryStore(),
+    { keepsHistory = false } = {},
   ): Promise<ApiWorld> {
     const folder = await mkdtemp(join(tmpdir(), "skein-api-"));
     const journal = await openMemoryJournal({ store });
@@ -122,7 +124,8 @@ export class ApiWorld {
       levels: featureLevels,
     };
     const logs = new InlineLogs(join(folder, "logs"));
-    // No snapshots or history are kept.
+    // No snapshots are kept, and a history only for tests that look back.
+    const history = keepsHistory && (await historyIn(folder, journal.journalId));
     const unused = { history: { add() {}, begins() {} }, snapshots: { serve() {}, appended() {} } };
     const wired = await wire({
       identity,
@@ -132,7 +135,14 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: { journal, archive, payloads, logStore: logs, ...unused } as never,
+      stores: {
+        journal,
+        archive,
+        payloads,
+        logStore: logs,
+        ...unused,
+        ...(history && { history }),
+      } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],
@@ -160,6 +170,7 @@ export class ApiWorld {
       wired.peers.stop("the test is over");
       wired.metrics.stop();
       wired.planner.stop();
+      wired.past.stop();
     };
     await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;
@@ -184,6 +195,8 @@ export class ApiWorld {
     this.stopMaster();
     await this.master.relay.stop();
     await this.master.keptLogs.store[Symbol.asyncDispose]();
+    if (Symbol.asyncDispose in this.master.history)
+      await this.master.history[Symbol.asyncDispose]();
     await rm(this.#folder, { recursive: true });
   }
 
@@ -312,6 +325,16 @@ export class ApiWorld {
         });
     });
   }
+}
+
+function historyIn(folder: string, journalId: string): Promise<History> {
+  const retain = { ms: limits.historyMs, bytes: limits.historyBytesMax };
+  return openHistory({
+    dir: join(folder, "history"),
+    journalId,
+    retain,
+    snapshots: async () => [],
+  });
 }
 
 async function lead({ leadership, loop }: Master): Promise<void> {

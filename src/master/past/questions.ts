@@ -3,11 +3,13 @@
 
 import type { Problem } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
-import type { MomentAnswer, MomentRead } from "./read-questions.ts";
+import type { MomentAnswer, MomentRead, Waited, WaitedQuestion } from "./read-questions.ts";
 
 export interface Questions {
   /** Answers a route for a moment. */
   read: { input: MomentRead; answer: MomentAnswer };
+  /** Says what a task waited for. */
+  waited: { input: WaitedQuestion; answer: Waited };
   /** Rebuilds a moment. The digest tells whether two masters agree on it. */
   moment: { input: When; answer: { asOf: AsOf; digest: string } };
 }

@@ -3,6 +3,7 @@
 import type { z } from "zod";
 import type { AsOf, MomentRoute, When } from "../../protocol/past/as-of.ts";
 import type { routes } from "../../protocol/routes.ts";
+import type { WhyView } from "../../protocol/views.ts";
 
 type Parsed<Name extends MomentRoute, Part extends "params" | "query"> =
   (typeof routes)[Name] extends Readonly<Record<Part, infer Schema extends z.ZodType>>
@@ -30,3 +31,21 @@ export type MomentAnswer = { readonly asOf: AsOf } & (
   | { readonly view: object }
   | { readonly missing: MissingJob }
 );
+
+/** From one wall-clock time up to another, which is not part of it. */
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface WaitedQuestion {
+  /** The job's whole id. */
+  readonly job: string;
+  readonly task: number;
+  /** The last moment before the task ended, or the moment that is asked about. */
+  readonly until: When;
+  /** When its earlier attempts ran. Only the archive knows them. */
+  readonly runs: readonly Span[];
+}
+
+export type Waited = NonNullable<WhyView["waited"]>;

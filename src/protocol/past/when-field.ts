@@ -1,4 +1,4 @@
-// The schema of a moment in a request.
+// The schemas of a moment in a request, and in an answer.
 
 import { z } from "zod";
 import { parseWhen } from "./as-of.ts";
@@ -10,3 +10,12 @@ export const when = z
     (text) => parseWhen(text) !== undefined,
     "a time such as 2026-11-17T14:03:00Z, or the id of an event",
   );
+
+/** See `AsOf`. */
+export const asOfSchema = z.object({
+  time: z.string(),
+  batch: z.int(),
+  recorded: z.string(),
+  silentUntil: z.string().optional(),
+  contradiction: z.string().optional(),
+});

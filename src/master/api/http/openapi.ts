@@ -3,10 +3,14 @@
 import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
+import { isMomentRoute, type MomentRoute } from "../../../protocol/past/as-of.ts";
+import { absentFields } from "../../../protocol/past/moment-views.ts";
+import { asOfSchema } from "../../../protocol/past/when-field.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
 import { partyWords } from "../../access/bearer.ts";
 import { JsonText, type Handler } from "./handler.ts";
+import { momentQuery } from "./moment-query.ts";
 import { problemType } from "./problems.ts";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -53,11 +57,12 @@ function operation(name: RouteName, route: Route): Json {
       ...parametersIn("path", route.params),
       ...parametersIn("query", route.query, listTexts),
       ...(route.method === "GET" ? parametersIn("query", readQuery, readTexts) : []),
+      ...(isMomentRoute(name) ? parametersIn("query", momentQuery, { at: atText(name) }) : []),
       ...headersOf(name, route),
     ],
     ...requestBody(route),
     responses: {
-      [route.status ?? 200]: answerOf(route),
+      [route.status ?? 200]: answerOf(route, isMomentRoute(name)),
       ...(name === "payload" ? { 206: { description: "The range asked for" } } : {}),
       ...(hasTag(route)
         ? { 304: { description: "The ETag in If-None-Match is still current" } }
@@ -82,7 +87,17 @@ const listTexts: Readonly<Record<string, string>> = {
   cursor: "The nextCursor of the previous page, with the same query.",
   limit: "The maximum number of items.",
   wait: "The longest time to wait, in milliseconds.",
+  waited:
+    "Also say what the task waited for before its last attempt started. The time of each reason is an estimate.",
 };
+
+function atText(name: MomentRoute): string {
+  const absent = absentFields[name].join(", ");
+  return (
+    "Answer for this moment: a time such as 2026-11-17T14:03:00Z, or the id of an event. " +
+    `The response has the field asOf and the header Skein-At${absent === "" ? "" : `, and lacks ${absent}`}.`
+  );
+}
 
 const readTexts: Readonly<Record<string, string>> = {
   atLeast:
@@ -156,17 +171,20 @@ function bodySchema(route: Route, type: string): Json {
   return { type: "string", description: `${head} line of JSON per input.` };
 }
 
-function answerOf(route: Route): Json {
+function answerOf(route: Route, hasMoments: boolean): Json {
   const content: [string, unknown][] = (route.gives ?? []).map((type) => [
     type,
     { schema: { type: "string", ...(isText(type) ? {} : { format: "binary" }) } },
   ]);
   if (route.answer) {
-    content.push(["application/json", { schema: jsonSchema(route.answer, "output") }]);
+    const { answer } = route;
+    const isPast = hasMoments && answer instanceof z.ZodObject;
+    const schema = isPast ? answer.extend({ asOf: asOfSchema.optional() }) : answer;
+    content.push(["application/json", { schema: jsonSchema(schema, "output") }]);
   }
   return {
     description: route.summary,
-    headers: stampHeaders,
+    headers: hasMoments ? { ...stampHeaders, ...momentHeaders } : stampHeaders,
     content: Object.fromEntries(content),
   };
 }
@@ -184,6 +202,14 @@ const stampHeaders: Json = Object.fromEntries(
       "How stale its state may be, in ms. On a leader, the time since its last append",
   }).map(([name, description]) => [name, { description, schema: { type: "integer" } }]),
 );
+
+const momentHeaders: Json = {
+  "Skein-At": {
+    description:
+      "With at: the moment. Refuse a response without it, because an older master ignores at",
+    schema: { type: "string" },
+  },
+};
 
 function jsonSchema(schema: z.ZodType, io: "input" | "output"): Json {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io, unrepresentable: "any" });

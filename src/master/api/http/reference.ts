@@ -130,6 +130,9 @@ Response headers show how fresh the data is: <code>Skein-Term</code>,
 <code>Skein-Index</code>, <code>Skein-Age-Ms</code>; a GET can ask for fresher data with <code>atLeast=INDEX</code> or
 <code>strong=true</code>. Its <code>ETag</code> sent back as <code>If-None-Match</code> makes it answer 304 when
 nothing has changed.</p>
+<p>The routes that list <code>at</code> can answer for a past moment. Such a response has the field <code>asOf</code>
+and the header <code>Skein-At</code>, and lacks what only a running master knew. All other routes refuse
+<code>at</code>.</p>
 <pre><code>curl -H "Authorization: Bearer $SKEIN_TOKEN" "$SKEIN_URL/v1/jobs?filter=state:failed&amp;limit=20"</code></pre>
 <p>Lists return <code>{items, total, nextCursor}</code>. <code>nextCursor</code>, sent as <code>cursor</code> with the
 same query, is the next page; <code>fields=id,state</code> leaves out the rest; <code>partial</code> says why

@@ -1,5 +1,5 @@
 // The running master's part of a read with `at`: it decides who may ask, and passes the question on to the
-// process of the past. It adds nothing to the answer. It uses its archive only to say why a job is not there.
+// process of the past. It adds nothing of now to the answer.
 
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -9,8 +9,10 @@ import type { Master } from "../../parts.ts";
 import type { MissingJob, MomentRead } from "../../past/read-questions.ts";
 import type { MomentHandler } from "../http/handler.ts";
 import { untilClosed } from "../http/moment-query.ts";
+import { waitedFor } from "../tasks/waited.ts";
 
-export const handleMoment: MomentHandler = async ({ master }, { route, when }, call) => {
+export const handleMoment: MomentHandler = async (context, { route, when }, call) => {
+  const { master } = context;
   // A worker may read itself as it is now, but the past is for viewers.
   requireAccess(call.bearer, { may: may.view, act: "look back" });
   // The cast is safe: `call` was validated by the schemas of this route.
@@ -19,7 +21,9 @@ export const handleMoment: MomentHandler = async ({ master }, { route, when }, c
   const { asOf } = found;
   call.reply.header(atHeader, asOf.time);
   if ("missing" in found) throw await missingJob(master, found.missing, asOf);
-  return { ...found.view, asOf };
+  const { view } = found;
+  if (read.route !== "why" || !read.query.waited || !("task" in view)) return { ...view, asOf };
+  return { ...view, waited: await waitedFor(context, String(view.task), call.reply, asOf), asOf };
 };
 
 /** The state of a moment has only the jobs that were in memory then (X7). */

@@ -23,6 +23,7 @@ import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels } from "./view.ts";
+import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
@@ -37,11 +38,15 @@ interface Live extends Explanation, Outlook {
   readonly isGang: boolean;
 }
 
-export async function handleWhy(context: ApiContext, { params }: Call<"why">): Promise<WhyView> {
+export async function handleWhy(
+  context: ApiContext,
+  { params, query, reply }: Call<"why">,
+): Promise<WhyView> {
   const { task } = params;
   const job = await findJob(context, params.job);
   const said = await explained(context, job, task);
-  return { ...said, ...(await taskCommand(context, job, task)) };
+  const view = { ...said, ...(await taskCommand(context, job, task)) };
+  return query.waited ? { ...view, waited: await waitedFor(context, view.task, reply) } : view;
 }
 
 async function explained(context: ApiContext, job: number, task: number): Promise<WhyView> {

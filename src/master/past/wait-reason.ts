@@ -1,0 +1,106 @@
+// Names the one thing that a task waits for at a moment. `explain` chooses the rule. Its sentences have numbers
+// that change every second, so the texts here are phrases without them, which follow "It waited 8 min".
+
+import { explain, type Reason } from "../../core/explain/explain.ts";
+import { inLine } from "../../core/explain/in-line.ts";
+import { nextStartAt } from "../../core/marks/pace.ts";
+import { couldEverRun, isSuitable, words } from "../../core/placement/filters.ts";
+import type { Amount, Job, State, Worker } from "../../core/state.ts";
+import { isHiddenLabel } from "../../protocol/model.ts";
+
+export interface WaitReason {
+  readonly rule: string;
+  readonly text: string;
+}
+
+export function waitReason(state: State, job: Job, task: number, time: number): WaitReason {
+  const { state: word, reasons } = explain(state, job, task, time);
+  const { queue, concurrency } = job.spec;
+  const found = state.queues.get(queue);
+  if (word === "ready" && found?.paused) {
+    return { rule: "paused", text: `for the paused queue "${queue}" to be resumed` };
+  }
+  const rule = reasons[0]?.rule ?? "";
+  const key = `key "${concurrency?.key}"`;
+  const isQueuesRate = found?.pace && nextStartAt(found.pace) > time;
+  const text = {
+    dependency: `for ${upstreamOf(job)} to end`,
+    unique: "for an earlier job with the same unique name to end",
+    delay: "for its delay to pass",
+    waking: "for the leader to start it",
+    backoff: "in backoff before it was tried again",
+    asks: "for a person to retry it",
+    input: "for an input that its worker could not get",
+    stopping: "for its job to be stopped",
+    unused: "for its service to need another replica",
+    gang: word === "ready" ? "for room for its whole gang" : "for the other members of its gang",
+    queue: `for the limit of running tasks of queue "${queue}"`,
+    concurrency: `for the limit of running tasks of ${key}`,
+    rate: `for the rate of ${isQueuesRate ? `queue "${queue}"` : key}`,
+  }[rule];
+  return text === undefined ? ofWorkers(state, job, task, reasons) : { rule, text };
+}
+
+function upstreamOf({ spec: { after } }: Job): string {
+  const [first] = after;
+  if (!first || after.length > 1) return "the jobs before it";
+  const job = `job ${first.job.slice(0, 8)}`;
+  return first.mode === "each" ? `its task of ${job}` : job;
+}
+
+/** The task is ready, and no limit holds it back. The workers that came closest to taking it give the reason. */
+function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reason[]): WaitReason {
+  const all = [...state.workers.values()].filter((worker) => worker.state !== "gone");
+  if (all.length === 0) return { rule: "workers", text: "for a worker to join" };
+  const suitable = all.filter((worker) => isSuitable(state, job, worker));
+  if (suitable.length === 0) {
+    return all.some((worker) => couldEverRun(state, job, worker))
+      ? { rule: "state", text: "for a worker that takes work" }
+      : { rule: "needs", text: `for a worker with ${needsOf(job, all)}` };
+  }
+  const { queue, priority } = job.spec;
+  const { before, tasks } = inLine(state, job, task, suitable);
+  if (before.some((one) => one.job.spec.priority > priority)) {
+    return { rule: "priority", text: `behind tasks of a higher priority in queue "${queue}"` };
+  }
+  if (tasks > 0) return { rule: "order", text: `behind older tasks of queue "${queue}"` };
+  const has = (name: string) => reasons.some(({ rule }) => rule === name);
+  if (has("order")) return { rule: "waking", text: "for the leader to start it" };
+  if (has("reserved"))
+    return { rule: "reserved", text: "for a worker that was not reserved for larger tasks" };
+  if (!has("free")) return { rule: "asleep", text: "for sleeping tasks like it to wake" };
+  const free = ({ total, used }: Worker, name: string) =>
+    (total.get(name) ?? 0) - (used.get(name) ?? 0);
+  const amounts = lackedByAll(job, suitable, free);
+  return {
+    rule: "free",
+    text: `for a worker with ${amountsText(amounts.length > 0 ? amounts : job.amounts)} free`,
+  };
+}
+
+function needsOf(job: Job, workers: readonly Worker[]): string {
+  const lacked = lackedByAll(job, workers, ({ total }, name) => total.get(name) ?? 0);
+  if (lacked.length > 0) return amountsText(lacked);
+  const labels = Object.entries(job.spec.needs.required)
+    .filter(([name]) => !isHiddenLabel(name))
+    .map(([name, value]) => `label ${name}=${value}`);
+  if (labels.length > 0) return labels.join(" and ");
+  const isLargeEnough = workers.some(({ total }) =>
+    job.amounts.every(([name, amount]) => amount <= (total.get(name) ?? 0)),
+  );
+  return isLargeEnough ? "a newer version of Skein" : amountsText(job.amounts);
+}
+
+function lackedByAll(
+  { amounts }: Job,
+  workers: readonly Worker[],
+  has: (worker: Worker, name: string) => number,
+): Amount[] {
+  return amounts.filter(([name, amount]) => workers.every((worker) => has(worker, name) < amount));
+}
+
+/** "8 GiB" says "memory" by itself. */
+function amountsText(amounts: readonly Amount[]): string {
+  const each = amounts.map(([name, amount]) => words(name, amount).replace(/ memory$/, ""));
+  return each.join(" and ") || "a slot";
+}
