@@ -294,6 +294,25 @@ describe("an `elected` of this master's id that is not its own", () => {
   });
 });
 
+describe("a master without standbys", () => {
+  test("resigns when it is stopped, so that the stop does not look like a crash (X16)", () => {
+    led();
+    leads = true;
+    leadership.leave(() => {});
+    expect(resignedTo).toBe(null);
+  });
+
+  test.each([
+    ["stands at once after its restart", "m2a", true],
+    ["waits for its turn if it was another master that resigned", "m1a", false],
+  ])("%s", (_, incarnation, atOnce) => {
+    state.term = 7;
+    state.elections.push({ term: 7, index: 1, incarnation });
+    leadership.start();
+    expect(stands).toBe(atOnce);
+  });
+});
+
 describe("a leader that steps down", () => {
   const standby = (id: string, applied: number, doubts = 0): Standby => ({
     ...{ id, incarnation: "1", addresses: [], version: "1", levels: [1, 1], clockMs: 0 },

@@ -122,8 +122,16 @@ export class Leadership {
     this.#newsAt = clock.now();
     this.#termAt = clock.now();
     if (state.leader === null && state.term === 0) this.#stand("nobody");
+    else if (state.leader === null && this.#ledBeforeRestart(state)) this.#stand("own");
     else if (state.leader === null) this.#wait(state, "");
     else if (state.leader.id === identity.id) this.#electedAsThis(state.leader);
+  }
+
+  /** Whether the last leader was an earlier process of this master. */
+  #ledBeforeRestart({ masters, elections }: State): boolean {
+    const { id, incarnation } = this.#ports.identity;
+    const last = elections.at(-1)?.incarnation;
+    return last !== undefined && last !== incarnation && last === masters.get(id)?.incarnation;
   }
 
   /** The leader of this term has exited or no longer leads. */
@@ -296,11 +304,17 @@ export class Leadership {
     loop.resign(found.id, answer, asker);
   }
 
-  /** Prepares for shutdown: hands over if there is a standby, and never stands again. */
+  /**
+   * Prepares for shutdown: hands over if there is a standby, and never stands again. Without a standby it
+   * resigns all the same, so that the history tells a stop from a crash (X16).
+   */
   leave(done: () => void): void {
+    const { loop, live } = this.#ports;
     this.#leaving = true;
-    this.#ports.loop.withdraw();
-    this.stepDown(null, () => done());
+    loop.withdraw();
+    const hasStandby = live().some(({ doubts }) => doubts === 0);
+    if (loop.leads && !hasStandby) loop.resign(null, () => done());
+    else this.stepDown(null, () => done());
   }
 
   // ── queries ────────────────────────────────────────────────────────────────────────────

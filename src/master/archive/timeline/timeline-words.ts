@@ -57,8 +57,11 @@ export function noteWords(
         "has been away so long that the cluster no longer waits for it",
       );
     case "master.resigned": {
-      const to = note.to === null ? "any standby" : note.to;
-      return ofMaster(note.master, kind, "info", `hands over leadership to ${to}`);
+      const text =
+        note.to === null
+          ? "stops, with no standby to take over"
+          : `hands over leadership to ${note.to}`;
+      return ofMaster(note.master, kind, "info", text);
     }
     case "cluster.braked":
       return { ...nobody, kind, level: "bad", text: silenceText(note) };
