@@ -32,6 +32,7 @@ import type { Pools } from "./scaling/pools.ts";
 import type { Planner } from "./schedules/planner.ts";
 import type { Services } from "./services/services.ts";
 import type { SnapshotKeeper } from "./snapshots/snapshot-keeper.ts";
+import type { Troubles } from "./troubles/troubles.ts";
 import type { LogRelay } from "./workers/log-relay.ts";
 import type { WorkerSessions } from "./workers/sessions.ts";
 
@@ -106,6 +107,7 @@ export interface Master {
   readonly past: PastAsker;
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
+  readonly troubles: Troubles;
   readonly metrics: Metrics;
   readonly refusals: RefusalLog;
 }

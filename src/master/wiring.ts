@@ -1,5 +1,6 @@
 // Creates the parts of a master and connects them. Their ports look up the other parts only when called.
 
+import { dirname } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import type { State } from "../core/state.ts";
 import { asError } from "../lib/as-error.ts";
@@ -11,6 +12,7 @@ import { limits } from "../protocol/limits.ts";
 import { RefusalLog } from "./access/refusal-log.ts";
 import { unseal } from "./access/sealing.ts";
 import { portProbe, wireBlobs, workerHost } from "./blob-wiring.ts";
+import { watchedProblems } from "./api/cluster/attention.ts";
 import { newJobId } from "./api/jobs/submit.ts";
 import type { Master, Stores } from "./parts.ts";
 import type { Neighbors } from "./disk/neighbors.ts";
@@ -42,6 +44,7 @@ import { Relay } from "./relay/relay.ts";
 import type { LoadedState } from "./replica/replica.ts";
 import { Planner } from "./schedules/planner.ts";
 import { wireServices } from "./service-wiring.ts";
+import { watchTroubles, type Troubles } from "./troubles/troubles.ts";
 import { exitDial } from "./workers/exit-probe.ts";
 import { LogRelay } from "./workers/log-relay.ts";
 import { WorkerSessions } from "./workers/sessions.ts";
@@ -115,6 +118,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
     series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(systemClock),
+    troubles: wireTroubles(options, { loop, peers, metrics }, parts),
     metrics,
     refusals: new RefusalLog({ log, metrics }, systemClock),
   };
@@ -187,6 +191,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       loop.peek((state) => {
         metrics.performed(state, durable, loop.leads);
         parts().workerEnds.performed(state, durable.effects);
+        parts().troubles.evidence.performed(state, durable.effects);
         if (loop.leads) traceQueued(state, durable);
       });
     },
@@ -229,6 +234,22 @@ async function rebuild(
   } catch (error) {
     halt(asError(error));
   }
+}
+
+function wireTroubles(
+  { identity, dir, workersDir }: WiringOptions,
+  { loop, peers, metrics }: Pick<Master, "loop" | "peers" | "metrics">,
+  parts: () => Master,
+): Troubles {
+  return watchTroubles({
+    clock: systemClock,
+    loop,
+    metrics,
+    own: identity.id,
+    dataDir: workersDir === undefined ? dir : dirname(workersDir),
+    live: () => peers.live(),
+    problems: (state) => watchedProblems(parts(), state, loop.time()),
+  });
 }
 
 function wirePlanner({ usage }: WiringOptions, loop: Loop): Planner {
@@ -362,6 +383,8 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       watermark: stores.archive.watermark,
       snapshot: stores.snapshots.newest,
       doubts: parts().loop.doubts,
+      wall: systemClock.wall(),
+      troubles: parts().troubles.watch.offered(),
     }),
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(options)(parts().nearest(address), events),
@@ -377,6 +400,7 @@ function wirePeers(options: WiringOptions, parts: () => Master): Peers {
       disputes.heard();
       stores.snapshots.standbysMoved();
     },
+    onGoodbye: (id) => parts().troubles.evidence.saidGoodbye(id),
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
     fetch: (hash, from, done) => parts().copies.fetch(hash, parts().nearest(from), done),
     onRefused: (code, why) => {

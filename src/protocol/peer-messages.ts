@@ -39,6 +39,21 @@ export interface PeerStanding {
   readonly snapshot: number;
   /** The index of a batch whose digest differs from the standby's even after recomputing it, or 0. */
   readonly doubts: number;
+  /** The standby's wall clock at the time of sending. Masters before 0.6.0 neither send nor read it. */
+  readonly wall?: number;
+  /** The standby's own troubles, until the journal has them and they are over. Also since 0.6.0. */
+  readonly troubles?: readonly PeerTrouble[];
+}
+
+/** A trouble about its sender. It has ages instead of times, because the clocks may differ. */
+export interface PeerTrouble {
+  readonly name: string;
+  readonly level: "warn" | "bad";
+  readonly text: string;
+  readonly hint: string | null;
+  /** How long ago it was first seen, and last seen. */
+  readonly firstMs: number;
+  readonly lastMs: number;
 }
 
 /** Answers `fetch`, fully or in part: these payloads are fsynced on the standby as of index `applied`. */

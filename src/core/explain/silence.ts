@@ -64,7 +64,7 @@ function countPlaces(workers: readonly Labels[], label: string) {
 }
 
 /** Masters and readers may be in different time zones, so the text names its own. */
-function timeOfDay(wall: number): string {
+export function timeOfDay(wall: number): string {
   const seconds = Math.floor(wall / 1_000);
   const parts = [Math.floor(seconds / 3_600) % 24, Math.floor(seconds / 60) % 60, seconds % 60];
   return `${parts.map((part) => String(part).padStart(2, "0")).join(":")} UTC`;

@@ -171,6 +171,7 @@ export class ApiWorld {
       wired.metrics.stop();
       wired.planner.stop();
       wired.past.stop();
+      wired.troubles.watch.stop();
     };
     await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;

@@ -36,6 +36,19 @@ async function all(archive: Archive): Promise<readonly TimelineRow[]> {
 
 export const timelineCases: readonly ArchiveCase[] = [
   {
+    name: "rows about troubles keep their fields, and none is left out",
+    async run({ open }) {
+      await using archive = await open();
+      const words = { name: "WorkerAiling", about: "w1", text: "It ails.", hint: null };
+      const trouble = { ...words, since: "2026-11-17T14:02:00.000Z", until: null };
+      const note = { ...noteEvent("w1"), about: "trouble.began", trouble } as const;
+      const notes = Array.from({ length: limits.timelineRowsMax + 5 }, () => note);
+      archive.add(1, 1_000, [...notes, noteEvent("w2")]);
+      const kept = (await all(archive)).map((row) => row.trouble);
+      deepEqual(kept, [...notes.map(() => trouble), undefined]);
+    },
+  },
+  {
     name: "rows of the timeline follow from what is added, in its order, each in its place",
     async run({ open }) {
       await using archive = await open();

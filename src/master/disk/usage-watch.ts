@@ -19,6 +19,14 @@ export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
   return Math.max(bytes / bytesMax, ofDisk);
 }
 
+/** An archive that is behind or broken holds work back in the same way as a full disk. */
+export function archiveShare({
+  queuedBytes,
+  trouble,
+}: Pick<Archive, "queuedBytes" | "trouble">): number {
+  return Math.max(queuedBytes / archiveQueueMax, trouble === undefined ? 0 : 1);
+}
+
 export interface Usage {
   readonly journalBytes: number;
   /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
@@ -51,9 +59,7 @@ export class UsageWatch {
   }
 
   get usage(): Usage {
-    const behind = this.#archive.queuedBytes / archiveQueueMax;
-    const broken = this.#archive.trouble === undefined ? 0 : 1;
-    return { ...this.#usage, share: Math.max(this.#usage.share, behind, broken) };
+    return { ...this.#usage, share: Math.max(this.#usage.share, archiveShare(this.#archive)) };
   }
 
   /** Tasks that may be assigned in the next turn. */

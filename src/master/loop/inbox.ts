@@ -29,6 +29,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "noteSnapshot",
   "trim",
   "fire",
+  "setTrouble",
 ]);
 
 function isOfTerm({ kind }: Request): boolean {

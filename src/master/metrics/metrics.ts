@@ -14,9 +14,11 @@ import type { AppendResult } from "../../journal/journal.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReason } from "../../protocol/model.ts";
 import { countEnds, storedBit } from "../../protocol/outcome-block.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { Durable, LoopPorts } from "../loop/loop-ports.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
+import { Slowness } from "./slowness.ts";
 import type { Histogram } from "./histogram.ts";
 
 /** Bucket bounds in seconds, from a millisecond to an hour. */
@@ -100,7 +102,10 @@ export class Metrics {
     shortBounds,
   );
   readonly #lagTimer: NodeJS.Timeout;
+  readonly slowAppends = new Slowness(pastLimits.journalSlowMs);
+  readonly slowLoop = new Slowness(pastLimits.eventLoopLagMs);
   #appendAt = 0;
+  #isAppending = false;
   #snapshotIndex = 0;
   /** When this master saw the newest snapshot in the journal, or when it started. */
   snapshotSeenAt = performance.now();
@@ -111,6 +116,7 @@ export class Metrics {
     this.#lagTimer = setInterval(() => {
       const now = performance.now();
       row.observe(Math.max(0, now - due) / 1_000);
+      this.slowLoop.waited(Math.max(0, now - due));
       due = now + lagMs;
     }, lagMs).unref();
   }
@@ -124,12 +130,23 @@ export class Metrics {
     const took = this.#append.at();
     return (expected, batch, done) => {
       const since = (this.#appendAt = performance.now());
+      this.#isAppending = true;
       append(expected, batch, (result: AppendResult) => {
-        took.observe((performance.now() - since) / 1_000);
+        const ms = performance.now() - since;
+        took.observe(ms / 1_000);
+        this.slowAppends.waited(ms);
+        this.#isAppending = false;
         if (result.kind !== "appended") this.#failedAppends.add(1, result.kind);
         done(result);
       });
     };
+  }
+
+  /** Call this once a second. */
+  lookAtSpeed(): void {
+    const now = performance.now();
+    this.slowAppends.look(now, this.#isAppending ? now - this.#appendAt : 0);
+    this.slowLoop.look(now);
   }
 
   /** Counts a batch after it has been performed. */

@@ -2,6 +2,8 @@
 // send more (L11). A malformed message of a known kind ends the connection.
 
 import { hashPattern, namePattern } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { FromStandby, PeerMessage, ToStandby } from "../../protocol/peer-messages.ts";
 import {
   truncateText,
@@ -30,6 +32,8 @@ const fromStandby: Checks<FromStandby> = {
   },
   standing(message) {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
+    if (message["wall"] !== undefined) checkWhole(message, "wall");
+    if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
   },
   have(message) {
     checkHashes(message);
@@ -101,6 +105,20 @@ function checkAddresses(addresses: readonly unknown[]): void {
     if (typeof address !== "string" || address.length > textMax || !URL.canParse(address)) {
       throw wrong("addresses", address, "URLs");
     }
+  }
+}
+
+function checkTroubles(troubles: readonly unknown[]): void {
+  if (troubles.length > limits.troublesMax) throw new MessageError("too many troubles");
+  for (const raw of troubles) {
+    const trouble = asFields(raw, "a trouble");
+    const { level, hint } = trouble;
+    if (level !== "warn" && level !== "bad") throw wrong("level", level, "warn or bad");
+    checkText(trouble, "name");
+    checkText(trouble, "text", pastLimits.troubleTextMax);
+    if (hint !== null) checkText(trouble, "hint", pastLimits.troubleTextMax);
+    checkWhole(trouble, "firstMs");
+    checkWhole(trouble, "lastMs");
   }
 }
 

@@ -4,7 +4,13 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { peerProtocol } from "../../protocol/peer-messages.ts";
-import type { FromStandby, PeerIdentity, ToStandby } from "../../protocol/peer-messages.ts";
+import type {
+  FromStandby,
+  PeerIdentity,
+  PeerStanding,
+  PeerTrouble,
+  ToStandby,
+} from "../../protocol/peer-messages.ts";
 import type { MasterIdentity } from "../replica/replica.ts";
 
 /** A standby's progress, as it last reported it. */
@@ -16,6 +22,7 @@ export interface StandbyProgress {
   readonly snapshot: number;
   /** Index of a batch whose digest differs from the standby's even after a rebuild, or 0. */
   readonly doubts: number;
+  readonly troubles?: readonly PeerTrouble[];
 }
 
 export interface Standby extends StandbyProgress {
@@ -73,7 +80,7 @@ export interface PeersPorts {
   term(): number;
   /** The feature level of this master's state. */
   level(): number;
-  standing(): StandbyProgress;
+  standing(): Omit<PeerStanding, "kind">;
   /** Returns those of the workers that this master currently hears. */
   heard(workers: readonly number[]): readonly number[];
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;
@@ -85,6 +92,8 @@ export interface PeersPorts {
   onHello(standby: Standby): void;
   /** Leader: a standby reported its progress. */
   onStanding(standby: Standby): void;
+  /** Leader: a standby has said goodbye, so it did not die. */
+  onGoodbye?(id: string): void;
   /** Leader: a standby has fsynced these payloads. `applied` was its index at the time. */
   onHave(standby: Standby, hashes: readonly string[], applied: number): void;
   /** Standby: copies a payload from that address. `done(true)` means that it is fsynced here now. */

@@ -36,6 +36,31 @@ test("what a standby has is known soon after it changes", () => {
   expect(leader.standings.length - said).toBe(10);
 });
 
+test("a standby's troubles reach the leader, and leave it again", () => {
+  leader.elect(1, standby);
+  const words = { name: "DiskFull", level: "bad", text: "It is full.", hint: null } as const;
+  const troubles = [{ ...words, firstMs: 12_000, lastMs: 0 }];
+  standby.standing = { ...standby.standing, troubles };
+  net.clock.pass(1_000);
+  expect(leader.peers.live()).toMatchObject([{ troubles }]);
+  standby.standing = { ...standby.standing, troubles: [] };
+  net.clock.pass(1_000);
+  expect(leader.peers.live()).toMatchObject([{ troubles: [] }]);
+});
+
+test("a clock that is set later is noticed, and one late message is not mistaken for that", () => {
+  let offMs = 0;
+  const standing = () => ({ ...standby.standing, wall: net.clock.wall() + offMs });
+  leader.elect(1, new Fellow(net, "c", { standing }));
+  const clockMs = (ms: number, forMs: number) => {
+    offMs = ms;
+    net.clock.pass(forMs);
+    return Math.round((leader.peers.live()[0]?.clockMs ?? NaN) / 1_000);
+  };
+  const seen = [clockMs(0, 2_000), clockMs(-9_000, 500), clockMs(-9_000, 5_000), clockMs(0, 500)];
+  expect(seen.map(Math.abs)).toEqual([0, 0, 9, 0]);
+});
+
 test("a leader that died is told gone as soon as its port refuses, once a term", () => {
   leader.elect(3, standby);
   net.clock.pass(1_000);

@@ -23,6 +23,8 @@ interface Session {
   standby: Standby | null;
   protocol: number;
   heardAt: number;
+  /** The latest differences between its clock and this master's. */
+  clocks: readonly number[];
 }
 
 interface Ask {
@@ -35,6 +37,7 @@ interface Ask {
 const bellMs = 5;
 /** The most hashes in one message, so that many messages fit in a frame. */
 const fetchMax = 1_024;
+const clocksKept = 6;
 
 export class Standbys {
   readonly #ports: PeersPorts;
@@ -149,7 +152,7 @@ export class Standbys {
 
   opened(connection: PeerConnection<ToStandby>): void {
     const heardAt = this.#ports.clock.now();
-    this.#sessions.set(connection, { connection, standby: null, protocol: 0, heardAt });
+    this.#sessions.set(connection, { connection, standby: null, protocol: 0, heardAt, clocks: [] });
   }
 
   received(connection: PeerConnection<ToStandby>, messages: readonly FromStandby[]): void {
@@ -182,6 +185,7 @@ export class Standbys {
       case "hears":
         return this.#hears(standby.id, message.ask, message.workers);
       case "goodbye":
+        this.#ports.onGoodbye?.(standby.id);
         return this.#drop(session, message.reason);
       default:
         message satisfies never;
@@ -237,8 +241,15 @@ export class Standbys {
   }
 
   #stands(session: Session, standby: Standby, said: PeerStanding): void {
-    const { applied, watermark, snapshot, doubts } = said;
-    session.standby = { ...standby, applied, watermark, snapshot, doubts };
+    const { applied, watermark, snapshot, doubts, wall, troubles } = said;
+    if (wall !== undefined) {
+      const difference = Math.round(wall - this.#ports.clock.wall());
+      session.clocks = [...session.clocks.slice(1 - clocksKept), difference];
+    }
+    // A late message makes its sender's clock look behind, so the greatest difference is the truest.
+    const clockMs = session.clocks.length > 0 ? Math.max(...session.clocks) : standby.clockMs;
+    const progress = { applied, watermark, snapshot, doubts, ...(troubles && { troubles }) };
+    session.standby = { ...standby, ...progress, clockMs };
     this.#ports.onStanding(session.standby);
   }
 

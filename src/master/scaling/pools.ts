@@ -62,6 +62,12 @@ export class Pools {
     );
   }
 
+  /** Whether an autoscaler is at work. */
+  isAnyHeard(state: State): boolean {
+    const time = this.#ports.loop.time();
+    return this.#current(state).some(({ lease }) => lease.isHeld(time));
+  }
+
   /** The number of machines by pool and state. */
   counts(state: State): (readonly [count: number, pool: string, state: string])[] {
     return this.#current(state).flatMap(({ pool }) => {

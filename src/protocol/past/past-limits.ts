@@ -23,6 +23,26 @@ export const pastLimits = {
   /** A trouble is journaled when it has lasted this long, and has ended when it has been gone for this long. */
   troubleAfterMs: 10_000,
   troubleGoneMs: 60_000,
+  /** What a restart, a busy moment or a short pause can cause must last this long instead. */
+  troubleReturnMs: 20_000,
+  /** What a drain, a stopped master or an autoscaler can cause must last this long. */
+  troublePlannedMs: 300_000,
+  /** A new leader keeps a trouble open for this long if it has seen too little to judge it. */
+  troubleUndecidedMs: 1_800_000,
+  /** The troubles of one name that are watched at a time, and the characters of a trouble's text. */
+  troublesEachMax: 8,
+  troubleTextMax: 1_000,
+  /** The names of tasks whose recent attempts are remembered. */
+  troubleTasksMax: 200,
+  /** Skein's share of a full disk is added up from at most this many files. */
+  troubleFilesMax: 200_000,
+  /** Failures have stopped after this long without one, or after twice their run time if that is longer. */
+  failuresQuietMs: 30_000,
+  /** These are also the thresholds of the alerts in deploy/prometheus (X14). */
+  diskFullShare: 0.7,
+  archiveBehindBatches: 10_000,
+  journalSlowMs: 50,
+  eventLoopLagMs: 200,
   /** What begins this soon after an incident's beginning belongs to it. */
   incidentJoinMs: 60_000,
   /** A report lists the changes of this time before its span. */

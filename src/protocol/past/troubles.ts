@@ -11,6 +11,7 @@ export const troubleSubjects = {
   QueuePaused: "queue",
   NothingFits: "task",
   ArchiveTrouble: "master",
+  FolderDeleted: "master",
   DiskFull: "master",
   JournalEngine: "master",
   JournalSlow: "master",
@@ -18,10 +19,16 @@ export const troubleSubjects = {
   MasterAway: "master",
   ClockSkew: "master",
   ServiceShort: "service",
+  NoGateway: "cluster",
+  ResultsWait: "cluster",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 
+export function isTroubleName(name: string): name is TroubleName {
+  return Object.hasOwn(troubleSubjects, name);
+}
+
 /** Returns undefined for a name that only a newer version knows. */
 export function subjectOf(name: string): (typeof troubleSubjects)[TroubleName] | undefined {
-  return Object.entries(troubleSubjects).find(([known]) => known === name)?.[1];
+  return isTroubleName(name) ? troubleSubjects[name] : undefined;
 }

@@ -6,12 +6,12 @@ import { explainService } from "../../../core/services/explain.ts";
 import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import type { Master } from "../../parts.ts";
+import { asTrouble, bad, type Problem } from "../../troubles/problem.ts";
 import { explained } from "./view.ts";
 import { lostSecrets, missingGateway } from "./why.ts";
-
-type Problem = Readonly<{ level: "warn" | "bad"; text: string; hint: string; link: string }>;
 
 /** The most services that are reported. */
 const shownMax = 3;
@@ -33,7 +33,8 @@ export function serviceProblems(master: Master, state: State, time: number): Pro
   const missing = services.length > 0 && missingGateway(master);
   if (!missing) return problems;
   const { text, step } = missing;
-  return [{ level: "bad", text, hint: step.command, link: "/services" }, ...problems];
+  const trouble = { name: "NoGateway", about: "", patienceMs: pastLimits.troubleReturnMs } as const;
+  return [asTrouble(bad(text, step.command, "/services"), trouble), ...problems];
 }
 
 /** The problems that the state alone shows. */
@@ -88,5 +89,16 @@ function shortage(
   if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
   const verdict = verdictOf();
   const text = `Service ${verdict.startsWith(`${name} `) ? "" : `${name} `}${verdict}`;
-  return { level: all.some(isHealthy) ? "warn" : "bad", text, hint: `skein why ${name}`, link };
+  const answers = all.some(isHealthy);
+  const problem = {
+    level: answers ? "warn" : "bad",
+    text,
+    hint: `skein why ${name}`,
+    link,
+  } as const;
+  // Whoever deploys sees a start that fails.
+  if (word !== "short") return problem;
+  // A service that still answers is short during every upgrade of its workers.
+  const patienceMs = answers ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
+  return asTrouble(problem, { name: "ServiceShort", about: name, patienceMs });
 }
