@@ -143,6 +143,8 @@ function serviceCallsOf(client: Client) {
     removeSchedule: () => client.removeSchedule("nightly"),
     runSchedule: () => client.runSchedule("nightly"),
     gateways: () => client.gateways(),
+    incidents: () => client.incidents(),
+    report: () => client.report(),
     gatewayBeat: () => client.gatewayBeat("gw", firstBeat),
   };
 }

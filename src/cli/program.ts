@@ -167,6 +167,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/events.ts")).defineEvents,
     },
     {
+      name: "incident",
+      summary: "list what went wrong, or report on it",
+      load: async () => (await import("./commands/past/incident.ts")).defineIncident,
+    },
+    {
       name: "doctor",
       summary: "check for common problems and suggest fixes",
       load: async () => (await import("./commands/doctor.ts")).defineDoctor,

@@ -3,6 +3,7 @@
 
 import type { z } from "zod";
 import type { FoundRecord } from "../protocol/log-record.ts";
+import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 import type { routes } from "../protocol/routes.ts";
 import type { SubmitInput } from "../protocol/job-spec.ts";
 import type {
@@ -195,6 +196,13 @@ export interface PresentClient
   ): Promise<Page<EventView> & { readonly partial?: string }>;
   /** Streams live events until the signal is aborted or the iteration stops. */
   events(options?: EventsOptions & CallOptions): AsyncGenerator<ClusterEvent, void, undefined>;
+  /** Incidents, newest first; by default those of the last week. */
+  incidents(
+    query?: Query<"incidents">,
+    options?: CallOptions,
+  ): Promise<{ readonly items: readonly IncidentView[]; readonly partial?: string }>;
+  /** The report on one incident, or on a span; by default on the last hour. */
+  report(query?: Query<"report">, options?: CallOptions): Promise<ReportView>;
   /** A one-time code that opens the dashboard in a browser. */
   loginCode(options?: CallOptions): Promise<LoginCode>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
@@ -260,6 +268,8 @@ export function createClient(options: ClientOptions): PresentClient | PastClient
 
 /** The extra time allowed for a bulk change. */
 const bulkMs = 300_000;
+/** The extra time allowed for a master to read its history. */
+const reportMs = 60_000;
 /** A stream that sends nothing for this long, not even a heartbeat, is reopened. */
 const streamSilenceMs = 45_000;
 /** The event stream has a heartbeat every second, so its timeout is shorter. */
@@ -288,6 +298,10 @@ function readCalls(ask: AskRoute) {
         options,
       ),
     eventList: (query, options) => ask("events", { query: queryValues(query) }, options),
+    incidents: (query, options) =>
+      ask("incidents", { query: queryValues(query), waitMs: reportMs }, options),
+    report: (query, options) =>
+      ask("report", { query: queryValues(query), waitMs: reportMs }, options),
     workers: (query, options) => ask("workers", { query: queryValues(query) }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),
     workerAttempts: (worker, query, options) =>

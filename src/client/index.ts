@@ -60,6 +60,7 @@ export type {
   SeriesView,
   StreamView,
 } from "../protocol/picture-views.ts";
+export type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 export type {
   ReplicaView,
   ServiceDetailView,

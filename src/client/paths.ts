@@ -76,6 +76,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   masters: ["GET", "/v1/masters"],
   stepDown: ["POST", "/v1/masters/step-down"],
   events: ["GET", "/v1/events"],
+  incidents: ["GET", "/v1/incidents"],
+  report: ["GET", "/v1/report"],
   queues: ["GET", "/v1/queues"],
   overview: ["GET", "/v1/overview"],
   series: ["GET", "/v1/series"],

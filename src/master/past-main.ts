@@ -4,6 +4,8 @@ import { createDigestMemory, digest } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
+import { readArrivals } from "./incidents/arrivals.ts";
+import { countSpan } from "./incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
 import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
 import { waited } from "./past/waited.ts";
@@ -16,6 +18,8 @@ type Answers = {
 };
 
 const answers: Answers = {
+  arrivals: readArrivals,
+  span: countSpan,
   read: readMoment,
   waited,
   async moment(moments, when) {

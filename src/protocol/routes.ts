@@ -9,6 +9,7 @@ import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
+import { incidentRoutes } from "./past/incident-routes.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
@@ -465,6 +466,7 @@ export const routes = {
   ...scheduleRoutes,
   ...poolRoutes,
   ...pictureRoutes,
+  ...incidentRoutes,
   ...tokenRoutes,
 } as const satisfies Record<string, Route>;
 

@@ -63,4 +63,5 @@ export { SkeinError } from "../protocol/errors.ts";
 export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";
 export type { StoredPayload, TaskError } from "../protocol/model.ts";
 export type { AsOf, At, PastView } from "../client/index.ts";
+export type { IncidentView, ReportView } from "../client/index.ts";
 export type { JobView, LogRecord, TaskView, WhyView } from "../client/index.ts";

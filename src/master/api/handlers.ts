@@ -25,6 +25,7 @@ import type { EventStreams } from "./events/streams.ts";
 import type { Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
+import { handleIncidents, handleReport } from "./incidents/incidents.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
 import { handleFreeResults } from "./jobs/free-results.ts";
@@ -91,6 +92,8 @@ export function createHandlers(
     pushLogs: handlePushLogs,
 
     events: (context, call) => handleEvents(context, call, streams),
+    incidents: handleIncidents,
+    report: handleReport,
 
     stream: handleStream,
     grid: handleGrid,

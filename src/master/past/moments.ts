@@ -97,6 +97,11 @@ export class Moments {
     return this.#momentOf(held, until);
   }
 
+  /** One batch as it is stored, or undefined if the history lacks it. */
+  batch(index: number): Promise<StoredBatch | undefined> {
+    return this.#files.batch(index);
+  }
+
   /** The first moment that can be rebuilt. */
   async oldest(): Promise<{ readonly index: number; readonly wall: number }> {
     const snapshots = await listSnapshots(this.#snapshotsDir);

@@ -4,8 +4,11 @@
 import type { Problem } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
 import type { MomentAnswer, MomentRead, Waited, WaitedQuestion } from "./read-questions.ts";
+import type { Arrival, SpanFacts, SpanQuestion } from "./incident-facts.ts";
 
 export interface Questions {
+  arrivals: { input: readonly number[]; answer: Arrival[] };
+  span: { input: SpanQuestion; answer: SpanFacts };
   /** Answers a route for a moment. */
   read: { input: MomentRead; answer: MomentAnswer };
   /** Says what a task waited for. */

@@ -1,4 +1,5 @@
-// The routes for incidents and reports, and their views.
+// The routes for incidents and reports, and their views. Times inside their sentences are in ISO 8601.
+// `withLocalTimes` in local-times.ts shows them by the reader's clock.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
@@ -41,6 +42,8 @@ const reportSchema = z.object({
   errors: z.array(z.object({ count: z.int(), message: z.string() })),
   /** The changes of the ten minutes before. They are not named as the cause. */
   before: z.array(z.object({ at: z.string(), text: z.string() })),
+  /** The changes while it went on. */
+  during: z.array(z.object({ at: z.string(), text: z.string() })),
   /** What the history cannot show. */
   unknown: z.array(z.string()),
 });
@@ -61,7 +64,7 @@ export const incidentRoutes = {
     method: "GET",
     path: "/v1/report",
     may: may.view,
-    summary: "A report on one incident, or on a span of time",
+    summary: "A report on one incident, or on a span; by default the last hour",
     query: z.strictObject({ ...span, incident: z.string().max(32).optional() }),
     answer: reportSchema,
   },

@@ -47,6 +47,11 @@ export const pastLimits = {
   incidentJoinMs: 60_000,
   /** A report lists the changes of this time before its span. */
   incidentBeforeMs: 600_000,
+  /** Incidents are found in this many of the newest rows about troubles, about masters, and about losses. */
+  incidentRowsMax: 5_000,
+  incidentsListed: 200,
+  /** A report counts harm for this long, and says how far it has come. */
+  reportCountMs: 10_000,
 
   // Replays.
   replayTasksMax: 1_000_000,

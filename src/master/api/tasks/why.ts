@@ -181,7 +181,7 @@ function lineText({ before, tasks, jobs }: InLine): string {
 // ── what would let it run ────────────────────────────────────────────────────────────────
 
 /** Turns a suggested change into a sentence and a command. */
-function toStep(change: Change): WhyView["change"][number] {
+export function toStep(change: Change): WhyView["change"][number] {
   switch (change.kind) {
     case "resume":
       return {

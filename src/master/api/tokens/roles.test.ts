@@ -77,6 +77,8 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/services/:service/why": people,
   "PATCH /v1/services/:service": "SOAC",
   "DELETE /v1/services/:service": "SOAC",
+  "GET /v1/incidents": people,
+  "GET /v1/report": people,
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",

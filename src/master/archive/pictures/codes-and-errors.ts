@@ -43,8 +43,8 @@ export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
     const { name, text } = endReason(plain(code));
     if (looked === lookMax) return false;
     looked++;
-    const message = headOf(value) ?? text;
-    const full = `${name}: ${alike(message)}`;
+    const message = errorHead(value) ?? text;
+    const full = `${name}: ${withoutParticulars(message)}`;
     const fingerprint = groups.has(full) || groups.size < groupsMax ? full : `${name}: (others)`;
     const group = groups.get(fingerprint);
     if (group) group.count++;
@@ -74,13 +74,13 @@ const nothing = new Uint8Array(0);
 
 const messageMax = 300;
 
-function headOf(value: Uint8Array): string | undefined {
+export function errorHead(value: Uint8Array): string | undefined {
   const message = errorMessage(value);
   const head = message === undefined ? undefined : firstLine(message);
   return head !== undefined && head.length > messageMax ? `${head.slice(0, messageMax)}…` : head;
 }
 
-function alike(message: string): string {
+export function withoutParticulars(message: string): string {
   return message
     .replace(/"[^"]*"|'[^']*'|`[^`]*`/g, "…")
     .replace(/\b[0-9a-f]{8,}\b|\d+/gi, "#")

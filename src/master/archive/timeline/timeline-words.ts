@@ -250,6 +250,6 @@ function omitted(kind: EventKind, by: string): string {
   return (names[kind] ?? `"${kind}" events occurred`) + (by && ` by ${whom(by)}`);
 }
 
-function counted(count: number, what: string): string {
+export function counted(count: number, what: string): string {
   return count === 1 ? `1 ${what}` : `${count.toLocaleString("en-US")} ${what}s`;
 }

@@ -1,0 +1,136 @@
+// skein incident [ID]: lists the incidents, or prints the report on one of them or on a span.
+
+import type { Command } from "commander";
+import type { IncidentView, ReportView } from "../../../client/index.ts";
+import { withLocalTimes } from "../../../protocol/past/local-times.ts";
+import type { ClusterOptions } from "../../connection/connection.ts";
+import type { Cli } from "../../invocation/cli.ts";
+import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
+import { parseMoment } from "../../past/moment-flag.ts";
+import { usageError } from "../../text/errors.ts";
+import { between, count } from "../../text/format.ts";
+import { fieldList, table, type PageField } from "../../text/render.ts";
+import { terminalText } from "../../text/terminal-text.ts";
+import { linesOf, wrapped } from "../../text/wrap.ts";
+
+interface IncidentOptions extends ClusterOptions {
+  readonly since?: string;
+  readonly until?: string;
+  readonly list?: boolean;
+}
+
+/** The columns that the names of a report's fields take. */
+const namesWidth = "Unknown  ".length;
+
+export function defineIncident(incident: Command, cli: Cli): void {
+  described(
+    incident,
+    "List what went wrong in the last week, or report on one incident or any span.",
+    [
+      "skein incident",
+      "skein incident 4711",
+      "skein incident --since 2h",
+      'skein incident --since "yesterday 22:00" --until 06:00',
+      "skein incident --list --since 30d",
+    ],
+  );
+  clusterOptions(
+    jsonOption(incident)
+      .argument("[id]", "an incident from the list")
+      .option("--since <time>", "report on the span from 14:03, 2h (ago) or an event")
+      .option("--until <time>", "the end of that span; by default now")
+      .option("--list", "list the span's incidents instead of reporting on it"),
+  ).action(async (id: string | undefined, options: IncidentOptions) => {
+    const { signal } = cli.io;
+    const span = {
+      ...(options.since !== undefined && {
+        since: parseMoment(options.since, "--since", cli.io.now()),
+      }),
+      ...(options.until !== undefined && {
+        until: parseMoment(options.until, "--until", cli.io.now()),
+      }),
+    };
+    const hasSpan = Object.keys(span).length > 0;
+    if (id !== undefined && (hasSpan || options.list)) {
+      throw usageError(
+        "An incident has its own span.",
+        "Give either its id, or --since, --until and --list.",
+      );
+    }
+    const client = await cli.client(options);
+    if (id !== undefined || (hasSpan && !options.list)) {
+      const report = await client.report(id === undefined ? span : { incident: id }, { signal });
+      return options.json ? cli.json(report) : void cli.print(reportPage(report, cli));
+    }
+    const list = await client.incidents(span, { signal });
+    if (options.json) return cli.json(list);
+    const [newest] = list.items;
+    if (newest) cli.print(listPage(list.items, cli));
+    if (list.partial !== undefined) cli.say(local(list.partial, cli.io.now()));
+    cli.say(
+      newest
+        ? `The report: skein incident ${newest.id}`
+        : `No incident ${hasSpan ? "in that span" : "in the last week"}.`,
+    );
+  });
+}
+
+/** Sentences quote what people have typed, such as the reason for a pause. */
+function local(sentence: string, today: number): string {
+  return terminalText(withLocalTimes(sentence, today));
+}
+
+function listPage(incidents: readonly IncidentView[], { out, io }: Cli): string {
+  const now = io.now();
+  const what = ({ text, since, findings }: IncidentView) =>
+    local(text, Date.parse(since)) + (findings.length > 1 ? ` (${findings.length - 1} more)` : "");
+  return table<IncidentView>(
+    [
+      { title: "ID", cell: ({ id }) => id },
+      { title: "BEGAN", cell: ({ since }) => local(since, now).replace(/:\d\d$/, "") },
+      {
+        title: "LASTED",
+        cell: ({ since, until }) => (until ? between(since, until, now) : "ongoing"),
+      },
+      { title: "WHAT", cell: what, prose: true },
+    ],
+    incidents,
+    out,
+  );
+}
+
+function reportPage(report: ReportView, { out: style, io }: Cli): string {
+  const said = (text: string) => local(text, Date.parse(report.since));
+  const lines = (texts: readonly string[]) => texts.map(said).join("\n");
+  const changes = (list: ReportView["before"] = []) =>
+    lines(list.map(({ at, text }) => `${at} ${text}`));
+  const todo = report.todo.flatMap(({ text, command }) => [
+    ...wrapped(said(text), style.width - namesWidth),
+    ...(command === null ? [] : [`  ${style.bold(terminalText(command))}`]),
+  ]);
+  const errors = report.errors.map(
+    (one) => `${count(one.count)} × ${terminalText(JSON.stringify(one.message))}`,
+  );
+  const fields: PageField[] = [
+    ["Also", lines(report.findings.slice(1).map(({ text }) => text))],
+    ["When", report.findings.length > 0 ? whenText(report, io.now()) : ""],
+    ["Do", todo.join("\n"), "verbatim"],
+    ["Harm", lines(report.harm)],
+    ["Proof", lines(report.proof)],
+    ["Errors", errors.join("\n")],
+    ["Before", changes(report.before)],
+    ["During", changes(report.during)],
+    ["Unknown", lines(report.unknown)],
+  ];
+  return `${style.bold(linesOf(said(report.text), style).trimEnd())}\n${fieldList(fields, style)}`;
+}
+
+function whenText({ findings }: ReportView, now: number): string {
+  const [since = ""] = findings.map((one) => one.since).toSorted();
+  const ends = findings.flatMap(({ until }) => until ?? []).toSorted();
+  const until = ends.length < findings.length ? undefined : ends.at(-1);
+  if (until === undefined)
+    return `Since ${local(since, now)}, for ${between(since, null, now)} so far.`;
+  const [from, to] = [local(since, now), local(until, Date.parse(since))];
+  return from.endsWith(to) ? `At ${from}.` : `From ${from} to ${to}.`;
+}

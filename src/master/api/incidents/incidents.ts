@@ -1,0 +1,128 @@
+// GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
+// process of the past.
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { parseWhen } from "../../../protocol/past/as-of.ts";
+import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { changeRows } from "../../incidents/changes.ts";
+import type { Finding } from "../../incidents/finding.ts";
+import type { Incident } from "../../incidents/group.ts";
+import { listIncidents, type IncidentList } from "../../incidents/incident-list.ts";
+import { incidentView, reportOf, suspectsOf } from "../../incidents/report.ts";
+import { look } from "../../loop/ask.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { arrivalsOf, nowOf, runningMasters } from "./present.ts";
+
+interface Span {
+  readonly since: number;
+  readonly until: number;
+}
+
+const hourMs = 3_600_000;
+const weekMs = 7 * 24 * hourMs;
+
+export async function handleIncidents(
+  context: ApiContext,
+  { query }: Call<"incidents">,
+): Promise<RouteResponse<"incidents">> {
+  const span = await spanOf(context, query, weekMs);
+  const { incidents, wholeSince } = await incidentsAt(context);
+  const found = incidents.filter((one) => overlaps(one, span)).toReversed();
+  const items = found.slice(0, pastLimits.incidentsListed);
+  const from = Math.max(wholeSince, found[items.length]?.since ?? 0);
+  const partial = `Incidents before ${sentenceTime(from)} may be missing, because there are too many.`;
+  return { items: items.map(incidentView), ...(from > span.since && { partial }) };
+}
+
+export async function handleReport(
+  context: ApiContext,
+  { query }: Call<"report">,
+): Promise<ReportView> {
+  if (query.incident !== undefined && (query.since ?? query.until) !== undefined) {
+    throw new SkeinError("bad_request", "An incident has its own span.", {
+      hint: "Give either the incident, or since and until.",
+    });
+  }
+  const span = await spanOf(context, query, hourMs);
+  const { incidents } = await incidentsAt(context);
+  if (query.incident === undefined) {
+    const found = incidents.filter((one) => overlaps(one, span));
+    // What had been going on before the span is not its news.
+    const ordered = found.toSorted(
+      (a, b) => Number(a.since < span.since) - Number(b.since < span.since),
+    );
+    return report(
+      context,
+      span,
+      ordered.flatMap(({ findings }) => findings),
+    );
+  }
+  const { since, until, findings } = findIncident(incidents, query.incident);
+  const end = Math.min(until ?? Infinity, span.until);
+  return report(context, { since: Math.min(since, end), until: end }, findings);
+}
+
+async function report({ master }: ApiContext, span: Span, findings: readonly Finding[]) {
+  const [rows, facts] = await Promise.all([
+    changeRows(master.archive, span.since - pastLimits.incidentBeforeMs, span.until + 1),
+    master.past.ask("span", { ...span, suspects: suspectsOf(findings) }).catch((error: unknown) => {
+      // The timeline still says what happened.
+      if (error instanceof SkeinError) return error.message;
+      throw error;
+    }),
+  ]);
+  const counts = typeof facts === "string" ? undefined : facts;
+  const now = await look(master, (state, time) => nowOf(master, { state, time }, findings, counts));
+  return reportOf({ ...span, findings, rows, facts, now });
+}
+
+async function incidentsAt({ master, clock }: ApiContext): Promise<IncidentList> {
+  const present = await look(master, (state) => ({
+    elected: new Map(state.elections.map(({ index, incarnation }) => [index, incarnation])),
+    running: runningMasters(master, state),
+  }));
+  const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
+  return listIncidents({ ...present, archive: master.archive, arrivals, now: clock.wall() });
+}
+
+/** The id of any event that belongs to the incident finds it, too. */
+function findIncident(incidents: readonly Incident[], id: string): Incident {
+  const index = Number(/^(\d+)(?:\.\d+)?$/.exec(id)?.[1]);
+  const has = ({ rows }: Finding) => rows.some((row) => row.index === index);
+  const found =
+    incidents.find((one) => one.id === id) ?? incidents.find((one) => one.findings.some(has));
+  if (found) return found;
+  throw new SkeinError("not_found", `There is no incident ${JSON.stringify(id)}.`, {
+    hint: "`skein incident` lists them, and `skein incident --since 2h` reports on any span.",
+  });
+}
+
+function overlaps({ since, until }: Incident, span: Span): boolean {
+  return since <= span.until && (until ?? Infinity) >= span.since;
+}
+
+async function spanOf(
+  context: ApiContext,
+  query: { readonly since?: string | undefined; readonly until?: string | undefined },
+  defaultMs: number,
+): Promise<Span> {
+  const now = context.clock.wall();
+  const until = Math.min(now, (await wallOf(context, query.until)) ?? now);
+  const since = (await wallOf(context, query.since)) ?? until - defaultMs;
+  if (since <= until) return { since, until };
+  const what = since > now ? "begins in the future" : "ends before it begins";
+  throw new SkeinError("bad_request", `That span ${what}.`, { hint: "Give an earlier beginning." });
+}
+
+async function wallOf(
+  { master }: ApiContext,
+  text: string | undefined,
+): Promise<number | undefined> {
+  const when = text === undefined ? undefined : parseWhen(text);
+  if (when === undefined || "wall" in when) return when?.wall;
+  const [row] = (await master.archive.timelineAfter({ index: when.index, n: 0 }, 1)).rows;
+  if (row?.index === when.index) return row.wall;
+  return Date.parse((await master.past.ask("moment", when)).asOf.recorded);
+}

@@ -1,0 +1,92 @@
+// What incidents and reports need to know of the running master.
+
+import { outlook } from "../../../core/explain/outlook.ts";
+import { stuckTasks } from "../../../core/explain/stuck.ts";
+import type { State } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Advice, Now } from "../../incidents/advice.ts";
+import type { Finding } from "../../incidents/finding.ts";
+import type { Master } from "../../parts.ts";
+import type { Arrival, SpanFacts } from "../../past/incident-facts.ts";
+import { mastersIn } from "../cluster/masters.ts";
+import { toStep } from "../tasks/why.ts";
+
+/** A batch never changes. So a list that is read again and again does not keep the process of the past alive. */
+const known = new WeakMap<Master, Map<number, Arrival | undefined>>();
+
+export async function arrivalsOf(
+  master: Master,
+  indexes: readonly number[],
+): Promise<Map<number, Arrival>> {
+  const before = known.get(master);
+  const kept = new Map([...(before ?? [])].filter(([index]) => indexes.includes(index)));
+  const wanted = [...new Set(indexes)].filter((index) => !kept.has(index));
+  try {
+    const read = wanted.length === 0 ? [] : await master.past.ask("arrivals", wanted);
+    for (const index of wanted)
+      kept.set(
+        index,
+        read.find((one) => one.index === index),
+      );
+  } catch (error) {
+    // The list can do without these details, and the next one asks again.
+    if (!(error instanceof SkeinError)) throw error;
+  }
+  known.set(master, kept);
+  return new Map([...kept.values()].flatMap((one) => (one ? [[one.index, one]] : [])));
+}
+
+/** The masters that this one knows to be running, with their incarnations. */
+export function runningMasters(master: Master, state: State): Map<string, string> {
+  const running = mastersIn(master, state).filter(
+    (one) => one.state === "leading" || one.state === "standing by",
+  );
+  return new Map(running.map(({ id, incarnation }) => [id, incarnation]));
+}
+
+export function nowOf(
+  master: Master,
+  { state, time }: { readonly state: State; readonly time: number },
+  findings: readonly Finding[],
+  facts: SpanFacts | undefined,
+): Now {
+  const paused = [...state.queues.values()].filter((queue) => queue.paused);
+  const isStuck = findings.some(({ kind, until }) => kind === "NothingFits" && until === null);
+  const ids = [
+    ...(facts?.blamed.jobs.map(({ id }) => id) ?? []),
+    ...(facts?.newCode.map(({ job }) => job) ?? []),
+  ];
+  return {
+    workers: new Map([...state.workers.values()].map((worker) => [worker.info.id, worker.state])),
+    masters: new Set(runningMasters(master, state).keys()),
+    leader: state.leader?.id ?? null,
+    pausedQueues: new Set(paused.map(({ name }) => name)),
+    jobs: jobStates(state, new Set(ids)),
+    remedies: isStuck ? remediesOf(state, time) : new Map(),
+  };
+}
+
+function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
+  const states = new Map<string, "unfinished" | "retried">();
+  if (ids.size === 0) return states;
+  for (const { id, ended, spec } of state.jobs.values()) {
+    if (ended === "" && ids.has(id)) states.set(id, "unfinished");
+    if (spec.retryOf !== null && ids.has(spec.retryOf)) states.set(spec.retryOf, "retried");
+  }
+  return states;
+}
+
+function remediesOf(state: State, time: number): Map<string, Advice[]> {
+  const stuck = stuckTasks(state, new Map()).slice(0, 10);
+  return new Map(
+    stuck.map(({ job }) => {
+      const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+      const cancel = {
+        text: "Or cancel the job.",
+        command: `skein job cancel ${job.id.slice(0, 8)}`,
+      };
+      return [job.spec.task, [...outlook(state, job, task, time).change.map(toStep), cancel]];
+    }),
+  );
+}

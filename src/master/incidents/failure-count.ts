@@ -1,0 +1,44 @@
+// Counts failed attempts by their error, and failed tasks by their job.
+
+import type { Job } from "../../core/state.ts";
+import { endReason } from "../../protocol/model.ts";
+import { errorHead, withoutParticulars } from "../archive/pictures/codes-and-errors.ts";
+import type { ErrorCount, FailedJob, Failures } from "../past/incident-facts.ts";
+
+/** The jobs and the errors that are told apart, and how many of them a report names. */
+const keptMax = 10_000;
+const shownMax = 5;
+
+export class FailureCount {
+  readonly #jobs = new Map<string, FailedJob>();
+  readonly #errors = new Map<string, ErrorCount>();
+  #attempts = 0;
+  #tasks = 0;
+
+  get attempts(): number {
+    return this.#attempts;
+  }
+
+  add({ id, spec }: Job, end: { code: number; error: Uint8Array | null }, isLast: boolean): void {
+    const reason = endReason(end.code);
+    if (reason.charged) this.#attempts++;
+    const message = (end.error && errorHead(end.error)) || reason.text;
+    const alike = withoutParticulars(message);
+    const error = this.#errors.get(alike) ?? { message, count: 0 };
+    if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
+    if (!isLast) return;
+    this.#tasks++;
+    const job = this.#jobs.get(id) ?? { id, task: spec.task, failed: 0 };
+    if (job.failed++ === 0 && this.#jobs.size < keptMax) this.#jobs.set(id, job);
+  }
+
+  result(): Failures {
+    return {
+      attempts: this.#attempts,
+      tasks: this.#tasks,
+      jobs: [...this.#jobs.values()].toSorted((a, b) => b.failed - a.failed).slice(0, shownMax),
+      jobCount: this.#jobs.size,
+      errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
+    };
+  }
+}

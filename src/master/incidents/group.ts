@@ -1,0 +1,148 @@
+// Groups findings into incidents (X15). One thing is one finding, so a finding first absorbs its own echoes.
+// Then whatever began within a minute forms an incident, with the likeliest root first.
+
+import { formatPosition } from "../../protocol/outcome-stream.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { subjectOf } from "../../protocol/past/troubles.ts";
+import { isBefore } from "../archive/timeline/timeline-order.ts";
+import { absorb, endOf, type Finding } from "./finding.ts";
+import { mergeLosses } from "./lost-workers.ts";
+import { mergeTroubles } from "./trouble-findings.ts";
+
+export interface Incident {
+  readonly id: string;
+  readonly since: number;
+  readonly until: number | null;
+  readonly findings: readonly Finding[];
+}
+
+/** A kind can cause those after it, but seldom those before it. */
+const rootsFirst = [
+  "DiskFull",
+  "ArchiveTrouble",
+  "JournalEngine",
+  "LeaderLost",
+  "LeaderSilent",
+  "WorkersSilent",
+  "WorkerLost",
+  "WorkerAiling",
+  "WorkerSilent",
+  "WorkerFailing",
+  "TaskFailing",
+  "QueuePaused",
+  "MasterAway",
+  "JournalSlow",
+  "EventLoopLag",
+  "ClockSkew",
+  "NoWorker",
+  "NothingFits",
+  "ServiceShort",
+];
+/** Masters notice one event at slightly different times. */
+const atOnceMs = 5_000;
+
+/** Returns the incidents, oldest first. */
+export function incidentsOf(findings: readonly Finding[]): Incident[] {
+  const groups: Finding[][] = [];
+  let closes = -Infinity;
+  for (const finding of withoutEchoes(findings).toSorted((a, b) => a.began[0] - b.began[0])) {
+    const [first, last] = finding.began;
+    if (first > closes) groups.push([]);
+    // Nothing is noticed while no master leads, so the minute begins again with the election.
+    if (first > closes || isLeader(finding)) {
+      closes = Math.max(closes, last + pastLimits.incidentJoinMs);
+    }
+    groups.at(-1)?.push(finding);
+  }
+  const taken = new Set<number>();
+  return groups.map((group) => {
+    const row = group.flatMap(({ rows }) => rows).reduce((a, b) => (isBefore(a, b) ? a : b));
+    // One batch can record troubles that began at very different times.
+    const id = taken.has(row.index) ? formatPosition(row) : String(row.index);
+    taken.add(row.index);
+    const since = Math.min(...group.map((one) => one.since));
+    return { id, since, until: endOf(group), findings: rootFirst(merged(group)) };
+  });
+}
+
+function isLeader({ kind }: Finding): boolean {
+  return kind === "LeaderLost" || kind === "LeaderSilent";
+}
+
+function withoutEchoes(findings: readonly Finding[]): Finding[] {
+  const left = new Set(findings);
+  const bySubject = new Map<string, Finding[]>();
+  for (const finding of findings) {
+    const [subject = ""] = finding.about;
+    const same = bySubject.get(subject);
+    if (same) same.push(finding);
+    else bySubject.set(subject, [finding]);
+  }
+  return findings.toSorted(byRank).flatMap((root) => {
+    if (!left.delete(root)) return [];
+    const near = root.about.flatMap((subject) => bySubject.get(subject) ?? []);
+    const echoes = near.filter((one) => isEcho(root, one) && left.delete(one));
+    return [echoes.length === 0 ? root : absorb(root, echoes)];
+  });
+}
+
+/** Whether `other`, which is about the same worker or master, is only another sign of `root`. */
+function isEcho(root: Finding, other: Finding): boolean {
+  const beginsBy = (wall: number) =>
+    other.since >= root.since - atOnceMs && other.since <= wall + atOnceMs;
+  const overlaps =
+    other.since <= (root.until ?? Infinity) + atOnceMs &&
+    root.since <= (other.until ?? Infinity) + atOnceMs;
+  switch (other.kind) {
+    case "MasterAway":
+      return isLeader(root) && beginsBy(root.back ?? Infinity);
+    case "JournalSlow":
+    case "EventLoopLag":
+      // A process that stood still finds afterwards that everything took long.
+      return root.kind === "LeaderSilent" && beginsBy(root.recorded + pastLimits.incidentJoinMs);
+    case "WorkerSilent":
+      return (root.kind === "WorkerLost" || root.kind === "WorkersSilent") && overlaps;
+    case "WorkerLost":
+      return root.kind === "WorkersSilent" && overlaps;
+    default:
+      return false;
+  }
+}
+
+/** Findings of one kind become one if they began at once, or are about the same worker or master. */
+function merged(group: readonly Finding[]): Finding[] {
+  const alike: [Finding, ...Finding[]][] = [];
+  for (const finding of group) {
+    const { kind, about, since } = finding;
+    const canMerge = kind === "WorkerLost" || ["worker", "master"].includes(subjectOf(kind) ?? "");
+    const isLike = (one: Finding) =>
+      one.kind === kind && (Math.abs(one.since - since) <= atOnceMs || one.about[0] === about[0]);
+    const same = canMerge ? alike.find((ones) => ones.some(isLike)) : undefined;
+    if (same) same.push(finding);
+    else alike.push([finding]);
+  }
+  return alike.map(([first, ...others]) => {
+    if (others.length === 0) return first;
+    return (first.kind === "WorkerLost" ? mergeLosses : mergeTroubles)(first, others);
+  });
+}
+
+function rootFirst(findings: readonly Finding[]): Finding[] {
+  const sorted = findings.toSorted(byRank);
+  const [first] = sorted;
+  if (first?.kind !== "LeaderSilent") return sorted;
+  // A master that was slow before it fell silent has probably lost its term by that.
+  const slow = sorted.find(
+    ({ kind, since }) => (kind === "JournalSlow" || kind === "EventLoopLag") && since < first.since,
+  );
+  return slow ? [slow, ...sorted.filter((one) => one !== slow)] : sorted;
+}
+
+function byRank(a: Finding, b: Finding): number {
+  return rankOf(a) - rankOf(b) || a.since - b.since;
+}
+
+/** A kind that only a newer version knows comes last. */
+function rankOf({ kind }: Finding): number {
+  return rootsFirst.includes(kind) ? rootsFirst.indexOf(kind) : rootsFirst.length;
+}

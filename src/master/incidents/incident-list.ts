@@ -1,0 +1,79 @@
+// Computes the incidents from the timeline. They are stored nowhere, so every master finds the same (X17).
+
+import type { EventKind } from "../../protocol/event.ts";
+import type { Term } from "../../protocol/filter.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import type { ArchiveReads, TimelineRow } from "../archive/archive.ts";
+import { isBefore } from "../archive/timeline/timeline-order.ts";
+import type { Arrival } from "../past/incident-facts.ts";
+import type { Finding } from "./finding.ts";
+import { incidentsOf, type Incident } from "./group.ts";
+import { batchesOf, leaderFinding, takeoversIn, type LeaderEvidence } from "./leaders.ts";
+import { lostWorkersIn } from "./lost-workers.ts";
+import { troublesIn } from "./trouble-findings.ts";
+
+export interface ListSources extends Pick<LeaderEvidence, "elected" | "running" | "now"> {
+  readonly archive: Pick<ArchiveReads, "timeline">;
+  readonly arrivals: (indexes: readonly number[]) => Promise<ReadonlyMap<number, Arrival>>;
+}
+
+export interface IncidentList {
+  /** Oldest first. */
+  readonly incidents: readonly Incident[];
+  /** Incidents before this time may be missing, because there are too many rows. */
+  readonly wholeSince: number;
+}
+
+/** Each group is read by itself, so that a flood in one does not push out the others. */
+const groups: readonly (readonly EventKind[])[] = [
+  ["trouble.began", "trouble.ended"],
+  ["master.elected", "master.resigned", "master.joined", "master.left"],
+  ["worker.lost"],
+];
+const workerKinds = ["worker.joined", "worker.suspect", "worker.back", "worker.draining"] as const;
+/** The history is asked about this many of the newest takeovers. */
+const takeoversRead = 100;
+/** A master that resigned and is back this soon was restarted on purpose. */
+const restartMs = 300_000;
+
+export async function listIncidents(sources: ListSources): Promise<IncidentList> {
+  const limit = pastLimits.incidentRowsMax;
+  const read = (kinds: readonly EventKind[]) =>
+    sources.archive.timeline({ limit, terms: [kindIs(kinds)] });
+  const pages = await Promise.all(groups.map(read));
+  const cuts = pages.flatMap(({ rows, total }) => (total > limit ? rows.slice(-1) : []));
+  const isAnyAboutWorkers = pages.some(({ rows }) => rows.some(({ master }) => master === ""));
+  if (isAnyAboutWorkers) pages.push(await read(workerKinds));
+  const rows = pages.flatMap((page) => page.rows).toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
+  const ofMasters = rows.filter(({ kind, master }) => kind.startsWith("master.") && master !== "");
+
+  const troubles = troublesIn(rows);
+  const takeovers = takeoversIn(ofMasters);
+  const arrivals = await sources.arrivals(takeovers.slice(-takeoversRead).flatMap(batchesOf));
+  const absences = troubles.filter(({ kind }) => kind === "MasterAway");
+  const evidence = { ...sources, arrivals, absences };
+  const findings = [
+    ...takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []),
+    ...lostWorkersIn(rows),
+    ...troubles.filter((trouble) => !isRestart(trouble, ofMasters, sources.now)),
+  ];
+  return {
+    incidents: incidentsOf(findings),
+    wholeSince: Math.max(0, ...cuts.map(({ wall }) => wall)),
+  };
+}
+
+export function kindIs(kinds: readonly EventKind[]): Term {
+  return { kind: "is", field: "kind", not: false, values: kinds };
+}
+
+function isRestart(trouble: Finding, rows: readonly TimelineRow[], now: number): boolean {
+  const { kind, about, since, until } = trouble;
+  if (kind !== "MasterAway" || (until ?? now) - since > restartMs) return false;
+  return rows.some(
+    (row) =>
+      row.kind === "master.resigned" &&
+      about.includes(row.master) &&
+      Math.abs(row.wall - since) < pastLimits.troubleAfterMs,
+  );
+}

@@ -1,0 +1,192 @@
+// Finds the leaders that ended without resigning (X15), and tells what became of them. A process gets a new
+// incarnation at each start. So a leader that returns with a new one has died, and a leader that returns with
+// its old one only stood still or was cut off.
+
+import { limits } from "../../protocol/limits.ts";
+import { sentenceTime } from "../../protocol/past/local-times.ts";
+import type { TimelineRow } from "../archive/archive.ts";
+import type { Arrival } from "../past/incident-facts.ts";
+import { took, type Fate, type Finding } from "./finding.ts";
+
+/** An election that followed another one, with no resignation between the two. */
+export interface Takeover {
+  /** The election of the leader that ended, and that of its successor. */
+  readonly old: TimelineRow;
+  readonly next: TimelineRow;
+  /** The successor's last arrival before, and the old leader's first arrival after. */
+  readonly nextBefore: TimelineRow | undefined;
+  readonly oldAfter: TimelineRow | undefined;
+  /** The cluster stopped waiting for the old leader before it arrived again. */
+  readonly wasForgotten: boolean;
+  /** The other masters that the cluster knew. */
+  readonly standbys: readonly string[];
+}
+
+export interface LeaderEvidence {
+  readonly arrivals: ReadonlyMap<number, Arrival>;
+  /** The incarnation that won the election in each batch. The state keeps this longer than the history. */
+  readonly elected: ReadonlyMap<number, string>;
+  /** The masters that are known to run now, with their incarnations. */
+  readonly running: ReadonlyMap<string, string>;
+  /** The `MasterAway` troubles. */
+  readonly absences: readonly Finding[];
+  readonly now: number;
+}
+
+/** A live standby takes over much sooner than this, unless it cannot write either. */
+const journalSilenceMs = 8_000;
+/** By then the leader has surely written `master.left` for a master that stayed away. */
+const forgottenMs = limits.masterForgottenMs + 60_000;
+
+/** `rows` are those about masters, oldest first. */
+export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
+  const takeovers: Takeover[] = [];
+  const arrived = new Map<string, TimelineRow>();
+  let old: TimelineRow | undefined;
+  for (const [i, row] of rows.entries()) {
+    if (row.kind === "master.elected" && old) {
+      const { master } = old;
+      const after = rows.slice(i).filter((one) => one.master === master);
+      takeovers.push({
+        old,
+        next: row,
+        nextBefore: arrived.get(row.master),
+        oldAfter: after.find(isArrival),
+        wasForgotten: after[0]?.kind === "master.left",
+        standbys: [...arrived.keys()].filter((id) => id !== master),
+      });
+    }
+    if (row.kind === "master.elected") old = row;
+    if (row.kind === "master.resigned") old = undefined;
+    if (row.kind === "master.left") arrived.delete(row.master);
+    if (isArrival(row)) arrived.set(row.master, row);
+  }
+  return takeovers;
+}
+
+function isArrival({ kind }: TimelineRow): boolean {
+  return kind === "master.elected" || kind === "master.joined";
+}
+
+/** The batches that `leaderFinding` wants to know more about. */
+export function batchesOf({ next, nextBefore, oldAfter }: Takeover): number[] {
+  return [next, nextBefore, oldAfter].flatMap((row) => (row ? [row.index] : []));
+}
+
+/** Returns undefined if the leader may just as well have been stopped. */
+export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Finding | undefined {
+  const { old, next, standbys } = takeover;
+  const arrival = evidence.arrivals.get(next.index);
+  const isAlone = standbys.length === 0 && old.master === next.master;
+  const last = Math.min(arrival?.wallBefore ?? next.wall, next.wall);
+  const gap = arrival?.wallBefore == null ? null : next.wall - last;
+  const { fate, back } = fateOf(takeover, evidence, gap);
+  if (isAlone && fate === "died" && arrival?.followsOld !== false) return undefined;
+  const facts = { old: old.master, next: next.master, last, elected: next.wall, gap, back };
+  return {
+    kind: fate === "silent" || fate === "journal" ? "LeaderSilent" : "LeaderLost",
+    about: [old.master],
+    ...(fate === "all" && { alsoDown: standbys }),
+    text: isAlone && fate === "died" ? aloneText(facts) : textOf(fate, facts),
+    since: last,
+    until: next.wall,
+    // A master without standbys writes nothing while it is idle, so its last batch says little.
+    began: [isAlone ? next.wall : last, next.wall],
+    rows: [next],
+    recorded: next.wall,
+    proof: [proofOf(fate, facts)],
+    fate,
+    back,
+  };
+}
+
+function fateOf(
+  takeover: Takeover,
+  evidence: LeaderEvidence,
+  gap: number | null,
+): { fate: Fate; back: number | null } {
+  const { old, next, nextBefore, oldAfter, standbys } = takeover;
+  const isNew = (before?: TimelineRow, after?: TimelineRow) => {
+    const [was, is] = [incarnationOf(before, evidence), incarnationOf(after, evidence)];
+    return was === undefined || is === undefined ? undefined : was !== is;
+  };
+  const isLong = gap !== null && gap > journalSilenceMs;
+  const nextIsNew = isNew(nextBefore, next) === true;
+  const silent = { fate: isLong && !nextIsNew ? "journal" : "silent", back: next.wall } as const;
+  const hasRestarted = oldAfter && isNew(old, oldAfter) !== false;
+  if (oldAfter && !hasRestarted) return { ...silent, back: oldAfter.wall };
+  if (old.master !== next.master && cameBackAlive(takeover, evidence, gap)) return silent;
+  const back = oldAfter?.wall ?? null;
+  // A live standby would have taken over, so it must have been down too.
+  const areAllDown = nextIsNew && standbys.length > 0 && (gap ?? 0) >= limits.standAfterMs;
+  if (areAllDown) return { fate: "all", back };
+  // A standby takes over this soon only if it has found the leader's port closed.
+  const hasExited = gap !== null && gap < limits.leaseMs;
+  const runsAnew = evidence.running.has(old.master);
+  return { fate: hasRestarted || hasExited || runsAnew ? "died" : "gone", back };
+}
+
+function incarnationOf(row: TimelineRow | undefined, { arrivals, elected }: LeaderEvidence) {
+  if (!row) return undefined;
+  const won = row.kind === "master.elected" ? elected.get(row.index) : undefined;
+  return won ?? arrivals.get(row.index)?.incarnations[row.master];
+}
+
+/** A process that returns writes no row. It shows by what is not written, or by running now. */
+function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence, gap: number | null): boolean {
+  const { old, next, oldAfter, wasForgotten } = takeover;
+  const running = evidence.running.get(old.master);
+  if (running !== undefined && !oldAfter) return running === incarnationOf(old, evidence);
+  if (wasForgotten || (gap !== null && gap < limits.leaseMs)) return false;
+  const restarted = oldAfter?.wall ?? evidence.now;
+  const absence = evidence.absences.find(
+    ({ about, since }) => about.includes(old.master) && since > old.wall && since < restarted,
+  );
+  if (absence) return absence.until !== null && absence.until < restarted - journalSilenceMs;
+  return restarted - next.wall > forgottenMs;
+}
+
+// ── words ────────────────────────────────────────────────────────────────────────────────
+
+interface Facts {
+  readonly old: string;
+  readonly next: string;
+  /** The old leader's last batch, or the election if that is not known. */
+  readonly last: number;
+  readonly elected: number;
+  readonly gap: number | null;
+  readonly back: number | null;
+}
+
+function aloneText({ old, last, elected }: Facts): string {
+  const between = `${sentenceTime(last)}, its last batch, and ${sentenceTime(elected)}`;
+  return `Master ${old} died some time between ${between}, when it was back.`;
+}
+
+function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
+  const at = sentenceTime(last);
+  const after = gap === null ? "" : ` after ${took(gap)}`;
+  const leads = old === next ? "It was elected again" : `${next} took over`;
+  const returned = back === null ? "has not come back" : `came back at ${sentenceTime(back)}`;
+  switch (fate) {
+    case "died":
+      return `Leader ${old} died at ${at}. ${leads}${after}.${old === next ? "" : ` ${old} ${returned}.`}`;
+    case "gone":
+      return `Leader ${old} has been gone since ${at}: it died or was cut off. ${leads}${after}.`;
+    case "silent":
+      return `Leader ${old} fell silent at ${at}, but its process stayed alive. ${leads}${after}.`;
+    case "all":
+      return `All masters were down from ${at}, when ${old} led. ${next} started again and led${after}.`;
+    case "journal":
+      return `No master wrote to the journal for ${took(gap ?? 0)} from ${at}, although leader ${old} stayed alive. ${leads}.`;
+    default:
+      return fate satisfies never;
+  }
+}
+
+function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
+  const election = `${next} was elected at ${sentenceTime(elected)}, and ${old} had not resigned.`;
+  if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
+  if (back !== null) return `${election} ${old} came back as a new process.`;
+  return fate === "died" ? `${election} Only a closed port causes so fast an election.` : election;
+}

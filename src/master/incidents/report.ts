@@ -1,0 +1,174 @@
+// Writes the report on an incident or a span. The first line says what the history shows, a conclusion begins
+// with "Probably", and what cannot be known is said to be unknown (X18).
+
+import type { IncidentView, ReportView } from "../../protocol/past/incident-routes.ts";
+import { sentenceTime } from "../../protocol/past/local-times.ts";
+import type { TimelineRow } from "../archive/archive.ts";
+import { counted } from "../archive/timeline/timeline-words.ts";
+import type { SpanFacts, Suspects } from "../past/incident-facts.ts";
+import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
+import { changesOf, type Change } from "./changes.ts";
+import type { Finding } from "./finding.ts";
+import type { Incident } from "./group.ts";
+import { comparisons, harmOf } from "./harm.ts";
+
+export interface ReportSources {
+  readonly since: number;
+  readonly until: number;
+  readonly findings: readonly Finding[];
+  /** The rows of changes, from ten minutes before the span to its end. */
+  readonly rows: readonly TimelineRow[];
+  /** The counts, or the sentence that says why there are none. */
+  readonly facts: SpanFacts | string;
+  readonly now: Now;
+}
+
+const findingsMax = 50;
+const proofsEach = 3;
+const changesMax = 10;
+/** While one of these goes on, the master may refuse submits and the gateways may fail calls. */
+const refusing = ["LeaderLost", "LeaderSilent", "DiskFull", "ArchiveTrouble"];
+/** The finding itself names the reason, or the person who gave it. */
+const selfExplaining = ["QueuePaused", "NothingFits", "WorkerAiling", "JournalEngine", "NoWorker"];
+
+export function incidentView({ id, since, until, findings }: Incident): IncidentView {
+  const views = findings.slice(0, findingsMax).map(findingView);
+  return {
+    id,
+    since: iso(since),
+    until: until === null ? null : iso(until),
+    text: views[0]?.text ?? "",
+    findings: views,
+  };
+}
+
+export function suspectsOf(findings: readonly Finding[]): Suspects {
+  const of = (...kinds: string[]) => [
+    ...new Set(findings.filter(({ kind }) => kinds.includes(kind)).flatMap(({ about }) => about)),
+  ];
+  return { workers: of("WorkerFailing"), tasks: of("TaskFailing"), queues: of("QueuePaused") };
+}
+
+export function reportOf(sources: ReportSources): ReportView {
+  const { since, until, now } = sources;
+  const facts = typeof sources.facts === "string" ? undefined : sources.facts;
+  const findings = sources.findings.slice(0, findingsMax);
+  const suspects = suspectsOf(findings);
+  const changes = changesOf(sources.rows, facts, suspects.tasks);
+  const began = Math.max(since, findings[0]?.since ?? since);
+  const before = changes.filter(({ wall }) => wall < began);
+  const isOver = findings.every((one) => one.until !== null);
+  const todo = [
+    ...findings.flatMap((one) => adviceFor(one, now, facts)),
+    ...retries(facts, now, isOver),
+  ];
+  const isBlamed = facts && facts.blamed.errors.length > 0;
+  return {
+    since: iso(since),
+    until: iso(until),
+    text: findings[0]?.text ?? quietText(sources, facts),
+    findings: findings.map(findingView),
+    todo: withoutRepeats(todo),
+    harm: harmOf(findings, facts),
+    proof: [
+      ...comparisons(suspects, facts?.ends ?? []),
+      ...findings.flatMap(({ proof }) => proof.slice(0, proofsEach)),
+    ],
+    errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
+    before: shown(before, findings),
+    during: shown(
+      changes.filter(({ wall }) => wall >= began),
+      findings,
+    ),
+    unknown: [...missing(sources), ...unexplained(findings, facts), ...unrecorded(findings)],
+  };
+}
+
+function findingView({ kind, about, text, since, until }: Finding): ReportView["findings"][number] {
+  return {
+    kind,
+    about: [...about],
+    text,
+    since: iso(since),
+    until: until === null ? null : iso(until),
+  };
+}
+
+function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined): string {
+  const quiet = `No incident was recorded from ${sentenceTime(since)} to ${sentenceTime(until)}.`;
+  if (!facts) return quiet;
+  const { submitted, succeeded, blamed, others, waitingMax } = facts;
+  const failed = blamed.tasks + others.tasks;
+  const waited = waitingMax === 0 ? "" : ` Up to ${counted(waitingMax, "task")} waited at once.`;
+  if (submitted + succeeded + failed === 0)
+    return `${quiet} No job came, and no task ended.${waited}`;
+  const came = `${counted(submitted, "job")} came, ${counted(succeeded, "task")} succeeded`;
+  return `${quiet} ${came}, and ${failed === 0 ? "none" : failed.toLocaleString("en-US")} failed.${waited}`;
+}
+
+function withoutRepeats(todo: readonly Advice[]): Advice[] {
+  return [...new Map(todo.map((one) => [one.command ?? one.text, one])).values()];
+}
+
+/** Of many changes, those about what went wrong are kept first, and then the latest. */
+function shown(changes: readonly Change[], findings: readonly Finding[]): ReportView["before"] {
+  const subjects = new Set(findings.flatMap(({ about }) => about));
+  const isNear = ({ about }: Change) => Number(about.some((name) => subjects.has(name)));
+  const kept = new Set(changes.toSorted((a, b) => isNear(a) - isNear(b)).slice(-changesMax));
+  const lines = changes.filter((one) => kept.has(one));
+  const left = changes.filter((one) => !kept.has(one));
+  const more = left.slice(0, 1).map(({ wall }) => ({
+    wall,
+    text: `${counted(left.length, "more change")}, which \`skein events\` lists.`,
+  }));
+  return [...more, ...lines]
+    .toSorted((a, b) => a.wall - b.wall)
+    .map(({ wall, text }) => ({ at: iso(wall), text }));
+}
+
+function missing({ since, facts, findings }: ReportSources): string[] {
+  const more = findings.length - findingsMax;
+  const said =
+    more > 0 ? [`${counted(more, "more finding")} would not fit. Ask for a shorter span.`] : [];
+  if (typeof facts === "string") {
+    return [...said, `Harm, errors, new code and versions were not counted. ${facts}`];
+  }
+  if (facts.since > since) {
+    said.push(
+      `The history begins at ${sentenceTime(facts.since)}, so nothing before that is counted.`,
+    );
+  }
+  if (facts.cut) {
+    const why =
+      facts.cut === "gap" ? "the history has a gap there" : "the span is too long for one report";
+    said.push(`Nothing after ${sentenceTime(facts.until)} is counted, because ${why}.`);
+  }
+  return said;
+}
+
+function unexplained(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
+  const [first] = findings;
+  if (!first) {
+    const hasFailures = facts && facts.others.attempts + facts.blamed.tasks > 0;
+    return hasFailures
+      ? ["Nothing in the history explains the failures, apart from their errors."]
+      : [];
+  }
+  const hasNewCode =
+    first.kind === "TaskFailing" && facts?.newCode.some(({ task }) => first.about.includes(task));
+  if (hasNewCode || selfExplaining.includes(first.kind)) return [];
+  const apart = facts?.blamed.errors.length ? ", apart from the errors" : "";
+  return [`Nothing in the history explains why this happened${apart}.`];
+}
+
+function unrecorded(findings: readonly Finding[]): string[] {
+  const has = (...kinds: string[]) => findings.some(({ kind }) => kinds.includes(kind));
+  return [
+    ...(has(...refusing) ? ["Submits that were refused are not recorded."] : []),
+    ...(has("ServiceShort") ? ["Calls of services that failed are not recorded."] : []),
+  ];
+}
+
+function iso(wall: number): string {
+  return new Date(wall).toISOString();
+}

@@ -1,0 +1,93 @@
+// Makes a finding of the two rows of each trouble. The trouble's own words speak of the present and have the
+// numbers of their moment. So they serve as proof, and a trouble that is over gets a sentence in the past.
+
+import { listed } from "../../core/explain/explain.ts";
+import { isDrillWorker } from "../../protocol/model.ts";
+import { sentenceTime } from "../../protocol/past/local-times.ts";
+import type { TroubleName } from "../../protocol/past/troubles.ts";
+import type { TimelineRow } from "../archive/archive.ts";
+import { absorb, named, took, type Finding } from "./finding.ts";
+
+/** `rows` are those about troubles and workers, oldest first. */
+export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
+  const findings = new Map<string, Finding>();
+  for (const row of rows) {
+    const { trouble } = row;
+    if (!trouble || isDrillWorker(trouble.about)) continue;
+    const key = `${trouble.name} ${trouble.about} ${trouble.since}`;
+    const begun = findings.get(key);
+    const since = Date.parse(trouble.since);
+    const silences = trouble.name === "WorkersSilent" && !begun ? silentAt(rows, since) : [];
+    const first = Math.min(since, ...silences.map(({ wall }) => wall));
+    const finding: Finding = {
+      kind: trouble.name,
+      about:
+        trouble.about === "" ? silences.map(({ worker }) => worker).toSorted() : [trouble.about],
+      since: first,
+      began: [first, since],
+      rows: [row],
+      recorded: row.wall,
+      ...begun,
+      text: trouble.text,
+      until: trouble.until === null ? null : Date.parse(trouble.until),
+      hint: trouble.hint,
+      proof: [`${sentenceTime(begun?.recorded ?? row.wall)} ${begun?.text ?? trouble.text}`],
+    };
+    findings.set(key, finding);
+  }
+  return [...findings.values()].map((one) => ({ ...one, text: sentenceOf(one) }));
+}
+
+/** The rows of the workers that had fallen silent shortly before a time, and were not back. */
+function silentAt(rows: readonly TimelineRow[], wall: number): TimelineRow[] {
+  const silent = new Map<string, TimelineRow>();
+  for (const row of rows) {
+    if (Math.abs(row.wall - wall) > 60_000 || row.worker === "") continue;
+    if (row.kind === "worker.suspect" && row.wall <= wall + 5_000) silent.set(row.worker, row);
+    if (row.kind === "worker.back" && row.wall < wall) silent.delete(row.worker);
+  }
+  return [...silent.values()].filter(({ worker }) => !isDrillWorker(worker));
+}
+
+/** Makes one finding of troubles with one name, such as the full disk that three masters share. */
+export function mergeTroubles(first: Finding, others: readonly Finding[]): Finding {
+  const about = [...new Set([first, ...others].flatMap((one) => one.about))].toSorted();
+  const merged = { ...absorb(first, others), about };
+  return { ...merged, text: sentenceOf(merged) };
+}
+
+type Sentence = (about: readonly string[], was: string) => string;
+
+const worker = (about: readonly string[]) => named("Worker", about);
+const master = (about: readonly string[]) => named("Master", about);
+
+/** `was` is the form of "to be" that fits the subject and the time. */
+const sentences: Readonly<Record<TroubleName, Sentence>> = {
+  NoWorker: (_, was) => `No worker ${was} there for the tasks that waited`,
+  WorkersSilent: (about, was) => `${worker(about)} ${was} silent at once`,
+  WorkerSilent: (about, was) => `${worker(about)} ${was} silent`,
+  WorkerAiling: (about, was) => `${worker(about)} ${was} unable to start anything`,
+  WorkerFailing: (about, was) => `${worker(about)} ${was} failing tasks that other workers finish`,
+  TaskFailing: (about, was) => `Task ${listed(about)} ${was} failing on every worker that ran it`,
+  QueuePaused: (about, was) => `Queue ${listed(about)} ${was} paused with tasks waiting in it`,
+  NothingFits: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that fits it`,
+  ArchiveTrouble: (about, was) => `${master(about)} ${was} unable to write to the archive`,
+  DiskFull: (about, was) => `${master(about)} ${was} short of disk space`,
+  JournalEngine: (about, was) => `${master(about)} ${was} warned by the journal's engine`,
+  JournalSlow: (about, was) => `${master(about)} ${was} waiting for a slow journal`,
+  EventLoopLag: (about, was) => `${master(about)} ${was} slow to respond`,
+  MasterAway: (about, was) => `${master(about)} ${was} away`,
+  ClockSkew: (about, was) => `${master(about)} ${was} running with a wrong clock`,
+  ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
+};
+
+function sentenceOf({ kind, about, text, since, until }: Finding): string {
+  // The first sentence says how many fell silent, and where they are.
+  if (kind === "WorkersSilent") return text.replace(/\. .*/s, ".");
+  const sentence = Object.entries(sentences).find(([name]) => name === kind)?.[1];
+  const isMany = about.length > 1;
+  const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";
+  if (!sentence || hasOwnWords) return text;
+  if (until === null) return `${sentence(about, isMany ? "are" : "is")}.`;
+  return `${sentence(about, isMany ? "were" : "was")} for ${took(until - since)}.`;
+}

@@ -1,0 +1,95 @@
+// What the process of the past finds out for incidents: facts about elections, and the counts of a span.
+
+/** A batch in which a master was elected or joined. */
+export interface Arrival {
+  readonly index: number;
+  /** The incarnation of each master that arrived in it. */
+  readonly incarnations: Readonly<Record<string, string>>;
+  /** When the batch before it was made, or null if the history lacks that one. */
+  readonly wallBefore: number | null;
+  /** The master before it may have run a version that does not resign when it is the only one. */
+  readonly followsOld: boolean;
+}
+
+/** The workers, tasks and queues that a report is about. Their harm is counted apart from the rest. */
+export interface Suspects {
+  readonly workers: readonly string[];
+  readonly tasks: readonly string[];
+  readonly queues: readonly string[];
+}
+
+export interface SpanQuestion {
+  readonly since: number;
+  readonly until: number;
+  readonly suspects: Suspects;
+}
+
+/** How the attempts of one task ended on one worker. */
+export interface Ends {
+  readonly task: string;
+  readonly worker: string;
+  ended: number;
+  failed: number;
+}
+
+export interface FailedJob {
+  readonly id: string;
+  readonly task: string;
+  /** Tasks that failed for good. */
+  failed: number;
+}
+
+export interface ErrorCount {
+  readonly message: string;
+  count: number;
+}
+
+export interface Failures {
+  attempts: number;
+  tasks: number;
+  /** The jobs with the most failed tasks, and how many jobs have any. */
+  readonly jobs: readonly FailedJob[];
+  readonly jobCount: number;
+  readonly errors: readonly ErrorCount[];
+}
+
+export interface NewCode {
+  readonly wall: number;
+  readonly task: string;
+  readonly job: string;
+  readonly by: string;
+  readonly isCommand: boolean;
+}
+
+export interface NewVersion {
+  readonly wall: number;
+  readonly worker: string;
+  readonly version: string;
+  /** Its version before, or null if it is new in the cluster. */
+  readonly was: string | null;
+  /** The versions of the other workers that differ from its own. */
+  readonly others: readonly string[];
+}
+
+export interface SpanFacts {
+  /** The part of the span that was counted. */
+  readonly since: number;
+  readonly until: number;
+  /** Why the count ends early: a batch is missing, or the time for counting ran out. */
+  readonly cut: "gap" | "time" | null;
+  readonly submitted: number;
+  readonly succeeded: number;
+  /** Successes a second in the minutes before the span, or null if there were too few to tell. */
+  readonly paceBefore: number | null;
+  /** The most tasks that waited at once, in the suspected queues if there are any. */
+  readonly waitingMax: number;
+  /** Attempts that were lost with their worker, by worker. */
+  readonly lost: readonly (readonly [worker: string, attempts: number])[];
+  /** Failures of the suspects, and those that were not the task's own. The first may precede the span. */
+  readonly blamed: Failures;
+  readonly firstBlamed: number | null;
+  readonly others: Failures;
+  readonly ends: readonly Ends[];
+  readonly newCode: readonly NewCode[];
+  readonly newVersions: readonly NewVersion[];
+}

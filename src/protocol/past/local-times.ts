@@ -1,0 +1,21 @@
+// A master does not know its reader's time zone, so the times in its sentences are in ISO 8601. The command
+// line and the dashboard show them by the reader's clock.
+
+const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
+const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
+
+/** A time as it stands in a sentence. */
+export function sentenceTime(wall: number): string {
+  return new Date(wall).toISOString().replace(/\.\d+/, "");
+}
+
+/** Turns each time in a sentence into "14:02:58". A time on another day than `today` gets its date. */
+export function withLocalTimes(sentence: string, today: number): string {
+  return sentence.replaceAll(isoTime, (time) => {
+    const date = new Date(time);
+    if (Number.isNaN(date.getTime())) return time;
+    const clock = date.toTimeString().slice(0, 8);
+    const isToday = date.toDateString() === new Date(today).toDateString();
+    return isToday ? clock : `${date.getDate()} ${months[date.getMonth()]} ${clock}`;
+  });
+}
