@@ -17,43 +17,38 @@ export interface Now {
   readonly masters: ReadonlySet<string>;
   readonly leader: string | null;
   readonly pausedQueues: ReadonlySet<string>;
-  /** The jobs that the report names. One that is absent has ended. */
+  /** The jobs that the report names, by their short ids. One that is absent has ended. */
   readonly jobs: ReadonlyMap<string, "unfinished" | "retried">;
   /** For each task that fits no worker, the changes that `skein why` suggests. */
   readonly remedies: ReadonlyMap<string, readonly Advice[]>;
 }
 
+/** A worker with this many successes since its last failure has recovered. */
+const calmMin = 5;
+
 export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
   const { kind, about, until } = finding;
-  if (kind === "LeaderLost" || kind === "LeaderSilent") return aboutLeader(finding, now);
-  if (kind === "WorkerLost") return aboutLoss(finding, now);
-  const guess = guesses[kind];
-  const probably = guess === undefined ? [] : [say(guess)];
-  if (until !== null)
-    return [
-      ...probably,
-      ...(kind === "WorkerFailing" ? about.flatMap((id) => cordoned(id, now)) : []),
-    ];
   switch (kind) {
+    case "LeaderLost":
+    case "LeaderSilent":
+      return aboutLeader(finding, now);
+    case "WorkerLost":
+      return [...removal(about, now), say(lossText(finding))];
     case "WorkerFailing":
-      return about.flatMap((id) => [
-        ...cordon(id, now, "It then gets no more tasks."),
-        ...cordoned(id, now),
-      ]);
+      return about.flatMap((id) => aboutFailing(id, finding, now, facts));
     case "TaskFailing":
-      return about.flatMap((task) => aboutTask(task, now, facts));
-    case "QueuePaused":
-      return about
-        .filter((queue) => now.pausedQueues.has(queue))
-        .map((queue) =>
-          say("Resume the queue, if its reason has passed.", `skein queue resume ${queue}`),
-        );
-    case "NothingFits":
-      return about.flatMap((task) => now.remedies.get(task) ?? []);
+      return aboutTask(finding, now, facts);
     case "MasterAway":
-      return startAgain(about.filter((id) => !now.masters.has(id)));
-    default:
-      return [...probably, ...remedy(finding, now)];
+      return until === null ? startAgain(about.filter((id) => !now.masters.has(id))) : [];
+    default: {
+      const guess = guesses[kind];
+      const lost = kind === "WorkersSilent" ? removal(about, now) : [];
+      return [
+        ...(guess ? [say(guess)] : []),
+        ...lost,
+        ...(until === null ? remedy(finding, now) : []),
+      ];
+    }
   }
 }
 
@@ -61,9 +56,11 @@ function say(text: string, command: string | null = null): Advice {
   return { text, command };
 }
 
+const silenceGuess =
+  "Probably the worker's machine swapped, slept or was too busy, or its network failed.";
 const guesses: Readonly<Record<string, string>> = {
   WorkersSilent: "Probably the network or the power failed where these workers are.",
-  WorkerSilent: "Probably its machine swapped, slept or was too busy, or its network failed.",
+  WorkerSilent: silenceGuess,
   JournalSlow: "Probably the journal's disk was busy, or etcd or the network to it was slow.",
   EventLoopLag: "Probably the master's machine was too busy, or it swapped.",
 };
@@ -89,6 +86,21 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
       return stepDown;
     case "JournalSlow":
       return [say("Look for what else writes to that disk.")];
+    case "QueuePaused":
+      return about
+        .filter((queue) => now.pausedQueues.has(queue))
+        .map((queue) =>
+          say(
+            "Resume the queue, if the reason for the pause has passed.",
+            `skein queue resume ${queue}`,
+          ),
+        );
+    case "NothingFits":
+      return about.flatMap((task) => now.remedies.get(task) ?? []);
+    case "NoGateway":
+      return [say("Start a gateway.", "skein gateway")];
+    case "ResultsWait":
+      return [say("Free space on the disks of the masters. The results are then stored.")];
     case "ClockSkew":
       return [say("Run NTP on the machine of every master.")];
     case "NoWorker":
@@ -102,8 +114,10 @@ function remedy({ kind, about, hint = null }: Finding, now: Now): Advice[] {
         .slice(0, 3)
         .map((id) => say("Repair what the worker complains of.", `skein worker get ${id}`));
     case "WorkerSilent":
-    case "WorkersSilent":
-      return [say("See which workers are back.", "skein worker list")];
+    case "WorkersSilent": {
+      const isAnySilent = about.some((id) => now.workers.get(id) === "suspect");
+      return isAnySilent ? [say("See which workers are still silent.", "skein worker list")] : [];
+    }
     default:
       return [say("See whether it still goes on.", hint ?? "skein status")];
   }
@@ -125,7 +139,7 @@ function aboutLeader({ about, alsoDown = [], fate, back, since }: Finding, now: 
     .replace("T", " ")
     .replace("Z", " UTC");
   const log = say(
-    `The log of ${old} may tell why it ended. With systemd, type this on its machine.`,
+    `Read the log of ${old} for the reason. With systemd, on its machine:`,
     `journalctl -u skein-master --since "${from}"`,
   );
   const away = [...(back === null ? about : []), ...alsoDown].filter((id) => !now.masters.has(id));
@@ -138,83 +152,94 @@ function aboutLeader({ about, alsoDown = [], fate, back, since }: Finding, now: 
 
 function startAgain(ids: readonly string[]): Advice[] {
   if (ids.length === 0) return [];
-  const text = `Start ${listed(ids)} again: one more failure could stop the cluster. This shows who runs.`;
+  const text = `Start ${listed(ids)} again: one more failure could stop the cluster. To see who runs:`;
   return [say(text, "skein master list")];
 }
 
-function aboutLoss({ about, fate }: Finding, now: Now): Advice[] {
-  const still = about.filter((id) => now.workers.get(id) === "lost");
-  const why =
-    fate === "died"
-      ? `The log of ${listed(about)} may tell why it ended. If it does not, look for a lack of memory in that of the kernel.`
-      : fate === "silent"
-        ? (guesses["WorkerSilent"] ?? "")
-        : "Probably the machine is off or hangs, or its network failed.";
-  if (still.length === 0) return [say(why)];
-  const text = `Start ${listed(still)} again, or remove what is gone for good.`;
-  return [say(text, `skein worker remove ${still.slice(0, 20).join(" ")}`), say(why)];
+function removal(ids: readonly string[], now: Now): Advice[] {
+  const lost = ids.filter((id) => now.workers.get(id) === "lost");
+  if (lost.length === 0) return [];
+  const text = `Start ${listed(lost)} again. If ${lost.length === 1 ? "it is" : "they are"} gone for good:`;
+  return [say(text, `skein worker remove ${lost.slice(0, 20).join(" ")}`)];
 }
 
-function cordon(id: string, { workers }: Now, then: string): Advice[] {
-  const takesWork = workers.get(id) === "active" || workers.get(id) === "suspect";
-  return takesWork ? [say(`Cordon ${id}. ${then}`, `skein worker cordon ${id}`)] : [];
+function lossText({ about, fate }: Finding): string {
+  if (fate === "silent") return silenceGuess;
+  if (fate !== "died") return "Probably the machine is off or hangs, or its network failed.";
+  return `Read the log of ${listed(about)}. If it just stops, the process was killed, perhaps for lack of memory.`;
 }
 
-function cordoned(id: string, { workers }: Now): Advice[] {
-  if (workers.get(id) !== "draining" && workers.get(id) !== "drained") return [];
-  return [
-    say(
-      `${id} takes no work now. Let it work again when it is repaired.`,
-      `skein worker uncordon ${id}`,
-    ),
-  ];
-}
-
-function aboutTask(task: string, now: Now, facts: SpanFacts | undefined): Advice[] {
-  const where = facts?.ends.filter((one) => one.task === task && one.failed > 0) ?? [];
-  const code = facts?.newCode.findLast(
-    (one) => one.task === task && one.wall <= (facts.firstBlamed ?? 0),
-  );
-  if (code) {
-    const job = code.job.slice(0, 8);
-    const probably = `Probably the new code of job ${job} is at fault.`;
-    return now.jobs.get(code.job) === "unfinished"
-      ? [
-          say(
-            `${probably} Cancel the job, and submit it with the old code.`,
-            `skein job cancel ${job}`,
-          ),
-        ]
-      : [say(`${probably} Submit it with the old code.`)];
+function aboutFailing(
+  id: string,
+  finding: Finding,
+  now: Now,
+  facts: SpanFacts | undefined,
+): Advice[] {
+  const state = now.workers.get(id);
+  if (state === "draining" || state === "drained") {
+    return [say(`${id} takes no work now. When it is repaired:`, `skein worker uncordon ${id}`)];
   }
-  const [only] = where;
-  const hasOthers = [...now.workers].some(
-    ([id, state]) => id !== only?.worker && state === "active",
-  );
-  if (only && where.length === 1 && hasOthers) {
-    return cordon(only.worker, now, `If ${task} then works, it was ${only.worker}.`);
+  if (finding.until !== null || (state !== "active" && state !== "suspect")) return [];
+  // A trouble stays open for a minute after its last failure.
+  const failing =
+    facts?.cut === null ? facts.ends.filter((one) => one.worker === id && one.failed > 0) : [];
+  if (failing.length > 0 && failing.every(({ calm }) => calm >= calmMin)) {
+    return [say(`${id} finishes its tasks again, so it needs no cordon now.`)];
   }
-  const job = facts?.blamed.jobs.find((one) => one.task === task)?.id.slice(0, 8);
-  const text = `No new code of ${task} was seen. Look at its inputs, and at what it needs from outside.`;
-  return [say(text, job === undefined ? null : `skein why ${job}`)];
+  const isCompared = !finding.text.startsWith("Task");
+  const text = isCompared
+    ? `Keep tasks away from ${id}.`
+    : `Cordon ${id}. If the task then works, it was ${id}.`;
+  return [say(text, `skein worker cordon ${id}`)];
 }
 
-/** Retries of the jobs that the incident made fail. A retry would run broken code again, so those are left out. */
-export function retries(facts: SpanFacts | undefined, now: Now, isOver: boolean): Advice[] {
-  const isBroken = (task: string) =>
-    facts?.newCode.some(
-      (one) => one.task === task && !one.isCommand && one.wall <= (facts.firstBlamed ?? 0),
-    ) && facts.ends.every((one) => one.task !== task || one.failed > 0);
+/** The short id of the job with which a task began to fail. The trouble's hint names it. */
+export function firstFailingJob({ kind, hint }: Finding): string | undefined {
+  return kind === "TaskFailing" ? hint?.split(" ").at(-1) : undefined;
+}
+
+export function hasNewCode({ kind, text }: Finding): boolean {
+  return kind === "TaskFailing" && text.includes("brought new code");
+}
+
+function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
+  const job = firstFailingJob(finding);
+  if (!hasNewCode(finding)) {
+    const text = "Probably the inputs have changed, or something that the task needs from outside.";
+    const failed = facts?.blamed.jobs.find(({ task }) => finding.about.includes(task));
+    const shown = failed?.id.slice(0, 8) ?? job;
+    return [say(text, shown === undefined ? null : `skein why ${shown}`)];
+  }
+  const probably = "Probably the new code is at fault.";
+  return job !== undefined && now.jobs.get(job) === "unfinished"
+    ? [
+        say(
+          `${probably} Cancel the job, and submit it with the old code.`,
+          `skein job cancel ${job}`,
+        ),
+      ]
+    : [say(`${probably} Submit the work with the old code, unless that is done.`)];
+}
+
+/** Retries of the jobs that the incident made fail. A retry has the same code, so it cannot mend a bad deploy. */
+export function retries(
+  findings: readonly Finding[],
+  now: Now,
+  facts: SpanFacts | undefined,
+): Advice[] {
+  const broken = findings.filter(hasNewCode).flatMap(({ about }) => about);
+  const isOver = findings.every(({ until }) => until !== null);
   return (facts?.blamed.jobs ?? [])
-    .filter(({ id, task }) => now.jobs.get(id) !== "retried" && !isBroken(task))
+    .map(({ id, task }) => ({ id: id.slice(0, 8), task }))
+    .filter(({ id, task }) => now.jobs.get(id) !== "retried" && !broken.includes(task))
     .slice(0, 3)
     .map(({ id }) => {
       const when =
         now.jobs.get(id) === "unfinished"
-          ? "When the job has ended, run"
+          ? "When the job has ended, retry"
           : isOver
-            ? "Run"
-            : "Afterwards, run";
-      return say(`${when} the tasks again that failed.`, `skein job retry ${id.slice(0, 8)}`);
+            ? "Retry"
+            : "Afterwards, retry";
+      return say(`${when} the tasks that failed.`, `skein job retry ${id}`);
     });
 }

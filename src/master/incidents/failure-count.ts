@@ -5,6 +5,13 @@ import { endReason } from "../../protocol/model.ts";
 import { errorHead, withoutParticulars } from "../archive/pictures/codes-and-errors.ts";
 import type { ErrorCount, FailedJob, Failures } from "../past/incident-facts.ts";
 
+export interface Failure {
+  readonly code: number;
+  readonly error: Uint8Array | null;
+  /** The task has failed for good. */
+  readonly isLast: boolean;
+}
+
 /** The jobs and the errors that are told apart, and how many of them a report names. */
 const keptMax = 10_000;
 const shownMax = 5;
@@ -19,14 +26,14 @@ export class FailureCount {
     return this.#attempts;
   }
 
-  add({ id, spec }: Job, end: { code: number; error: Uint8Array | null }, isLast: boolean): void {
+  add({ id, spec }: Job, end: Failure): void {
     const reason = endReason(end.code);
     if (reason.charged) this.#attempts++;
     const message = (end.error && errorHead(end.error)) || reason.text;
     const alike = withoutParticulars(message);
     const error = this.#errors.get(alike) ?? { message, count: 0 };
     if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
-    if (!isLast) return;
+    if (!end.isLast) return;
     this.#tasks++;
     const job = this.#jobs.get(id) ?? { id, task: spec.task, failed: 0 };
     if (job.failed++ === 0 && this.#jobs.size < keptMax) this.#jobs.set(id, job);

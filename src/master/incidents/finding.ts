@@ -19,7 +19,8 @@ export interface Finding {
   /** When the last of its beginnings was recorded. */
   readonly recorded: number;
   readonly proof: readonly string[];
-  /** The command that `skein status` suggested. */
+  /** The words of a trouble, and the command that `skein status` suggested for it. */
+  readonly said?: string;
   readonly hint?: string | null;
   /** What became of a leader or a worker. */
   readonly fate?: Fate;

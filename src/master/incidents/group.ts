@@ -18,8 +18,10 @@ export interface Incident {
 
 /** A kind can cause those after it, but seldom those before it. */
 const rootsFirst = [
+  "FolderDeleted",
   "DiskFull",
   "ArchiveTrouble",
+  "ResultsWait",
   "JournalEngine",
   "LeaderLost",
   "LeaderSilent",
@@ -37,6 +39,7 @@ const rootsFirst = [
   "NoWorker",
   "NothingFits",
   "ServiceShort",
+  "NoGateway",
 ];
 /** Masters notice one event at slightly different times. */
 const atOnceMs = 5_000;

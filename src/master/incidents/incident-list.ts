@@ -3,16 +3,18 @@
 import type { EventKind } from "../../protocol/event.ts";
 import type { Term } from "../../protocol/filter.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
-import type { ArchiveReads, TimelineRow } from "../archive/archive.ts";
+import type { ArchiveReads } from "../archive/archive.ts";
 import { isBefore } from "../archive/timeline/timeline-order.ts";
 import type { Arrival } from "../past/incident-facts.ts";
-import type { Finding } from "./finding.ts";
 import { incidentsOf, type Incident } from "./group.ts";
 import { batchesOf, leaderFinding, takeoversIn, type LeaderEvidence } from "./leaders.ts";
 import { lostWorkersIn } from "./lost-workers.ts";
 import { troublesIn } from "./trouble-findings.ts";
 
-export interface ListSources extends Pick<LeaderEvidence, "elected" | "running" | "now"> {
+export interface ListSources extends Pick<
+  LeaderEvidence,
+  "elected" | "running" | "hasTroubles" | "now"
+> {
   readonly archive: Pick<ArchiveReads, "timeline">;
   readonly arrivals: (indexes: readonly number[]) => Promise<ReadonlyMap<number, Arrival>>;
 }
@@ -33,8 +35,6 @@ const groups: readonly (readonly EventKind[])[] = [
 const workerKinds = ["worker.joined", "worker.suspect", "worker.back", "worker.draining"] as const;
 /** The history is asked about this many of the newest takeovers. */
 const takeoversRead = 100;
-/** A master that resigned and is back this soon was restarted on purpose. */
-const restartMs = 300_000;
 
 export async function listIncidents(sources: ListSources): Promise<IncidentList> {
   const limit = pastLimits.incidentRowsMax;
@@ -55,7 +55,7 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const findings = [
     ...takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []),
     ...lostWorkersIn(rows),
-    ...troubles.filter((trouble) => !isRestart(trouble, ofMasters, sources.now)),
+    ...troubles,
   ];
   return {
     incidents: incidentsOf(findings),
@@ -65,15 +65,4 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
 
 export function kindIs(kinds: readonly EventKind[]): Term {
   return { kind: "is", field: "kind", not: false, values: kinds };
-}
-
-function isRestart(trouble: Finding, rows: readonly TimelineRow[], now: number): boolean {
-  const { kind, about, since, until } = trouble;
-  if (kind !== "MasterAway" || (until ?? now) - since > restartMs) return false;
-  return rows.some(
-    (row) =>
-      row.kind === "master.resigned" &&
-      about.includes(row.master) &&
-      Math.abs(row.wall - since) < pastLimits.troubleAfterMs,
-  );
 }

@@ -4,6 +4,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { sentenceTime } from "../../protocol/past/local-times.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import type { Arrival } from "../past/incident-facts.ts";
 import { took, type Fate, type Finding } from "./finding.ts";
@@ -30,12 +31,15 @@ export interface LeaderEvidence {
   readonly running: ReadonlyMap<string, string>;
   /** The `MasterAway` troubles. */
   readonly absences: readonly Finding[];
+  /** The feature level allows troubles. */
+  readonly hasTroubles: boolean;
   readonly now: number;
 }
 
 /** A live standby takes over much sooner than this, unless it cannot write either. */
 const journalSilenceMs = 8_000;
-/** By then the leader has surely written `master.left` for a master that stayed away. */
+/** By these times the leader has surely recorded a master that stayed away: as a trouble, and as having left. */
+const missedMs = 2 * pastLimits.troubleReturnMs;
 const forgottenMs = limits.masterForgottenMs + 60_000;
 
 /** `rows` are those about masters, oldest first. */
@@ -140,10 +144,14 @@ function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence, gap: number
   if (wasForgotten || (gap !== null && gap < limits.leaseMs)) return false;
   const restarted = oldAfter?.wall ?? evidence.now;
   const absence = evidence.absences.find(
-    ({ about, since }) => about.includes(old.master) && since > old.wall && since < restarted,
+    ({ about, since }) =>
+      about.includes(old.master) &&
+      since > next.wall - missedMs &&
+      since < next.wall + journalSilenceMs,
   );
   if (absence) return absence.until !== null && absence.until < restarted - journalSilenceMs;
-  return restarted - next.wall > forgottenMs;
+  const recordsTroubles = evidence.arrivals.get(next.index)?.followsOld === false;
+  return restarted - next.wall > (recordsTroubles && evidence.hasTroubles ? missedMs : forgottenMs);
 }
 
 // ── words ────────────────────────────────────────────────────────────────────────────────

@@ -6,7 +6,7 @@ import { sentenceTime } from "../../protocol/past/local-times.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import { counted } from "../archive/timeline/timeline-words.ts";
 import type { SpanFacts, Suspects } from "../past/incident-facts.ts";
-import { adviceFor, retries, type Advice, type Now } from "./advice.ts";
+import { adviceFor, hasNewCode, retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
 import type { Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
@@ -57,10 +57,9 @@ export function reportOf(sources: ReportSources): ReportView {
   const changes = changesOf(sources.rows, facts, suspects.tasks);
   const began = Math.max(since, findings[0]?.since ?? since);
   const before = changes.filter(({ wall }) => wall < began);
-  const isOver = findings.every((one) => one.until !== null);
   const todo = [
     ...findings.flatMap((one) => adviceFor(one, now, facts)),
-    ...retries(facts, now, isOver),
+    ...retries(findings, now, facts),
   ];
   const isBlamed = facts && facts.blamed.errors.length > 0;
   return {
@@ -70,10 +69,7 @@ export function reportOf(sources: ReportSources): ReportView {
     findings: findings.map(findingView),
     todo: withoutRepeats(todo),
     harm: harmOf(findings, facts),
-    proof: [
-      ...comparisons(suspects, facts?.ends ?? []),
-      ...findings.flatMap(({ proof }) => proof.slice(0, proofsEach)),
-    ],
+    proof: proofOf(findings, comparisons(suspects, facts?.ends ?? [])),
     errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
     before: shown(before, findings),
     during: shown(
@@ -104,6 +100,17 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
     return `${quiet} No job came, and no task ended.${waited}`;
   const came = `${counted(submitted, "job")} came, ${counted(succeeded, "task")} succeeded`;
   return `${quiet} ${came}, and ${failed === 0 ? "none" : failed.toLocaleString("en-US")} failed.${waited}`;
+}
+
+/** The counts of the whole span replace the numbers that a trouble had when it was recorded. */
+function proofOf(findings: readonly Finding[], counts: readonly string[]): string[] {
+  const isCounted = ({ kind }: Finding) => counts.length > 0 && kind.endsWith("Failing");
+  const own = findings
+    .filter((one) => !isCounted(one))
+    .flatMap(({ proof, text, said }) =>
+      proof.slice(said && text.startsWith(said) ? 1 : 0, proofsEach),
+    );
+  return [...counts, ...own];
 }
 
 function withoutRepeats(todo: readonly Advice[]): Advice[] {
@@ -154,9 +161,7 @@ function unexplained(findings: readonly Finding[], facts: SpanFacts | undefined)
       ? ["Nothing in the history explains the failures, apart from their errors."]
       : [];
   }
-  const hasNewCode =
-    first.kind === "TaskFailing" && facts?.newCode.some(({ task }) => first.about.includes(task));
-  if (hasNewCode || selfExplaining.includes(first.kind)) return [];
+  if (hasNewCode(first) || selfExplaining.includes(first.kind)) return [];
   const apart = facts?.blamed.errors.length ? ", apart from the errors" : "";
   return [`Nothing in the history explains why this happened${apart}.`];
 }

@@ -1,24 +1,20 @@
 // Counts what happened in a span by applying all of its batches (X19). The timeline would not do, because it
 // leaves out rows when much happens at once. This runs in the process of the past.
 //
-// The walk begins ten minutes before the span. Those minutes give the changes and the usual pace. They also
-// hold the first failures of a suspect, because a trouble is noticed only after some have occurred.
+// The walk begins ten minutes before the span. Those minutes give the changes and the usual pace.
 
 import type { Effect } from "../../core/effect.ts";
+import type { Entry } from "../../core/entry.ts";
 import type { Job, State } from "../../core/state.ts";
+import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { drillQueue, endReason, endReasons, servicesQueue } from "../../protocol/model.ts";
-import {
-  decodeOutcomes,
-  outcomeCount,
-  outcomeItem,
-  storedBit,
-} from "../../protocol/outcome-block.ts";
+import { decodeOutcomes, outcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { scanBlock, stateBit } from "../archive/block-scan.ts";
 import type { Ends, SpanFacts, SpanQuestion } from "../past/incident-facts.ts";
-import type { Moments, Visitor } from "../past/moments.ts";
-import { FailureCount } from "./failure-count.ts";
+import type { Moment, Moments, Visitor } from "../past/moments.ts";
+import { FailureCount, type Failure } from "./failure-count.ts";
 import { Novelties } from "./novelties.ts";
 
 /** The pairs of a task and a worker that are told apart. */
@@ -48,7 +44,7 @@ export async function countSpan(
       const isGap = error instanceof SkeinError && error.code === "history_gone";
       if (!isGap && !(error instanceof OutOfTime)) throw error;
       if (tally.hasBegun) return tally.facts(isGap ? "gap" : "time");
-      if (mayRetry) return walk(question.since - 1, false);
+      if (mayRetry) return walk(question.since - earlyMs(question) - 1, false);
       throw error;
     }
   };
@@ -62,16 +58,13 @@ class Tally implements Visitor {
   readonly #countMs: number;
   readonly #novelties = new Novelties();
   readonly #lost = new Map<string, number>();
+  readonly #blamed = new FailureCount();
   readonly #others = new FailureCount();
+  readonly #ends = new Map<string, Ends>();
   readonly #before = { succeeded: 0, first: 0 };
   readonly #counts = { submitted: 0, succeeded: 0, waitingMax: 0 };
-  #blamed = new FailureCount();
-  #firstBlamed: number | null = null;
-  #suspectSuccesses = 0;
-  #ends = new Map<string, Ends>();
-  #deadline = Infinity;
+  #startedAt = 0;
   #wall = 0;
-  #sampled = 0;
 
   constructor(question: SpanQuestion, from: number, countMs: number) {
     this.#question = question;
@@ -80,36 +73,28 @@ class Tally implements Visitor {
   }
 
   get hasBegun(): boolean {
-    return this.#wall >= this.#question.since;
+    return this.#wall >= this.#question.since - earlyMs(this.#question);
   }
 
-  begin({ state }: { readonly state: State }): void {
-    this.#deadline = performance.now() + this.#countMs;
+  begin({ state }: Moment): void {
+    this.#startedAt = performance.now();
     this.#novelties.begin(state);
-    this.#sampled = this.#waiting(state);
+    this.#counts.waitingMax = this.#waiting(state);
   }
 
-  readonly entry: NonNullable<Visitor["entry"]> = (state, entry, { wall }) => {
+  entry(state: State, entry: Entry, { wall }: StoredBatch): void {
     this.#novelties.see(state, entry, wall);
-  };
+  }
 
-  batch(state: State, _: unknown, effects: readonly Effect[]): void {
+  batch(state: State, _: StoredBatch, effects: readonly Effect[]): void {
     const counts = this.#counts;
     this.#wall = state.wall;
     for (const effect of effects) this.#see(state, effect);
     // What waited at the last batch before the span still waited when it began.
-    const waiting = this.#waiting(state);
-    if (this.hasBegun) counts.waitingMax = Math.max(counts.waitingMax, waiting);
-    else this.#sampled = waiting;
-    // The minutes before must not use up the time of the span itself.
-    const spare = this.hasBegun ? 0 : this.#countMs / 2;
-    if (performance.now() > this.#deadline - spare && (this.hasBegun || this.#hasLead)) {
-      throw new OutOfTime();
-    }
-  }
-
-  get #hasLead(): boolean {
-    return this.#from < this.#question.since - 1;
+    counts.waitingMax = Math.max(this.hasBegun ? counts.waitingMax : 0, this.#waiting(state));
+    // The minutes before the span get only a part of the time.
+    const allowedMs = this.hasBegun ? this.#countMs : this.#countMs / 3;
+    if (performance.now() - this.#startedAt > allowedMs) throw new OutOfTime();
   }
 
   facts(cut: SpanFacts["cut"]): SpanFacts {
@@ -121,11 +106,9 @@ class Tally implements Visitor {
       until: cut ? this.#wall : until,
       cut,
       ...this.#counts,
-      waitingMax: Math.max(this.#counts.waitingMax, this.#sampled),
       paceBefore: succeeded >= paceMin && seconds >= 1 ? succeeded / seconds : null,
       lost: [...this.#lost],
       blamed: this.#blamed.result(),
-      firstBlamed: this.#firstBlamed,
       others: this.#others.result(),
       ends: [...this.#ends.values()],
       ...this.#novelties.result(),
@@ -143,74 +126,68 @@ class Tally implements Visitor {
   }
 
   #see(state: State, effect: Effect): void {
-    if (effect.kind === "jobCreated" && this.hasBegun) this.#counts.submitted++;
-    if (effect.kind !== "attempt" && effect.kind !== "outcomes") return;
+    if (effect.kind !== "attempt" && effect.kind !== "outcomes" && effect.kind !== "jobCreated")
+      return;
     const job = state.jobs.get(effect.job);
     if (!job || job.spec.queue === drillQueue) return;
+    if (effect.kind === "jobCreated") return void (this.#counts.submitted += Number(this.hasBegun));
     const worker = state.workers.get(effect.worker)?.info.id ?? "";
     if (effect.kind === "outcomes") this.#outcomes(job, worker, effect.block);
-    else if (effect.charged) this.#failed(job, worker, { ...effect, code: effect.reason }, false);
-    else if (effect.reason === endReasons.workerLost.code && this.hasBegun) {
+    else if (effect.charged) {
+      this.#failed(job, worker, { code: effect.reason, error: effect.error, isLast: false });
+    } else if (effect.reason === endReasons.workerLost.code && this.hasBegun) {
       this.#lost.set(worker, (this.#lost.get(worker) ?? 0) + 1);
     }
   }
 
   #outcomes(job: Job, worker: string, block: Uint8Array): void {
-    if (scanBlock(block).states === stateBit("succeeded")) {
-      return this.#succeeded(job, worker, outcomeCount(block));
-    }
+    const { states, count } = scanBlock(block);
+    if (states === stateBit("succeeded")) return this.#succeeded(job, worker, count);
     const columns = decodeOutcomes(block);
-    for (let i = 0; i < columns.count; i++) {
+    for (let i = 0; i < count; i++) {
       const { code: marked, value } = outcomeItem(columns, i);
       const code = marked & ~storedBit;
       const { state } = endReason(code);
       if (state === "succeeded") this.#succeeded(job, worker, 1);
       // The value of a stored payload is a reference, not the error itself.
       const error = code === marked ? value : null;
-      if (state === "failed") this.#failed(job, worker, { code, error }, true);
+      if (state === "failed") this.#failed(job, worker, { code, error, isLast: true });
     }
   }
 
   #succeeded(job: Job, worker: string, count: number): void {
-    if (this.hasBegun || this.#firstBlamed !== null) this.#endsOf(job, worker).ended += count;
-    if (this.hasBegun) return void (this.#counts.succeeded += count);
-    this.#before.first ||= this.#wall;
-    this.#before.succeeded += count;
-    if (this.#firstBlamed === null || !this.#isSuspect(job, worker)) return;
-    this.#suspectSuccesses += count;
-    if (this.#suspectSuccesses <= 9 * this.#blamed.attempts) return;
-    // The suspect has recovered, so its failures so far were not the beginning of the trouble.
-    this.#blamed = new FailureCount();
-    this.#ends = new Map();
-    this.#firstBlamed = null;
-    this.#suspectSuccesses = 0;
+    if (!this.hasBegun) this.#before.first ||= this.#wall;
+    (this.hasBegun ? this.#counts : this.#before).succeeded += count;
+    // Successes before a suspect's first failure would dilute the comparison.
+    if (this.#blamed.attempts === 0) return;
+    const ends = this.#endsOf(job, worker);
+    ends.ended += count;
+    ends.calm += count;
   }
 
-  #failed(
-    job: Job,
-    worker: string,
-    end: { code: number; error: Uint8Array | null },
-    isLast: boolean,
-  ) {
-    const { charged } = endReason(end.code);
-    const isBlamed = this.#isSuspect(job, worker) || (!charged && this.hasBegun);
-    if (isBlamed) this.#firstBlamed ??= this.#wall;
-    if (isBlamed || this.hasBegun) (isBlamed ? this.#blamed : this.#others).add(job, end, isLast);
-    if (!charged || (!this.hasBegun && this.#firstBlamed === null)) return;
+  #failed(job: Job, worker: string, failure: Failure): void {
+    if (!this.hasBegun) return;
+    const { workers, tasks } = this.#question.suspects;
+    // A failure that is not charged, such as a timeout in the queue, is not the task's own.
+    const { charged } = endReason(failure.code);
+    const isBlamed = !charged || workers.includes(worker) || tasks.includes(job.spec.task);
+    (isBlamed ? this.#blamed : this.#others).add(job, failure);
+    if (!charged || this.#blamed.attempts === 0) return;
     const ends = this.#endsOf(job, worker);
     ends.ended++;
     ends.failed++;
-  }
-
-  #isSuspect({ spec }: Job, worker: string): boolean {
-    const { workers, tasks } = this.#question.suspects;
-    return workers.includes(worker) || tasks.includes(spec.task);
+    ends.calm = 0;
   }
 
   #endsOf({ spec: { task } }: Job, worker: string): Ends {
     const key = `${worker} ${task}`;
-    const ends = this.#ends.get(key) ?? { task, worker, ended: 0, failed: 0 };
+    const ends = this.#ends.get(key) ?? { task, worker, ended: 0, failed: 0, calm: 0 };
     if (this.#ends.size < endsMax) this.#ends.set(key, ends);
     return ends;
   }
+}
+
+/** A streak of failures begins when its first batch is durable, which is a little later than that batch's time. */
+function earlyMs({ suspects }: SpanQuestion): number {
+  return suspects.workers.length + suspects.tasks.length > 0 ? 1_000 : 0;
 }

@@ -3,7 +3,6 @@
 
 import { listed } from "../../core/explain/explain.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
-import { sentenceTime } from "../../protocol/past/local-times.ts";
 import type { TroubleName } from "../../protocol/past/troubles.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import { absorb, named, took, type Finding } from "./finding.ts";
@@ -28,14 +27,15 @@ export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
       rows: [row],
       recorded: row.wall,
       ...begun,
-      text: trouble.text,
+      text: "",
+      said: trouble.text,
       until: trouble.until === null ? null : Date.parse(trouble.until),
       hint: trouble.hint,
-      proof: [`${sentenceTime(begun?.recorded ?? row.wall)} ${begun?.text ?? trouble.text}`],
+      proof: [`The master noted: ${trouble.text}`],
     };
     findings.set(key, finding);
   }
-  return [...findings.values()].map((one) => ({ ...one, text: sentenceOf(one) }));
+  return [...findings.values()].map(inWords);
 }
 
 /** The rows of the workers that had fallen silent shortly before a time, and were not back. */
@@ -52,8 +52,11 @@ function silentAt(rows: readonly TimelineRow[], wall: number): TimelineRow[] {
 /** Makes one finding of troubles with one name, such as the full disk that three masters share. */
 export function mergeTroubles(first: Finding, others: readonly Finding[]): Finding {
   const about = [...new Set([first, ...others].flatMap((one) => one.about))].toSorted();
-  const merged = { ...absorb(first, others), about };
-  return { ...merged, text: sentenceOf(merged) };
+  return inWords({ ...absorb(first, others), about });
+}
+
+function inWords(finding: Finding): Finding {
+  return { ...finding, text: sentenceOf(finding) };
 }
 
 type Sentence = (about: readonly string[], was: string) => string;
@@ -62,17 +65,17 @@ const worker = (about: readonly string[]) => named("Worker", about);
 const master = (about: readonly string[]) => named("Master", about);
 
 /** `was` is the form of "to be" that fits the subject and the time. */
-const sentences: Readonly<Record<TroubleName, Sentence>> = {
+const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   NoWorker: (_, was) => `No worker ${was} there for the tasks that waited`,
-  WorkersSilent: (about, was) => `${worker(about)} ${was} silent at once`,
   WorkerSilent: (about, was) => `${worker(about)} ${was} silent`,
   WorkerAiling: (about, was) => `${worker(about)} ${was} unable to start anything`,
   WorkerFailing: (about, was) => `${worker(about)} ${was} failing tasks that other workers finish`,
-  TaskFailing: (about, was) => `Task ${listed(about)} ${was} failing on every worker that ran it`,
-  QueuePaused: (about, was) => `Queue ${listed(about)} ${was} paused with tasks waiting in it`,
   NothingFits: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that fits it`,
   ArchiveTrouble: (about, was) => `${master(about)} ${was} unable to write to the archive`,
   DiskFull: (about, was) => `${master(about)} ${was} short of disk space`,
+  FolderDeleted: (about, was) => `${master(about)} ${was} running with a deleted folder`,
+  ResultsWait: (_, was) => `No master ${was} able to store the results of some tasks`,
+  NoGateway: (_, was) => `No gateway ${was} in touch with the leader`,
   JournalEngine: (about, was) => `${master(about)} ${was} warned by the journal's engine`,
   JournalSlow: (about, was) => `${master(about)} ${was} waiting for a slow journal`,
   EventLoopLag: (about, was) => `${master(about)} ${was} slow to respond`,
@@ -81,13 +84,23 @@ const sentences: Readonly<Record<TroubleName, Sentence>> = {
   ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
 };
 
-function sentenceOf({ kind, about, text, since, until }: Finding): string {
-  // The first sentence says how many fell silent, and where they are.
-  if (kind === "WorkersSilent") return text.replace(/\. .*/s, ".");
-  const sentence = Object.entries(sentences).find(([name]) => name === kind)?.[1];
+function sentenceOf({ kind, about, said: text = "", since, until }: Finding): string {
   const isMany = about.length > 1;
+  const lasted = until === null ? "" : ` for ${took(until - since)}`;
+  // These say what no sentence here could: where the workers are, which job it was, and who paused.
+  const isLonely = kind === "WorkerFailing" && !isMany && text.startsWith("Task");
+  if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely) {
+    return (
+      text.replace(/ [\d,]+ of [\d,]+ attempts failed\.$/, "") +
+      (lasted && ` This went on${lasted}.`)
+    );
+  }
+  if (kind === "QueuePaused" && lasted) {
+    return `${text.replace(/ [\d,]+ tasks? waits?\.$/, "")} Tasks waited${lasted}.`;
+  }
   const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";
+  const sentence = Object.entries(sentences).find(([name]) => name === kind)?.[1];
   if (!sentence || hasOwnWords) return text;
-  if (until === null) return `${sentence(about, isMany ? "are" : "is")}.`;
-  return `${sentence(about, isMany ? "were" : "was")} for ${took(until - since)}.`;
+  const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
+  return `${sentence(about, until === null ? present : past)}${lasted}.`;
 }

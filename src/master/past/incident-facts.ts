@@ -30,6 +30,8 @@ export interface Ends {
   readonly worker: string;
   ended: number;
   failed: number;
+  /** The successes since the last failure. */
+  calm: number;
 }
 
 export interface FailedJob {
@@ -45,8 +47,8 @@ export interface ErrorCount {
 }
 
 export interface Failures {
-  attempts: number;
-  tasks: number;
+  readonly attempts: number;
+  readonly tasks: number;
   /** The jobs with the most failed tasks, and how many jobs have any. */
   readonly jobs: readonly FailedJob[];
   readonly jobCount: number;
@@ -85,9 +87,8 @@ export interface SpanFacts {
   readonly waitingMax: number;
   /** Attempts that were lost with their worker, by worker. */
   readonly lost: readonly (readonly [worker: string, attempts: number])[];
-  /** Failures of the suspects, and those that were not the task's own. The first may precede the span. */
+  /** Failures of the suspects, and those that were not the task's own. */
   readonly blamed: Failures;
-  readonly firstBlamed: number | null;
   readonly others: Failures;
   readonly ends: readonly Ends[];
   readonly newCode: readonly NewCode[];

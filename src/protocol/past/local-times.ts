@@ -2,6 +2,8 @@
 // line and the dashboard show them by the reader's clock.
 
 const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
+/** Some sentences of the timeline have only a time of day. */
+const utcTime = /\b(?<!\d{4}-\d\d-\d\d )(\d\d:\d\d:\d\d) UTC\b/g;
 const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 
 /** A time as it stands in a sentence. */
@@ -11,7 +13,12 @@ export function sentenceTime(wall: number): string {
 
 /** Turns each time in a sentence into "14:02:58". A time on another day than `today` gets its date. */
 export function withLocalTimes(sentence: string, today: number): string {
-  return sentence.replaceAll(isoTime, (time) => {
+  const day = new Date(today).toISOString().slice(0, 10);
+  const local = sentence.replaceAll(utcTime, (whole, time: string) => {
+    const date = new Date(`${day}T${time}Z`);
+    return Number.isNaN(date.getTime()) ? whole : date.toTimeString().slice(0, 8);
+  });
+  return local.replaceAll(isoTime, (time) => {
     const date = new Date(time);
     if (Number.isNaN(date.getTime())) return time;
     const clock = date.toTimeString().slice(0, 8);

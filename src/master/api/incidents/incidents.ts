@@ -1,6 +1,7 @@
 // GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
 // process of the past.
 
+import { pastLevel } from "../../../core/commands/feature-level.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
@@ -82,6 +83,7 @@ async function incidentsAt({ master, clock }: ApiContext): Promise<IncidentList>
   const present = await look(master, (state) => ({
     elected: new Map(state.elections.map(({ index, incarnation }) => [index, incarnation])),
     running: runningMasters(master, state),
+    hasTroubles: state.featureLevel >= pastLevel,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
   return listIncidents({ ...present, archive: master.archive, arrivals, now: clock.wall() });

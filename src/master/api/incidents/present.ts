@@ -5,7 +5,7 @@ import { stuckTasks } from "../../../core/explain/stuck.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { Advice, Now } from "../../incidents/advice.ts";
+import { firstFailingJob, type Advice, type Now } from "../../incidents/advice.ts";
 import type { Finding } from "../../incidents/finding.ts";
 import type { Master } from "../../parts.ts";
 import type { Arrival, SpanFacts } from "../../past/incident-facts.ts";
@@ -54,8 +54,8 @@ export function nowOf(
   const paused = [...state.queues.values()].filter((queue) => queue.paused);
   const isStuck = findings.some(({ kind, until }) => kind === "NothingFits" && until === null);
   const ids = [
-    ...(facts?.blamed.jobs.map(({ id }) => id) ?? []),
-    ...(facts?.newCode.map(({ job }) => job) ?? []),
+    ...(facts?.blamed.jobs.map(({ id }) => id.slice(0, 8)) ?? []),
+    ...findings.flatMap((finding) => firstFailingJob(finding) ?? []),
   ];
   return {
     workers: new Map([...state.workers.values()].map((worker) => [worker.info.id, worker.state])),
@@ -71,8 +71,9 @@ function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
   const states = new Map<string, "unfinished" | "retried">();
   if (ids.size === 0) return states;
   for (const { id, ended, spec } of state.jobs.values()) {
-    if (ended === "" && ids.has(id)) states.set(id, "unfinished");
-    if (spec.retryOf !== null && ids.has(spec.retryOf)) states.set(spec.retryOf, "retried");
+    const [own, retried = ""] = [id.slice(0, 8), spec.retryOf?.slice(0, 8)];
+    if (ended === "" && ids.has(own)) states.set(own, "unfinished");
+    if (ids.has(retried)) states.set(retried, "retried");
   }
   return states;
 }
