@@ -32,6 +32,8 @@ export interface Segment {
   readonly bytes: number;
 }
 
+type Span = Pick<Segment, "first" | "last" | "wallMin" | "wallMax">;
+
 export const headerBytes = 24;
 const twoTo32 = 0x1_0000_0000;
 const zip = promisify(gzip);
@@ -74,9 +76,7 @@ export function scanRecords(raw: Uint8Array): Scan {
 }
 
 /** The index and time range of these records. Undefined if there are none. */
-export function spanOf(
-  records: readonly HistoryRecord[],
-): Omit<Segment, "file" | "sealed" | "bytes"> | undefined {
+export function spanOf(records: readonly HistoryRecord[]): Span | undefined {
   const [first] = records;
   const last = records.at(-1);
   if (!first || !last) return undefined;
@@ -101,17 +101,20 @@ export function isPlainName(name: string): boolean {
 }
 
 export async function sealedFromName(dir: string, name: string): Promise<Segment | undefined> {
+  const span = sealedSpan(name);
+  const file = join(dir, name);
+  return span && { file, sealed: true, ...span, bytes: (await stat(file)).size };
+}
+
+/** What the name of a sealed segment says. Undefined for all other names. */
+export function sealedSpan(name: string): Span | undefined {
   const [, first, last, wallMin, wallMax] = sealedPattern.exec(name) ?? [];
   if (wallMax === undefined) return undefined;
-  const file = join(dir, name);
   return {
-    file,
-    sealed: true,
     first: Number(first),
     last: Number(last),
     wallMin: Number(wallMin),
     wallMax: Number(wallMax),
-    bytes: (await stat(file)).size,
   };
 }
 

@@ -1,20 +1,17 @@
-// Rebuilds the state of a moment from a snapshot and the batches after it (X2). It keeps one state in memory.
-// A later moment continues from that state, and an earlier one starts from a snapshot again.
+// Finds the moment that a time or a batch means (X8), and gives its state with the time that had passed since
+// the last batch (X6). Every question about the past gets its states from here.
 
-import { join } from "node:path";
-import type { Effect } from "../../core/effect.ts";
-import type { Entry } from "../../core/entry.ts";
-import { createState, type State } from "../../core/state.ts";
-import { checkNext, headOf } from "../../journal/chain.ts";
+import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
+import type { HistoryPoint } from "../history/reach.ts";
 import { decodeEntries } from "../replica/codec.ts";
-import { DigestWitness, foldBatch } from "../replica/replay.ts";
-import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, listSnapshots } from "../snapshots/snapshots.ts";
 import { HistoryFiles } from "./history-files.ts";
+import { firstAfter, outOfReach, type Sources } from "./out-of-reach.ts";
 import type { PastOwner, Present } from "./questions.ts";
+import { Rebuilder, type BatchVisitor, type Held, type Machine } from "./rebuilder.ts";
+import { Starts } from "./starts.ts";
 
 export interface Moment {
   readonly state: State;
@@ -24,37 +21,32 @@ export interface Moment {
   readonly asOf: AsOf;
 }
 
-export interface Visitor {
+export interface Visitor extends BatchVisitor {
   begin?(moment: Moment): void;
-  /** Called before the entry is applied. */
-  entry?(state: State, entry: Entry, batch: StoredBatch): void;
-  /** Called after the whole batch is applied. */
-  batch?(state: State, batch: StoredBatch, effects: readonly Effect[]): void;
-}
-
-interface Held {
-  readonly state: State;
-  readonly witness: DigestWitness;
-  /** The state's last batch, unless the state comes straight from a snapshot. */
-  last: StoredBatch | undefined;
 }
 
 /** A client's clock may be ahead by this much, so that its "now" is not refused as the future. */
 const aheadMs = 5_000;
 /** A shorter silence before an election is an ordinary failover. */
 const silenceMs = 10_000;
-/** Applying this many batches is probably faster than loading a snapshot. */
-const nearBatches = 2_000;
+
+const thisMachine: Machine = {
+  now: () => performance.now(),
+  freeBytes: () => process.availableMemory() + process.memoryUsage.rss(),
+};
 
 export class Moments {
   readonly #owner: PastOwner;
   readonly #files: HistoryFiles;
+  readonly #sources: Sources;
+  readonly #rebuilder: Rebuilder;
   #present: Present = { index: 0, wall: 0, isCurrent: true };
-  #held: Held | undefined;
 
-  constructor(owner: PastOwner) {
+  constructor(owner: PastOwner, machine = thisMachine) {
     this.#owner = owner;
-    this.#files = new HistoryFiles(owner.dir);
+    this.#files = new HistoryFiles(owner);
+    this.#sources = { master: owner.master, files: this.#files, starts: new Starts(owner) };
+    this.#rebuilder = new Rebuilder(this.#sources, machine);
   }
 
   get present(): Present {
@@ -64,21 +56,20 @@ export class Moments {
   /** Lists the files again. Each question begins with this. */
   async refresh(present: Present): Promise<void> {
     this.#present = present;
-    await this.#files.list();
+    this.#rebuilder.refresh();
+    this.#sources.starts.refresh();
+    await this.#files.refresh();
   }
 
   /** The caller must not change the state, which is valid until the next call. */
   async at(when: When): Promise<Moment> {
-    const index = await this.#indexOf(when);
-    const held = await this.#startFor(index);
-    await this.#advance(held, index, {});
-    return this.#momentOf(held, when);
+    return this.#momentOf(await this.#rebuilder.rebuild(await this.#indexOf(when)), when);
   }
 
   /** Like `at`, but the caller may change the state. */
   async take(when: When): Promise<Moment> {
     const moment = await this.at(when);
-    this.#held = undefined;
+    this.#rebuilder.release();
     return moment;
   }
 
@@ -90,10 +81,9 @@ export class Moments {
         hint: "Give the earlier moment first.",
       });
     }
-    const held = await this.#startFor(first);
-    await this.#advance(held, first, {});
+    const held = await this.#rebuilder.rebuild(first);
     if (visitor.begin) visitor.begin(await this.#momentOf(held, since));
-    await this.#advance(held, last, visitor);
+    await this.#rebuilder.advance(held, last, visitor);
     return this.#momentOf(held, until);
   }
 
@@ -103,17 +93,10 @@ export class Moments {
   }
 
   /** The first moment that can be rebuilt. */
-  async oldest(): Promise<{ readonly index: number; readonly wall: number }> {
-    const snapshots = await listSnapshots(this.#snapshotsDir);
-    for (const index of [1, ...snapshots.map((each) => each.index).toReversed()]) {
-      const batch = await this.#files.batch(index);
-      if (batch) return { index, wall: batch.wall };
-    }
-    throw this.#gone("has no moment that can be rebuilt");
-  }
-
-  get #snapshotsDir(): string {
-    return join(this.#owner.dir, "snapshots");
+  async oldest(): Promise<HistoryPoint> {
+    const first = await firstAfter(this.#sources, 0);
+    if (first) return first;
+    throw await outOfReach(this.#sources, 0);
   }
 
   async #indexOf(when: When): Promise<number> {
@@ -129,45 +112,11 @@ export class Moments {
       );
     }
     const index = await this.#files.indexAt(when.wall);
-    if (index === undefined) throw await this.#tooEarly();
+    if (index === undefined) throw await outOfReach(this.#sources, 0);
+    if (index >= present.index) return present.index;
     // A missing batch may have been made before that time.
-    if (index < present.index && !this.#files.covers(index, index + 1))
-      throw this.#lacks(index + 1);
-    return Math.min(index, present.index);
-  }
-
-  async #startFor(index: number): Promise<Held> {
-    const { journalId } = this.#owner;
-    const from = this.#held?.state.index ?? Infinity;
-    if (this.#held && from <= index && this.#files.covers(from + 1, index)) {
-      if (index - from <= nearBatches) return this.#held;
-      const snapshots = await listSnapshots(this.#snapshotsDir);
-      if (!snapshots.some((each) => each.index > from && each.index <= index)) return this.#held;
-    }
-    // The old state must be gone before the new one needs the memory.
-    this.#held = undefined;
-    const { found } = await latestUsable(this.#snapshotsDir, { journalId, indexMax: index });
-    if (!found && !this.#files.covers(1, 1)) throw await this.#tooEarly();
-    const state = found ? decodeSnapshot(found.snapshot) : createState(journalId);
-    return { state, witness: new DigestWitness(), last: undefined };
-  }
-
-  async #advance(held: Held, index: number, visitor: Visitor): Promise<void> {
-    const { state, witness } = held;
-    // If anything throws, the state may be in the middle of a batch.
-    this.#held = undefined;
-    for await (const run of this.#files.runs(state.index + 1, index)) {
-      for (const batch of run) {
-        if (held.last) checkNext(this.#owner.journalId, headOf(held.last), batch);
-        const seen =
-          visitor.batch && ((effects: readonly Effect[]) => visitor.batch?.(state, batch, effects));
-        const before = visitor.entry && ((entry: Entry) => visitor.entry?.(state, entry, batch));
-        foldBatch(state, batch, witness.check, seen, before);
-        held.last = batch;
-      }
-    }
-    if (state.index < index) throw this.#lacks(state.index + 1);
-    this.#held = held;
+    if (this.#files.has(index + 1)) return index;
+    throw await outOfReach(this.#sources, index + 1);
   }
 
   async #momentOf({ state, witness }: Held, when: When): Promise<Moment> {
@@ -193,20 +142,6 @@ export class Moments {
       }),
     };
     return { state, time, wall, asOf };
-  }
-
-  async #tooEarly(): Promise<SkeinError> {
-    return this.#gone(`begins at ${iso((await this.oldest()).wall)}`);
-  }
-
-  #lacks(index: number): SkeinError {
-    return this.#gone(`lacks batch ${index}`);
-  }
-
-  #gone(what: string): SkeinError {
-    return new SkeinError("history_gone", `The history of ${this.#owner.master} ${what}.`, {
-      hint: "Ask for a later moment, or ask another master with --url.",
-    });
   }
 }
 
