@@ -45,6 +45,18 @@ export function touchAll(state: State): void {
   for (const name of state.schedules.keys()) state.touched.schedules.add(name);
 }
 
+/** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
+export function digestOf(state: State): string {
+  const touched = {
+    jobs: new Set(state.jobs.keys()),
+    workers: new Set(state.workers.keys()),
+    names: new Set(state.names.keys()),
+    tokens: new Set(state.tokens.keys()),
+    schedules: new Set(state.schedules.keys()),
+  };
+  return digest({ ...state, touched }, createDigestMemory());
+}
+
 /** Returns 16 hex digits. `memory` must be used with this state only. */
 export function digest(state: State, memory: DigestMemory): string {
   for (const number of state.touched.jobs) renewJob(state, memory, number);

@@ -1,6 +1,6 @@
 // The entry point of the process that reads the past (X1). It answers its master's questions from files alone.
 
-import { createDigestMemory, digest } from "../core/digest.ts";
+import { digestOf } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
@@ -24,7 +24,7 @@ const answers: Answers = {
   waited,
   async moment(moments, when) {
     const { state, asOf } = await moments.at(when);
-    return { asOf, digest: digest(state, createDigestMemory()) };
+    return { asOf, digest: digestOf(state) };
   },
 };
 

@@ -81,7 +81,7 @@ const kinds: Readonly<Record<EntryKind, true>> = {
   trimmed: true,
 };
 
-export function untold(outcome: Outcome): string[] {
+export function untold(outcome: Pick<Outcome, "kinds">): string[] {
   return Object.keys(kinds).filter((kind) => !Object.hasOwn(outcome.kinds, kind));
 }
 

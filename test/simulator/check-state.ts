@@ -15,7 +15,6 @@ import {
   runBytesPerTask,
   stateBytesPerTask,
 } from "../../src/core/columns.ts";
-import { createDigestMemory, digest } from "../../src/core/digest.ts";
 import { isAsking } from "../../src/core/marks/asks.ts";
 import { nextStartAt } from "../../src/core/marks/pace.ts";
 import { bytesOfEnd } from "../../src/core/members/ends.ts";
@@ -25,17 +24,7 @@ import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import type { Pace } from "../../src/core/work/pace.ts";
 import { taskState } from "../../src/protocol/model.ts";
 
-/** Computes a state's digest from scratch, without disturbing its owner's incremental one. */
-export function digestOf(state: State): string {
-  const touched = {
-    jobs: new Set(state.jobs.keys()),
-    workers: new Set(state.workers.keys()),
-    names: new Set(state.names.keys()),
-    tokens: new Set(state.tokens.keys()),
-    schedules: new Set(state.schedules.keys()),
-  };
-  return digest({ ...state, touched }, createDigestMemory());
-}
+export { digestOf } from "../../src/core/digest.ts";
 
 /** Where attempts are, counted from the columns. */
 interface Counted {
