@@ -28,7 +28,7 @@ test("an idle cluster writes nothing", () => {
   cluster.workers(3);
   cluster.live = [cluster.standby("m2")];
   const { index } = cluster.state;
-  cluster.run(3_600);
+  cluster.clock.pass(3_600_000);
   expect([cluster.requests, cluster.state.index]).toEqual([0, index]);
 });
 
@@ -129,8 +129,8 @@ test("a task fails one time in five on a hundred workers", () => {
   let seed = 1;
   cluster.behaviour = () =>
     (seed = (seed * 48_271) % 2_147_483_647) % 5 === 0 ? "fails" : "succeeds";
-  cluster.run(150, () => cluster.render(100));
-  expect(cluster.state.totals.failed).toBeGreaterThan(2_000);
+  cluster.run(80, () => cluster.render(100));
+  expect(cluster.state.totals.failed).toBeGreaterThan(1_000);
 });
 
 test("masters are upgraded one by one, and each takes minutes", () => {

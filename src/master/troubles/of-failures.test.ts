@@ -16,9 +16,11 @@ const failsOn =
 const lastText = () => cluster.written.at(-1)?.text;
 
 describe("a worker that fails what others finish", () => {
-  test("is found after an hour of good work, and its trouble ends with its last failure", () => {
+  test("is found an hour after good work, and its trouble ends with its last failure", () => {
     cluster.workers(3);
-    cluster.run(3_600, () => cluster.render(3));
+    cluster.render(300);
+    cluster.run(100);
+    cluster.clock.pass(3_500_000);
     cluster.behaviour = failsOn("w3");
     cluster.run(12, () => cluster.render(3));
     expect(cluster.story).toEqual(["WorkerFailing w3 since 3601"]);
@@ -105,13 +107,19 @@ describe("a task that fails everywhere", () => {
     cluster.run(30);
     expect(cluster.written).toMatchObject([
       {
-        text: "Task render has failed on all 6 workers since job 00004f2a, which brought new code. 66 of 66 attempts failed.",
+        text: "Task render has failed on all 6 workers since job 00004f2a, which brought new code. 60 of 60 attempts failed.",
         hint: "skein job cancel 00004f2a",
       },
     ]);
     cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });
     cluster.run(70, () => cluster.render(6));
     expect(cluster.story).toEqual(["TaskFailing render since 6", "TaskFailing render 6 to 35"]);
+  });
+
+  test("is found even if its job has failed within seconds", () => {
+    cluster.render(18, "b");
+    cluster.run(80);
+    expect(cluster.story).toEqual(["TaskFailing render since 6", "TaskFailing render 6 to 8"]);
   });
 
   test("is found by a master that has started since the code worked", () => {

@@ -1,4 +1,4 @@
-// Decides from the streaks of failures whether a task or a worker is to blame (X14). A task that has never worked,
+// Decides from the streaks of failures whether a task or a worker is to blame (X13). A task that has never worked,
 // one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them.
 
 import { listed } from "../../core/explain/explain.ts";
@@ -37,7 +37,7 @@ export function ofFailures(
   const problems: Problem[] = [];
   const charges = new Map<Worker, Charge[]>();
   for (const [task, record] of failing) {
-    const workers = failingEverywhere(state, record);
+    const workers = failingEverywhere(state, record, now);
     if (workers && record.streak) {
       if (isTaskTrouble(state, record, record.streak)) {
         problems.push(taskProblem(state, task, record.streak, workers, now));
@@ -60,9 +60,12 @@ interface Spread {
 }
 
 /** A worker whose attempts have not ended yet counts against the task's guilt: they may well succeed. */
-function failingEverywhere(state: State, record: TaskRecord): Spread | undefined {
+function failingEverywhere(state: State, record: TaskRecord, now: number): Spread | undefined {
   const { streak, workers } = record;
-  if (!streak || !hasLasted(streak, taskFailuresMin)) return undefined;
+  if (!streak) return undefined;
+  // A bad deploy stays one after its job has failed within seconds. But a new command line is seldom a deploy.
+  const isDeploy = streak.newCode !== undefined && record.worked?.kind === "function";
+  if (!hasLasted(isDeploy ? { ...streak, lastAt: now } : streak, taskFailuresMin)) return undefined;
   const failing: string[] = [];
   let all = 0;
   for (const { number, info, active } of state.workers.values()) {
@@ -97,7 +100,7 @@ function isTaskTrouble({ jobs }: State, { worked }: TaskRecord, streak: TaskStre
 }
 
 function taskProblem(
-  { jobNumbers, jobs }: State,
+  { jobs }: State,
   task: string,
   streak: TaskStreak,
   { failing, all }: Spread,
@@ -110,7 +113,7 @@ function taskProblem(
   const code = streak.newCode ? "which brought new code" : "although its code has not changed";
   const since = `since job ${shortId(id)}, ${code}`;
   const text = `Task ${task} has failed on ${where} ${since}. ${ratioText(untilLastFailure(streak))} attempts failed.`;
-  const cancels = streak.newCode && jobs.get(jobNumbers.get(id) ?? 0)?.ended === "";
+  const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
   const problem = warn(
     text,
     `skein job ${cancels ? "cancel" : "get"} ${shortId(id)}`,

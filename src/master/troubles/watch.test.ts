@@ -183,7 +183,7 @@ describe("a new leader", () => {
 
   test("keeps a failing worker's trouble open until that worker has ended attempts again", () => {
     cluster.workers(3);
-    cluster.render(3_000);
+    cluster.render(200);
     cluster.behaviour = (worker) => (worker === "w3" ? "fails" : "succeeds");
     cluster.run(30);
     cluster.restart();
