@@ -9,6 +9,9 @@ import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { Metrics } from "../src/master/metrics/metrics.ts";
 import type { MetricInfo } from "../src/master/metrics/registry.ts";
 import { addStateGauges, type GaugeSources } from "../src/master/api/cluster/state-gauges.ts";
+import { limits } from "../src/protocol/limits.ts";
+import { pastLimits } from "../src/protocol/past/past-limits.ts";
+import { isTroubleName, troubleSubjects } from "../src/protocol/past/troubles.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
 const fileOf = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta.url));
@@ -65,13 +68,33 @@ test("the runbooks name only metrics that there are", () => {
   expect(unknownNames(read("docs/runbooks.md"))).toEqual([]);
 });
 
-test("every alert has its runbook, and every runbook its alert", () => {
+test("every alert and every trouble has its runbook, and there is no other", () => {
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
   expect(alerts).toHaveLength(16);
-  expect(sections.toSorted()).toEqual(alerts.toSorted());
+  const troubles = Object.keys(troubleSubjects).filter((name) => !alerts.includes(`Skein${name}`));
+  expect(sections.toSorted()).toEqual([...alerts, ...troubles].toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
+});
+
+test("a trouble has the threshold of the alert with its name (X14)", () => {
+  const rules = read(alertsPath).matchAll(/- alert: Skein(\w+)\s+expr:([^]*?)\n +for:/g);
+  const thresholds = [...rules]
+    .filter(([, name = ""]) => isTroubleName(name))
+    .map(([, name, expr = ""]) => [name, Number(/> ([\d.]+)$/.exec(expr)?.[1] ?? 0)]);
+  // A threshold of 0 means that any case counts.
+  expect(Object.fromEntries(thresholds)).toEqual({
+    MasterAway: 0,
+    ArchiveTrouble: pastLimits.archiveBehindBatches,
+    DiskFull: pastLimits.diskFullShare,
+    JournalEngine: 0,
+    JournalSlow: pastLimits.journalSlowMs / 1_000,
+    EventLoopLag: pastLimits.eventLoopLagMs / 1_000,
+    ClockSkew: limits.clockSkewMs / 1_000,
+    ServiceShort: 0,
+    NoGateway: 0,
+  });
 });
 
 test("docs/metrics.md has every metric as the registry has it", () => {

@@ -121,6 +121,8 @@ export class Checker {
       this.#world.tokens.before(entry);
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);
+      const wrong = this.#world.troubles?.before(shadow, entry);
+      if (wrong) this.#world.fail(wrong);
       apply(shadow, entry, effects);
       this.#world.work?.checker.after(entry);
       this.#after(entry, batch);

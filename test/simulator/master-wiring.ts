@@ -25,6 +25,7 @@ import type { Parts } from "./master-parts.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
 import { masterServices } from "./services/master-services.ts";
+import { watchIn } from "./troubles.ts";
 import type { World } from "./world.ts";
 
 /** The wait for an address that never answers. Other addresses refuse at once. */
@@ -75,6 +76,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   });
   const peers = createPeers(world, life, () => parts);
   void new Absences({ clock, loop, own: identity.id, live: () => peers.live() });
+  if (world.troubles) watchIn(clock, loop, identity.id);
   const gate = new ReadGate({ clock, loop, headTerm });
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {

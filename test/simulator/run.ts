@@ -2,6 +2,7 @@
 
 import { asError } from "../../src/lib/as-error.ts";
 import { applyLimits } from "./knobs.ts";
+import { endTroublesSoon } from "./troubles.ts";
 import { World } from "./world.ts";
 
 export interface RunResult {
@@ -26,6 +27,8 @@ export interface RunResult {
   readonly services: Readonly<Record<string, number>>;
   /** The same for flows, rates, gangs and schedules. */
   readonly work: Readonly<Record<string, number>>;
+  /** How many troubles began, ended, and were ended by a later leader. */
+  readonly troubles: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
 }
 
@@ -38,6 +41,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
   const world = new World(seed);
   world.timeline.verbose = options.verbose ?? false;
   const restore = applyLimits(world.knobs.limits);
+  const restoreTroubles = endTroublesSoon();
   let failure: Error | undefined;
   try {
     world.run();
@@ -45,6 +49,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     failure = asError(error);
   } finally {
     restore();
+    restoreTroubles();
   }
   return {
     seed,
@@ -62,6 +67,7 @@ export function runSeed(seed: number, options: RunOptions = {}): RunResult {
     blobs: world.data?.counts ?? {},
     services: world.services?.counts ?? {},
     work: world.work?.counts ?? {},
+    troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };
 }

@@ -29,6 +29,7 @@ import { SimStore } from "./store.ts";
 import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
+import { firstTroubleSeed, TroubleChecker } from "./troubles.ts";
 import { drawWorkKnobs, firstWorkSeed, withLicenses, withWork } from "./work/knobs.ts";
 import { SimWork } from "./work/work.ts";
 import { drawWorkers } from "./worker-plan.ts";
@@ -86,6 +87,8 @@ export class World {
   readonly services: SimServices | undefined;
   /** Set in the seeds that have flows, rates, gangs and schedules. */
   readonly work: SimWork | undefined;
+  /** Set in the seeds whose masters watch for troubles. */
+  readonly troubles: TroubleChecker | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -102,9 +105,12 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = drawKnobs(this.random.knobs);
     const { data, services, work } = this.random;
-    const working = seed < firstWorkSeed ? undefined : drawWorkKnobs(work);
+    this.troubles = seed < firstTroubleSeed ? undefined : new TroubleChecker();
+    const working = seed < firstWorkSeed || this.troubles ? undefined : drawWorkKnobs(work);
     const serving =
-      seed < firstServiceSeed || working ? undefined : drawServiceKnobs(services, knobs);
+      seed < firstServiceSeed || seed >= firstWorkSeed
+        ? undefined
+        : drawServiceKnobs(services, knobs);
     const hasData = seed >= firstDataSeed && seed < firstServiceSeed;
     if (serving) this.knobs = withServices(knobs, serving, services);
     else if (working) this.knobs = withWork(knobs, working, work);
