@@ -11,16 +11,20 @@ export function makeDir(path: string, mode?: number): void {
   try {
     make(folder, mode);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EEXIST") return;
-    if (code !== "ENOENT" || existsSync(dirname(folder))) throw error;
-    makeDir(dirname(folder), mode);
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    // Another process may have made the parent meanwhile, so try once more in any case.
+    if (!existsSync(dirname(folder))) makeDir(dirname(folder), mode);
     make(folder, mode);
   }
 }
 
 function make(folder: string, mode: number | undefined): void {
-  mkdirSync(folder, mode);
+  try {
+    mkdirSync(folder, mode);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
+    throw error;
+  }
   try {
     // Otherwise a power failure could lose the folder, including the files synced inside it.
     syncFolderSync(dirname(folder));
