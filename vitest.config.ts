@@ -16,6 +16,7 @@ const long = [
 const processes = [
   "test/{processes,faults,operations,fleet}/**/*.test.ts",
   "test/released/{data,program}.test.ts",
+  "test/incidents/round.test.ts",
   // These tests live next to the code, but they start whole clusters.
   "src/cli/{up,compiled}.test.ts",
 ];

@@ -1,14 +1,16 @@
-// The process of one round. side-by-side.ts starts it with the round's name and its options as JSON.
+// The process of one round. side-by-side.ts starts it with the round's name, options and folder.
 
 import { development, heldOut } from "./halves.ts";
 import { playRound, type RoundOptions } from "./round.ts";
-import type { Outcome } from "./side-by-side.ts";
+import { clear, type Outcome } from "./side-by-side.ts";
 
-const [name, json = "{}"] = process.argv.slice(2);
+const [name, json = "{}", folder] = process.argv.slice(2);
 const fault = [...development, ...heldOut].find((one) => one.name === name);
-if (!fault) throw new Error(`there is no round "${name}"`);
+if (!fault || !folder) throw new Error(`there is no round "${name}"`);
 // The parent has made the JSON from this type.
 const options = JSON.parse(json) as RoundOptions;
+// If the parent is killed, nobody else cleans up.
+process.on("disconnect", () => void clear(folder).finally(() => process.exit(1)));
 
 const outcome: Outcome = await playRound(fault, {
   ...options,

@@ -56,7 +56,8 @@ export async function playRound(fault: Fault, options: RoundOptions): Promise<Pl
   const probes = new Probes(world);
   await slowly(() => probes.status(({ tasks }) => tasks.succeeded > 0), "no task ran");
   options.started?.();
-  await slowly(() => probes.status(({ tasks }) => tasks.succeeded >= 12), "few tasks ran");
+  const enough = hurryMs === undefined ? 4 * world.workers.length : 1;
+  await slowly(() => probes.status(({ tasks }) => tasks.succeeded >= enough), "few tasks ran");
   if (await probes.deposed()) throw new Error(`${leader} lost its term before the fault`);
 
   const scene = makeScene({

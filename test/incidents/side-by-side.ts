@@ -59,7 +59,7 @@ async function runOne(fault: Fault, plan: Plan, started: () => void): Promise<Ou
   const lacks = lacking(fault);
   if (lacks !== undefined) return { kind: "skipped", why: `it needs ${lacks}` };
   const folder = mkdtempSync(join(tmpdir(), "skein-incident-"));
-  const args = [fault.name, JSON.stringify(plan.options)];
+  const args = [fault.name, JSON.stringify(plan.options), folder];
   const child = fork(new URL("./round-main.ts", import.meta.url), args, {
     env: { ...withoutSettings(process.env), TMPDIR: folder },
     timeout: roundMs + (fault.dueMs ?? 0),
@@ -90,7 +90,8 @@ function withoutSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^SKEIN_(?!TEST)/.test(name)));
 }
 
-async function clear(folder: string): Promise<void> {
+/** Ends the processes of a round, and removes its mounts and files. */
+export async function clear(folder: string): Promise<void> {
   await until(() => {
     const left = processesIn(folder);
     for (const pid of left) tryKill(pid);

@@ -29,13 +29,17 @@ export const heldMasterFaults: readonly Fault[] = [
   fromNemesis(
     "clock-step",
     "leader",
-    ({ probes }, victim) => {
+    ({ world }, victim) => {
       const { wallMs = 0 } = whimsOf(victim);
       const [id = ""] = victim.split(" ");
       return {
         cause: Math.abs(wallMs) > skewMs ? signs("ClockSkew", id) : [],
-        shows: async () =>
-          (await probes.client.masters()).items.some(({ clockMs }) => Math.abs(clockMs ?? 0) > 700),
+        shows: async () => {
+          const url = world.masters.find((master) => master.id === id)?.url;
+          const { headers } = await fetch(`${url}/healthz`, { method: "HEAD" });
+          // The header is rounded down to a second.
+          return Math.abs(Date.parse(headers.get("date") ?? "") + 500 - Date.now()) > 1_000;
+        },
       };
     },
     { dueMs: fiveMinutes },
