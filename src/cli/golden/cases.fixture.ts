@@ -217,6 +217,14 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("watch a5c5", { endsAt: /job retry/ }),
     line("watch", { endsAt: /Healthy|overview/ }),
   ],
+  incident: [
+    line("incident"),
+    line("incident 4711"),
+    line("incident", { real: true }),
+    line("incident 7", { real: true }),
+    line("incident 4711 --since 2h"),
+    line("incident --since soon"),
+  ],
   events: [
     line("events"),
     line("events --worker w3 --limit 1"),

@@ -6,7 +6,7 @@ import { cp, mkdir, mkdtemp, readdir, realpath, rm, writeFile } from "node:fs/pr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { Closer } from "../../lib/closer.ts";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
@@ -18,6 +18,7 @@ import { cases, compiledCases } from "./cases.fixture.ts";
 import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
+import { incidentRoutes } from "./incidents.fixture.ts";
 import { scheduleRoutes } from "./schedules.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
@@ -46,11 +47,14 @@ const places = { fake: { url: "", token: "secret" }, real: { url: "", token: "" 
 let home = "";
 
 beforeAll(async () => {
+  // Commands about the past show times by the local clock.
+  vi.stubEnv("TZ", "UTC");
   const fake = closer.use(
     await fakeCluster({
       ...tokenRoutes,
       ...dataRoutes,
       ...scheduleRoutes,
+      ...incidentRoutes,
       ...serviceRoutes(() => places.fake.url),
       ...withFlows(worldRoutes(() => places.fake.url)),
     }),

@@ -77,7 +77,7 @@ export class ApiWorld {
   stopMaster = (): void => {};
   cutSockets = (): void => {};
   #reports = new Map<number, number>();
-  readonly #folder: string;
+  readonly folder: string;
 
   private constructor(
     parts: Pick<
@@ -94,7 +94,7 @@ export class ApiWorld {
     this.usage = parts.usage;
     this.others = parts.others;
     this.logged = parts.logged;
-    this.#folder = folder;
+    this.folder = folder;
   }
 
   /** A master on a store that already has batches only follows it, and never stands for election. */
@@ -198,7 +198,7 @@ export class ApiWorld {
     await this.master.keptLogs.store[Symbol.asyncDispose]();
     if (Symbol.asyncDispose in this.master.history)
       await this.master.history[Symbol.asyncDispose]();
-    await rm(this.#folder, { recursive: true });
+    await rm(this.folder, { recursive: true });
   }
 
   // ── a client ───────────────────────────────────────────────────────────────────────────

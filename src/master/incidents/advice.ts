@@ -15,6 +15,8 @@ export interface Now {
   readonly workers: ReadonlyMap<string, string>;
   /** The masters that are known to run. */
   readonly masters: ReadonlySet<string>;
+  /** Those that are known not to run. */
+  readonly down: ReadonlySet<string>;
   readonly leader: string | null;
   readonly pausedQueues: ReadonlySet<string>;
   /** The jobs that the report names, by their short ids. One that is absent has ended. */
@@ -39,7 +41,7 @@ export function adviceFor(finding: Finding, now: Now, facts: SpanFacts | undefin
     case "TaskFailing":
       return aboutTask(finding, now, facts);
     case "MasterAway":
-      return until === null ? startAgain(about.filter((id) => !now.masters.has(id))) : [];
+      return startAgain(about.filter((id) => now.down.has(id) || isForgotten(id, finding, now)));
     default: {
       const guess = guesses[kind];
       const lost = kind === "WorkersSilent" ? removal(about, now) : [];
@@ -142,12 +144,17 @@ function aboutLeader({ about, alsoDown = [], fate, back, since }: Finding, now: 
     `Read the log of ${old} for the reason. With systemd, on its machine:`,
     `journalctl -u skein-master --since "${from}"`,
   );
-  const away = [...(back === null ? about : []), ...alsoDown].filter((id) => !now.masters.has(id));
+  const isAway = back === null && !now.masters.has(old);
+  const away = [...(isAway ? [old] : []), ...alsoDown.filter((id) => now.down.has(id))];
   const shared =
     fate === "all"
       ? [say("Probably the masters share a machine, a power supply or a script that ended them.")]
       : [];
   return [...startAgain(away), ...shared, log];
+}
+
+function isForgotten(id: string, { fate }: Finding, now: Now): boolean {
+  return fate === "gone" && !now.masters.has(id);
 }
 
 function startAgain(ids: readonly string[]): Advice[] {

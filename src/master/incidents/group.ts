@@ -85,7 +85,9 @@ function withoutEchoes(findings: readonly Finding[]): Finding[] {
     if (!left.delete(root)) return [];
     const near = root.about.flatMap((subject) => bySubject.get(subject) ?? []);
     const echoes = near.filter((one) => isEcho(root, one) && left.delete(one));
-    return [echoes.length === 0 ? root : absorb(root, echoes)];
+    // A lost worker does not keep an incident open, and neither does its silence.
+    const { until } = root;
+    return [{ ...absorb(root, echoes), ...(root.kind === "WorkerLost" && { until }) }];
   });
 }
 

@@ -13,7 +13,7 @@ import { troublesIn } from "./trouble-findings.ts";
 
 export interface ListSources extends Pick<
   LeaderEvidence,
-  "elected" | "running" | "hasTroubles" | "now"
+  "elected" | "running" | "down" | "hasTroubles" | "now"
 > {
   readonly archive: Pick<ArchiveReads, "timeline">;
   readonly arrivals: (indexes: readonly number[]) => Promise<ReadonlyMap<number, Arrival>>;
@@ -41,9 +41,9 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const read = (kinds: readonly EventKind[]) =>
     sources.archive.timeline({ limit, terms: [kindIs(kinds)] });
   const pages = await Promise.all(groups.map(read));
-  const cuts = pages.flatMap(({ rows, total }) => (total > limit ? rows.slice(-1) : []));
   const isAnyAboutWorkers = pages.some(({ rows }) => rows.some(({ master }) => master === ""));
   if (isAnyAboutWorkers) pages.push(await read(workerKinds));
+  const cuts = pages.flatMap(({ rows, total }) => (total > limit ? rows.slice(-1) : []));
   const rows = pages.flatMap((page) => page.rows).toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
   const ofMasters = rows.filter(({ kind, master }) => kind.startsWith("master.") && master !== "");
 
@@ -52,11 +52,8 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const arrivals = await sources.arrivals(takeovers.slice(-takeoversRead).flatMap(batchesOf));
   const absences = troubles.filter(({ kind }) => kind === "MasterAway");
   const evidence = { ...sources, arrivals, absences };
-  const findings = [
-    ...takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []),
-    ...lostWorkersIn(rows),
-    ...troubles,
-  ];
+  const leaders = takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []);
+  const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...troubles];
   return {
     incidents: incidentsOf(findings),
     wholeSince: Math.max(0, ...cuts.map(({ wall }) => wall)),

@@ -29,7 +29,9 @@ export interface LeaderEvidence {
   readonly elected: ReadonlyMap<number, string>;
   /** The masters that are known to run now, with their incarnations. */
   readonly running: ReadonlyMap<string, string>;
-  /** The `MasterAway` troubles. */
+  /** The masters that are known not to run. A standby knows neither of most others. */
+  readonly down: ReadonlySet<string>;
+  /** The `MasterAway` troubles, oldest first. */
   readonly absences: readonly Finding[];
   /** The feature level allows troubles. */
   readonly hasTroubles: boolean;
@@ -119,7 +121,7 @@ function fateOf(
   const silent = { fate: isLong && !nextIsNew ? "journal" : "silent", back: next.wall } as const;
   const hasRestarted = oldAfter && isNew(old, oldAfter) !== false;
   if (oldAfter && !hasRestarted) return { ...silent, back: oldAfter.wall };
-  if (old.master !== next.master && cameBackAlive(takeover, evidence, gap)) return silent;
+  if (old.master !== next.master && cameBackAlive(takeover, evidence)) return silent;
   const back = oldAfter?.wall ?? null;
   // A live standby would have taken over, so it must have been down too.
   const areAllDown = nextIsNew && standbys.length > 0 && (gap ?? 0) >= limits.standAfterMs;
@@ -137,21 +139,23 @@ function incarnationOf(row: TimelineRow | undefined, { arrivals, elected }: Lead
 }
 
 /** A process that returns writes no row. It shows by what is not written, or by running now. */
-function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence, gap: number | null): boolean {
+function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   const { old, next, oldAfter, wasForgotten } = takeover;
   const running = evidence.running.get(old.master);
   if (running !== undefined && !oldAfter) return running === incarnationOf(old, evidence);
-  if (wasForgotten || (gap !== null && gap < limits.leaseMs)) return false;
   const restarted = oldAfter?.wall ?? evidence.now;
   const absence = evidence.absences.find(
-    ({ about, since }) =>
-      about.includes(old.master) &&
-      since > next.wall - missedMs &&
-      since < next.wall + journalSilenceMs,
+    ({ about, until }) => about.includes(old.master) && (until ?? Infinity) > next.wall,
   );
-  if (absence) return absence.until !== null && absence.until < restarted - journalSilenceMs;
-  const recordsTroubles = evidence.arrivals.get(next.index)?.followsOld === false;
-  return restarted - next.wall > (recordsTroubles && evidence.hasTroubles ? missedMs : forgottenMs);
+  if (absence && absence.since < restarted) {
+    // It was there before it went away again, or it was back before it was restarted.
+    if (absence.since > next.wall + journalSilenceMs) return true;
+    return !wasForgotten && (absence.until ?? Infinity) < restarted - journalSilenceMs;
+  }
+  if (wasForgotten || (!oldAfter && evidence.down.has(old.master))) return false;
+  const recordsTroubles =
+    evidence.hasTroubles && evidence.arrivals.get(next.index)?.followsOld === false;
+  return restarted - next.wall > (recordsTroubles ? missedMs : forgottenMs);
 }
 
 // ── words ────────────────────────────────────────────────────────────────────────────────

@@ -9,9 +9,13 @@ import { absorb, named, type Fate, type Finding } from "./finding.ts";
 /** The end of the row's text, which timeline-words.ts writes. */
 const lossPattern = / is lost: (.*?)(; it held .*)?$/s;
 
-/** `rows` are those about workers and masters, oldest first. */
-export function lostWorkersIn(rows: readonly TimelineRow[]): Finding[] {
-  const restarts = restartsIn(rows);
+/** `rows` are those about workers and masters, oldest first. `leaders` are the findings about leaders. */
+export function lostWorkersIn(
+  rows: readonly TimelineRow[],
+  leaders: readonly Finding[],
+): Finding[] {
+  const failovers = new Set(leaders.map(({ recorded }) => recorded));
+  const restarts = restartsIn(rows).filter((wall) => !failovers.has(wall));
   const ownRows = new Map<string, TimelineRow[]>();
   for (const row of rows) {
     if (!row.kind.startsWith("worker.") || row.worker === "" || isDrillWorker(row.worker)) continue;

@@ -3,11 +3,15 @@
 
 import { listed } from "../../core/explain/explain.ts";
 import { isDrillWorker } from "../../protocol/model.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
 import type { TroubleName } from "../../protocol/past/troubles.ts";
 import type { TimelineRow } from "../archive/archive.ts";
 import { absorb, named, took, type Finding } from "./finding.ts";
 
-/** `rows` are those about troubles and workers, oldest first. */
+/** The leader looks for troubles once a second, so their times differ a little from those of other rows. */
+const noticedMs = 5_000;
+
+/** `rows` are those about troubles, workers and masters, oldest first. */
 export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
   const findings = new Map<string, Finding>();
   for (const row of rows) {
@@ -35,15 +39,24 @@ export function troublesIn(rows: readonly TimelineRow[]): Finding[] {
     };
     findings.set(key, finding);
   }
-  return [...findings.values()].map(inWords);
+  const left = rows.filter(({ kind }) => kind === "master.left");
+  return [...findings.values()].map((finding) => {
+    // The trouble also ends when the cluster forgets the master.
+    const isForgotten = finding.kind === "MasterAway" && left.some((row) => endsAt(finding, row));
+    return inWords(isForgotten ? { ...finding, fate: "gone" } : finding);
+  });
+}
+
+function endsAt({ about, until }: Finding, { master, wall }: TimelineRow): boolean {
+  return about.includes(master) && until !== null && Math.abs(until - wall) < noticedMs;
 }
 
 /** The rows of the workers that had fallen silent shortly before a time, and were not back. */
 function silentAt(rows: readonly TimelineRow[], wall: number): TimelineRow[] {
   const silent = new Map<string, TimelineRow>();
   for (const row of rows) {
-    if (Math.abs(row.wall - wall) > 60_000 || row.worker === "") continue;
-    if (row.kind === "worker.suspect" && row.wall <= wall + 5_000) silent.set(row.worker, row);
+    if (Math.abs(row.wall - wall) > pastLimits.incidentJoinMs || row.worker === "") continue;
+    if (row.kind === "worker.suspect" && row.wall <= wall + noticedMs) silent.set(row.worker, row);
     if (row.kind === "worker.back" && row.wall < wall) silent.delete(row.worker);
   }
   return [...silent.values()].filter(({ worker }) => !isDrillWorker(worker));
@@ -61,30 +74,33 @@ function inWords(finding: Finding): Finding {
 
 type Sentence = (about: readonly string[], was: string) => string;
 
-const worker = (about: readonly string[]) => named("Worker", about);
-const master = (about: readonly string[]) => named("Master", about);
+const ofWorkers = (about: readonly string[]) => named("Worker", about);
+const ofMasters = (about: readonly string[]) => named("Master", about);
 
 /** `was` is the form of "to be" that fits the subject and the time. */
 const sentences: Readonly<Partial<Record<TroubleName, Sentence>>> = {
   NoWorker: (_, was) => `No worker ${was} there for the tasks that waited`,
-  WorkerSilent: (about, was) => `${worker(about)} ${was} silent`,
-  WorkerAiling: (about, was) => `${worker(about)} ${was} unable to start anything`,
-  WorkerFailing: (about, was) => `${worker(about)} ${was} failing tasks that other workers finish`,
+  WorkerSilent: (about, was) => `${ofWorkers(about)} ${was} silent`,
+  WorkerAiling: (about, was) => `${ofWorkers(about)} ${was} unable to start anything`,
+  WorkerFailing: (about, was) =>
+    `${ofWorkers(about)} ${was} failing tasks that other workers finish`,
   NothingFits: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that fits it`,
-  ArchiveTrouble: (about, was) => `${master(about)} ${was} unable to write to the archive`,
-  DiskFull: (about, was) => `${master(about)} ${was} short of disk space`,
-  FolderDeleted: (about, was) => `${master(about)} ${was} running with a deleted folder`,
+  ArchiveTrouble: (about, was) => `${ofMasters(about)} ${was} unable to write to the archive`,
+  DiskFull: (about, was) => `${ofMasters(about)} ${was} short of disk space`,
+  FolderDeleted: (about, was) => `${ofMasters(about)} ${was} running with a deleted folder`,
   ResultsWait: (_, was) => `No master ${was} able to store the results of some tasks`,
   NoGateway: (_, was) => `No gateway ${was} in touch with the leader`,
-  JournalEngine: (about, was) => `${master(about)} ${was} warned by the journal's engine`,
-  JournalSlow: (about, was) => `${master(about)} ${was} waiting for a slow journal`,
-  EventLoopLag: (about, was) => `${master(about)} ${was} slow to respond`,
-  MasterAway: (about, was) => `${master(about)} ${was} away`,
-  ClockSkew: (about, was) => `${master(about)} ${was} running with a wrong clock`,
+  JournalEngine: (about, was) => `${ofMasters(about)} ${was} warned by the journal's engine`,
+  JournalSlow: (about, was) => `${ofMasters(about)} ${was} waiting for a slow journal`,
+  EventLoopLag: (about, was) => `${ofMasters(about)} ${was} slow to respond`,
+  MasterAway: (about, was) => `${ofMasters(about)} ${was} away`,
+  ClockSkew: (about, was) => `${ofMasters(about)} ${was} running with a wrong clock`,
   ServiceShort: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
 };
 
-function sentenceOf({ kind, about, said: text = "", since, until }: Finding): string {
+function sentenceOf({ kind, about, said: text = "", since, until, fate }: Finding): string {
+  if (fate === "gone")
+    return `${ofMasters(about)} stayed away for so long that the cluster stopped waiting.`;
   const isMany = about.length > 1;
   const lasted = until === null ? "" : ` for ${took(until - since)}`;
   // These say what no sentence here could: where the workers are, which job it was, and who paused.

@@ -8,7 +8,7 @@ import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
-import { between, count } from "../../text/format.ts";
+import { between, plural } from "../../text/format.ts";
 import { fieldList, table, type PageField } from "../../text/render.ts";
 import { terminalText } from "../../text/terminal-text.ts";
 import { linesOf, wrapped } from "../../text/wrap.ts";
@@ -83,7 +83,8 @@ function local(sentence: string, today: number): string {
 function listPage(incidents: readonly IncidentView[], { out, io }: Cli): string {
   const now = io.now();
   const what = ({ text, since, findings }: IncidentView) =>
-    local(text, Date.parse(since)) + (findings.length > 1 ? ` (${findings.length - 1} more)` : "");
+    local(text, Date.parse(since)) +
+    (findings.length > 1 ? ` (and ${findings.length - 1} more)` : "");
   return table<IncidentView>(
     [
       { title: "ID", cell: ({ id }) => id },
@@ -109,7 +110,7 @@ function reportPage(report: ReportView, { out: style, io }: Cli): string {
     ...(command === null ? [] : [`  ${style.bold(terminalText(command))}`]),
   ]);
   const errors = report.errors.map(
-    (one) => `${count(one.count)} × ${terminalText(JSON.stringify(one.message))}`,
+    (one) => `${plural(one.count, "time")}: ${terminalText(JSON.stringify(one.message))}`,
   );
   const fields: PageField[] = [
     ["Also", lines(report.findings.slice(1).map(({ text }) => text))],

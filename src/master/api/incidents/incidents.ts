@@ -1,5 +1,5 @@
 // GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
-// process of the past.
+// process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
 
 import { pastLevel } from "../../../core/commands/feature-level.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -12,9 +12,8 @@ import type { Finding } from "../../incidents/finding.ts";
 import type { Incident } from "../../incidents/group.ts";
 import { listIncidents, type IncidentList } from "../../incidents/incident-list.ts";
 import { incidentView, reportOf, suspectsOf } from "../../incidents/report.ts";
-import { look } from "../../loop/ask.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { arrivalsOf, nowOf, runningMasters } from "./present.ts";
+import { arrivalsOf, mastersNow, nowOf } from "./present.ts";
 
 interface Span {
   readonly since: number;
@@ -33,7 +32,7 @@ export async function handleIncidents(
   const found = incidents.filter((one) => overlaps(one, span)).toReversed();
   const items = found.slice(0, pastLimits.incidentsListed);
   const from = Math.max(wholeSince, found[items.length]?.since ?? 0);
-  const partial = `Incidents before ${sentenceTime(from)} may be missing, because there are too many.`;
+  const partial = `Incidents before ${sentenceTime(from)} may be missing or incomplete, because there is too much to read.`;
   return { items: items.map(incidentView), ...(from > span.since && { partial }) };
 }
 
@@ -75,14 +74,14 @@ async function report({ master }: ApiContext, span: Span, findings: readonly Fin
     }),
   ]);
   const counts = typeof facts === "string" ? undefined : facts;
-  const now = await look(master, (state, time) => nowOf(master, { state, time }, findings, counts));
+  const now = master.loop.peek((state) => nowOf(master, state, findings, counts));
   return reportOf({ ...span, findings, rows, facts, now });
 }
 
-async function incidentsAt({ master, clock }: ApiContext): Promise<IncidentList> {
-  const present = await look(master, (state) => ({
+function incidentsAt({ master, clock }: ApiContext): Promise<IncidentList> {
+  const present = master.loop.peek((state) => ({
     elected: new Map(state.elections.map(({ index, incarnation }) => [index, incarnation])),
-    running: runningMasters(master, state),
+    ...mastersNow(master, state),
     hasTroubles: state.featureLevel >= pastLevel,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);

@@ -3,10 +3,12 @@
 import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
 import type { State } from "../../../core/state.ts";
+import { troubleKey } from "../../../core/work/trouble.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { firstFailingJob, type Advice, type Now } from "../../incidents/advice.ts";
 import type { Finding } from "../../incidents/finding.ts";
+import type { LeaderEvidence } from "../../incidents/leaders.ts";
 import type { Master } from "../../parts.ts";
 import type { Arrival, SpanFacts } from "../../past/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
@@ -37,20 +39,24 @@ export async function arrivalsOf(
   return new Map([...kept.values()].flatMap((one) => (one ? [[one.index, one]] : [])));
 }
 
-/** The masters that this one knows to be running, with their incarnations. */
-export function runningMasters(master: Master, state: State): Map<string, string> {
-  const running = mastersIn(master, state).filter(
-    (one) => one.state === "leading" || one.state === "standing by",
-  );
-  return new Map(running.map(({ id, incarnation }) => [id, incarnation]));
+/** Only the leader sees every master. A standby learns from the open troubles who is away. */
+export function mastersNow(master: Master, state: State): Pick<LeaderEvidence, "running" | "down"> {
+  const [running, down] = [new Map<string, string>(), new Set<string>()];
+  for (const { id, incarnation, state: is } of mastersIn(master, state)) {
+    if (is === "leading" || is === "standing by") running.set(id, incarnation);
+    else if (is === "away" || state.troubles.has(troubleKey({ name: "MasterAway", about: id })))
+      down.add(id);
+  }
+  return { running, down };
 }
 
 export function nowOf(
   master: Master,
-  { state, time }: { readonly state: State; readonly time: number },
+  state: State,
   findings: readonly Finding[],
   facts: SpanFacts | undefined,
 ): Now {
+  const { running, down } = mastersNow(master, state);
   const paused = [...state.queues.values()].filter((queue) => queue.paused);
   const isStuck = findings.some(({ kind, until }) => kind === "NothingFits" && until === null);
   const ids = [
@@ -59,11 +65,12 @@ export function nowOf(
   ];
   return {
     workers: new Map([...state.workers.values()].map((worker) => [worker.info.id, worker.state])),
-    masters: new Set(runningMasters(master, state).keys()),
+    masters: new Set(running.keys()),
+    down,
     leader: state.leader?.id ?? null,
     pausedQueues: new Set(paused.map(({ name }) => name)),
     jobs: jobStates(state, new Set(ids)),
-    remedies: isStuck ? remediesOf(state, time) : new Map(),
+    remedies: isStuck ? remediesOf(state) : new Map(),
   };
 }
 
@@ -78,7 +85,7 @@ function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
   return states;
 }
 
-function remediesOf(state: State, time: number): Map<string, Advice[]> {
+function remediesOf(state: State): Map<string, Advice[]> {
   const stuck = stuckTasks(state, new Map()).slice(0, 10);
   return new Map(
     stuck.map(({ job }) => {
@@ -87,7 +94,7 @@ function remediesOf(state: State, time: number): Map<string, Advice[]> {
         text: "Or cancel the job.",
         command: `skein job cancel ${job.id.slice(0, 8)}`,
       };
-      return [job.spec.task, [...outlook(state, job, task, time).change.map(toStep), cancel]];
+      return [job.spec.task, [...outlook(state, job, task, state.time).change.map(toStep), cancel]];
     }),
   );
 }
