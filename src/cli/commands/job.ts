@@ -3,13 +3,13 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { Client, JobView, Page } from "../../client/index.ts";
+import type { JobView, Page } from "../../client/index.ts";
 import { commandLine, jobTitle } from "../../protocol/command-line.ts";
 import { jobStates } from "../../protocol/model.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { forEach, idsFrom } from "../invocation/bulk.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
@@ -33,7 +33,9 @@ import {
 } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
+  cannotWaitInPast,
   clusterOptions,
+  readOptions,
   described,
   dryRunOption,
   jobArgument,
@@ -51,7 +53,7 @@ import {
   jobCountsText,
   lostTasks,
 } from "../text/job-text.ts";
-import { stepsText, type Step } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 const waitMsMax = 25_000;
 
@@ -68,7 +70,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineReport(job.command("report"), cli);
 }
 
-interface ListOptions extends ClusterOptions, FilterOptions {
+interface ListOptions extends ReadOptions, FilterOptions {
   readonly limit: number;
   readonly oldest?: boolean;
   readonly children?: boolean;
@@ -86,14 +88,14 @@ function defineList(list: Command, cli: Cli): void {
       .option("--queue <name>", "jobs in this queue"),
     "jobs with this label",
   );
-  clusterOptions(
+  readOptions(
     filterOption(narrowed)
       .option("--children", "also list the jobs that tasks have submitted")
       .option("--oldest", "list the oldest first")
       .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (options: ListOptions) => {
     const { limit } = options;
-    const client = await cli.client(options);
+    const client = await cli.reader(options);
     const filter = filterQuery(options);
     const order = options.oldest && { sort: "created" as const };
     const { signal } = cli.io;
@@ -102,8 +104,9 @@ function defineList(list: Command, cli: Cli): void {
     const page = await jobs(filter);
     if (options.json) return printPage(cli, page, "jobs", limit);
     if (page.total === 0) {
-      cli.say(filter.filter ? "No job matches." : "No jobs yet. Try: skein run -- echo hi");
-      return;
+      const none = options.at ? "No jobs." : "No jobs yet. Try: skein run -- echo hi";
+      cli.say(filter.filter ? "No job matches." : none);
+      return sayPart(cli, page, "jobs", limit);
     }
     const shown = options.children ? page : await withoutChildren(page, filter.filter, jobs);
     cli.print(jobTable(shown.items, cli));
@@ -128,7 +131,7 @@ async function withoutChildren(
 }
 
 function jobTable(jobs: readonly JobView[], cli: Cli): string {
-  const now = cli.io.now();
+  const now = cli.now();
   const style = cli.out;
   const failed = ({ counts }: JobView) =>
     counts.failed > 0 ? style.red(count(counts.failed)) : "";
@@ -152,13 +155,13 @@ function jobTable(jobs: readonly JobView[], cli: Cli): string {
   );
 }
 
-interface GetOptions extends ClusterOptions {
+interface GetOptions extends ReadOptions {
   readonly wait?: string | true;
 }
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a job.", ["skein job get 4f2a", "skein job get 4f2a --wait 10m --json"]);
-  clusterOptions(
+  readOptions(
     jsonOption(get)
       .argument("<job>", "job id, or a prefix of it", jobArgument)
       .option(
@@ -166,8 +169,7 @@ function defineGet(get: Command, cli: Cli): void {
         "wait for the job to end; exit with 6 after a time such as 90s or 10m",
       ),
   ).action(async (id: string, options: GetOptions) => {
-    const client = await cli.client(options);
-    const job = await getJob(client, id, options.wait, cli);
+    const job = await getJob(id, options, cli);
     if (options.json) cli.json(job);
     else cli.print(jobPage(job, cli));
     if (options.wait === undefined) return;
@@ -178,17 +180,14 @@ function defineGet(get: Command, cli: Cli): void {
   });
 }
 
-async function getJob(
-  client: Client,
-  id: string,
-  wait: string | true | undefined,
-  cli: Cli,
-): Promise<JobView> {
+async function getJob(id: string, options: GetOptions, cli: Cli): Promise<JobView> {
   const { signal } = cli.io;
-  const limitMs = wait === undefined ? 0 : wait === true ? Infinity : parseDuration(wait, "--wait");
-  const end = performance.now() + limitMs;
+  const { wait } = options;
+  if (wait === undefined) return (await cli.reader(options)).job(id, { signal });
+  if (options.at !== undefined) throw cannotWaitInPast();
+  const client = await cli.client(options);
+  const end = performance.now() + (wait === true ? Infinity : parseDuration(wait, "--wait"));
   let job = await client.job(id, { signal });
-  if (wait === undefined) return job;
   const { askingIn, askingNotice } = await import("../task-output/say-asking.ts");
   const notice = askingNotice(cli);
   while (!hasEnded(job)) {
@@ -204,7 +203,7 @@ async function getJob(
 
 function jobPage(job: JobView, cli: Cli): string {
   const style = cli.out;
-  const now = cli.io.now();
+  const now = cli.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
   const after = job.after
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
@@ -239,7 +238,7 @@ function jobPage(job: JobView, cli: Cli): string {
     ],
     style,
   );
-  return `${page}\n${stepsText([...steps(job), ...childSteps(job)], style)}`;
+  return `${page}\n${cli.steps([...steps(job), ...childSteps(job)])}`;
 }
 
 function steps(job: JobView): readonly Step[] {

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
 import { parseRate, rateText } from "../../protocol/data/rate.ts";
 import type { Rate } from "../../protocol/model.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
 import { count, thousandths } from "../text/format.ts";
@@ -12,6 +12,7 @@ import { filterOption, filterQuery, printPage, sayPart, take } from "../invocati
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
+  readOptions,
   described,
   dryRunOption,
   jsonOption,
@@ -33,18 +34,18 @@ export function defineQueue(queue: Command, cli: Cli): void {
   defineResume(queue.command("resume"), cli);
 }
 
-interface ListOptions extends ClusterOptions, FilterOptions {
+interface ListOptions extends ReadOptions, FilterOptions {
   readonly limit: number;
 }
 
 function defineList(list: Command, cli: Cli): void {
   described(list, "List queues with their waiting and running tasks.", []);
-  clusterOptions(
+  readOptions(
     filterOption(jsonOption(list))
       .option("--state <state>", "paused, open", someOf("paused", "open"))
       .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (options: ListOptions) => {
-    const client = await cli.client(options);
+    const client = await cli.reader(options);
     const query = filterQuery(options);
     const page = await take(options.limit, (part) =>
       client.queues({ ...query, ...part }, { signal: cli.io.signal }),

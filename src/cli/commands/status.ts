@@ -1,26 +1,32 @@
 // skein status: prints the cluster's verdict, followed by its key numbers.
 
 import type { Command } from "commander";
-import type { StatusView } from "../../client/index.ts";
-import type { Cli } from "../invocation/cli.ts";
-import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
+import type { AnyView } from "../../client/index.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import { fromLeader } from "../connection/connection.ts";
 import { ago, bytes, count, plural } from "../text/format.ts";
-import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
-import { stepsText, wrapped, type Step } from "../text/wrap.ts";
+import { wrapped, type Step } from "../text/wrap.ts";
+
+type Status = AnyView<"status">;
 
 export function defineStatus(status: Command, cli: Cli): void {
-  described(status, "Show a summary of the cluster.", ["skein status", "skein status --json"]);
-  clusterOptions(jsonOption(status)).action(async (options: ClusterOptions) => {
-    const client = await cli.client(options);
+  described(status, "Show a summary of the cluster.", [
+    "skein status",
+    "skein status --at 14:03",
+    "skein status --json",
+  ]);
+  readOptions(jsonOption(status)).action(async (options: ReadOptions) => {
+    const client = await cli.reader(options);
     const view = await fromLeader(cli, (how) => client.status(how));
     if (options.json) return cli.json(view);
     cli.print(statusPage(view, cli));
   });
 }
 
-function statusPage(view: StatusView, cli: Cli): string {
+function statusPage(view: Status, cli: Cli): string {
   const style = cli.out;
   const { journal, master, workers, slots, jobs } = view;
   const ill = Object.entries({
@@ -31,6 +37,7 @@ function statusPage(view: StatusView, cli: Cli): string {
   const snapshot =
     view.snapshot === null ? "no snapshot yet" : `snapshot at ${count(view.snapshot.index)}`;
   const batches = plural(journal.index, "batch", "batches");
+  const size = journal.bytes === undefined ? "" : bytes(journal.bytes);
   const page = fieldList(
     [
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
@@ -40,8 +47,8 @@ function statusPage(view: StatusView, cli: Cli): string {
       ["services", servicesText(view)],
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
-      ["version", `${master.version} (node ${master.node}, pid ${master.pid})`],
-      ["journal", `${journal.engine}, ${batches}, ${bytes(journal.bytes)}, ${snapshot}`],
+      ["version", master && `${master.version} (node ${master.node}, pid ${master.pid})`],
+      ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
       ["history", historyText(view, cli)],
       ["memory", `${bytes(view.stateBytes)} of state`],
       ["survives", view.survives],
@@ -55,31 +62,32 @@ function statusPage(view: StatusView, cli: Cli): string {
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
   const verdict = wrapped(view.verdict, style.width).join("\n");
-  return `${style.bold(verdict)}\n\n${page}\n${stepsText(steps, style)}`;
+  return `${style.bold(verdict)}\n\n${page}\n${cli.steps(steps)}`;
 }
 
 /** Empty if there are none. */
-function servicesText({ services = {} }: StatusView): string {
+function servicesText({ services = {} }: Status): string {
   return Object.entries(services)
     .map(([state, n]) => `${count(n)} ${state}`)
     .join(", ");
 }
 
 /** Empty if the master does not say. */
-function historyText({ history }: StatusView, cli: Cli): string {
+function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
   const space = `${bytes(history.bytes)} of ${bytes(history.bytesMax)}`;
-  return `begins ${ago(history.since, cli.io.now())}, ${space}`;
+  return `begins ${ago(history.since, cli.now())}, ${space}`;
 }
 
-function leaderText({ leader }: StatusView, cli: Cli): string {
+function leaderText({ leader }: Status, cli: Cli): string {
   if (!leader) return cli.out.red("no leader");
   const { id, address, term, since } = leader;
-  return `${id} at ${address}, elected ${ago(since, cli.io.now())} in term ${term}`;
+  return `${id} at ${address}, elected ${ago(since, cli.now())} in term ${term}`;
 }
 
 /** Describes the masters other than the leader. Empty if there are none. */
-function mastersText({ master, masters }: StatusView, cli: Cli): string {
+function mastersText({ master, masters }: Status, cli: Cli): string {
+  if (!master || !masters) return "";
   const { standingBy, away, unknown } = masters;
   const parts = [
     master.leads ? "" : `this is ${master.id}, which stands by in term ${master.term}`,

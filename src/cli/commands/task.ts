@@ -1,15 +1,16 @@
 // skein task list|get|cancel|retry
 
 import type { Command } from "commander";
-import type { TaskDetailView, TaskView } from "../../client/index.ts";
+import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { shownTaskStates } from "../../protocol/model.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { between, duration, shortId } from "../text/format.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
+  readOptions,
   described,
   dryRunOption,
   jobArgument,
@@ -22,7 +23,7 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
-import { stepsText, type Step } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
 
 const valueCharsMax = 2_000;
 
@@ -37,7 +38,7 @@ export function defineTaskCommand(task: Command, cli: Cli): void {
   defineRetry(task.command("retry"), cli);
 }
 
-interface ListOptions extends ClusterOptions, FilterOptions {
+interface ListOptions extends ReadOptions, FilterOptions {
   readonly limit: number;
 }
 
@@ -46,7 +47,7 @@ function defineList(list: Command, cli: Cli): void {
     "skein task list 4f2a --state failed --limit 1000",
     "skein task list 4f2a --filter reason:out_of_memory",
   ]);
-  clusterOptions(
+  readOptions(
     filterOption(
       jsonOption(list)
         .argument("<job>", "job id, or a prefix of it", jobArgument)
@@ -54,7 +55,7 @@ function defineList(list: Command, cli: Cli): void {
         .option("--worker <id>", "tasks that are assigned to this worker or ended on it"),
     ).option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (id: string, options: ListOptions) => {
-    const client = await cli.client(options);
+    const client = await cli.reader(options);
     const query = filterQuery(options);
     const page = await take(options.limit, (part) =>
       client.tasks(id, { ...query, ...part }, { signal: cli.io.signal }),
@@ -67,11 +68,11 @@ function defineList(list: Command, cli: Cli): void {
   });
 }
 
-function taskTable(tasks: readonly TaskView[], cli: Cli): string {
+function taskTable(tasks: readonly AnyItem<"tasks">[], cli: Cli): string {
   const style = cli.out;
-  const progress = ({ progress: at }: TaskView) =>
-    at === null ? "" : `${Math.round(at.percent)} % ${at.message ?? ""}`.trimEnd();
-  return table<TaskView>(
+  const progress = ({ progress: at }: AnyItem<"tasks">) =>
+    at ? `${Math.round(at.percent)} % ${at.message ?? ""}`.trimEnd() : "";
+  return table<AnyItem<"tasks">>(
     [
       { title: "TASK", cell: (task) => `${shortId(task.job)}/${task.task}` },
       { title: "STATE", cell: (task) => state(shownState(task), style) },
@@ -79,7 +80,7 @@ function taskTable(tasks: readonly TaskView[], cli: Cli): string {
       { title: "WORKER", cell: (task) => task.worker ?? "", shrinks: true },
       {
         title: "TOOK",
-        cell: ({ runMs }) => (runMs === null ? "" : duration(runMs)),
+        cell: ({ runMs = null }) => (runMs === null ? "" : duration(runMs)),
         align: "right",
       },
       {
@@ -96,13 +97,13 @@ function taskTable(tasks: readonly TaskView[], cli: Cli): string {
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a task and its attempts.", ["skein task get 4f2a/17"]);
-  clusterOptions(
+  readOptions(
     jsonOption(get).argument(
       "<job/task>",
       "such as 4f2a/17, or just the id of a job with one task",
     ),
-  ).action(async (text: string, options: ClusterOptions) => {
-    const client = await cli.client(options);
+  ).action(async (text: string, options: ReadOptions) => {
+    const client = await cli.reader(options);
     const { signal } = cli.io;
     const { job, task } = await oneTask(client, text, { signal });
     const view = withPlainValues(await client.task(job, task, { signal }));
@@ -111,7 +112,7 @@ function defineGet(get: Command, cli: Cli): void {
   });
 }
 
-function withPlainValues(view: TaskDetailView): TaskDetailView {
+function withPlainValues<View extends AnyView<"task">>(view: View): View {
   return { ...view, input: plainParsed(view.input), result: plainParsed(view.result) };
 }
 
@@ -171,13 +172,14 @@ function defineRetry(retry: Command, cli: Cli): void {
   });
 }
 
-function taskPage(task: TaskDetailView, cli: Cli): string {
+function taskPage(task: AnyView<"task">, cli: Cli): string {
   const style = cli.out;
   const name = `${shortId(task.job)}/${task.task}`;
+  const { attempts = [] } = task;
   // A task that asks has no outcome yet, so its last attempt tells what went wrong.
-  const failure = (task.asks && task.attempts.at(-1)) ?? task;
+  const failure = (task.asks && attempts.at(-1)) ?? task;
   const error = taskError(failure.error);
-  const at = task.progress;
+  const at = task.progress ?? null;
   const reason = task.reason === null ? "" : ` (${task.reason})`;
   const head = fieldList(
     [
@@ -194,19 +196,19 @@ function taskPage(task: TaskDetailView, cli: Cli): string {
     ],
     style,
   );
-  const attempts = task.attempts.length === 0 ? "" : `\n${attemptTable(task, cli)}`;
+  const tried = attempts.length === 0 ? "" : `\n${attemptTable(attempts, cli)}`;
   const follow = hasEnded(task) || task.asks ? "" : " -f";
   const steps: readonly Step[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
     ...(task.asks ? answerSteps(task) : []),
   ];
-  return `${head}${attempts}\n${stepsText(steps, style)}`;
+  return `${head}${tried}\n${cli.steps(steps)}`;
 }
 
-function attemptTable({ attempts }: TaskDetailView, cli: Cli): string {
+function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
   const style = cli.out;
-  const now = cli.io.now();
+  const now = cli.now();
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },

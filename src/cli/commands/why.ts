@@ -1,37 +1,43 @@
 // skein why JOB[/TASK]|SERVICE: prints the cluster's explanation of the state of a task or a service.
 
 import type { Command } from "commander";
-import type { Client, WhyView } from "../../client/index.ts";
+import type { AnyView, WhyView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../invocation/cli.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
-import { count, shortId } from "../text/format.ts";
-import { clusterOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+import { count, duration, shortId } from "../text/format.ts";
+import { readOptions, described, jsonOption, taskArgument } from "../invocation/options.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
-import { adviceText, linesOf, stepsText, type Step } from "../text/wrap.ts";
+import { adviceText, linesOf, type Step } from "../text/wrap.ts";
 
 const workersShown = 6;
+
+interface WhyOptions extends ReadOptions {
+  readonly waited?: boolean;
+}
 
 export function defineWhy(why: Command, cli: Cli): void {
   described(why, "Explain why a task or a service is waiting, is running or has failed.", [
     "skein why 4f2a",
     "skein why 4f2a/17",
+    "skein why 4f2a/17 --waited",
     "skein why web          a service",
     "skein why web@3        one of its versions",
   ]);
-  clusterOptions(
-    jsonOption(why).argument(
-      "<job[/task]>",
-      "a task, a job to pick its most relevant task, or a service",
-    ),
-  ).action(async (text: string, options: ClusterOptions) => {
-    const client = await cli.client(options);
+  readOptions(
+    jsonOption(why)
+      .argument("<job[/task]>", "a task, a job to pick its most relevant task, or a service")
+      .option("--waited", "say what the task waited for before it started"),
+  ).action(async (text: string, options: WhyOptions) => {
+    const client = await cli.reader(options);
     const { signal } = cli.io;
     const service = parseServiceName(text);
     if (service) {
+      if (options.waited)
+        throw usageError("--waited is about a task.", "Name one, such as 4f2a/17.");
       const { showServiceWhy } = await import("../services/service-why.ts");
       return showServiceWhy(client, service, options, cli).catch(async (error: unknown) => {
         throw (await scheduleInstead(client, text, error, signal)) ?? error;
@@ -63,15 +69,15 @@ export function defineWhy(why: Command, cli: Cli): void {
             : `The first of ${count(like)} that are ${word}:\n`);
       }
     }
-    const said = await client.why(name.job, number, { signal });
+    const said = await client.why(name.job, number, { signal, waited: options.waited });
     if (options.json) return cli.json(said);
-    cli.print(head + whyPage(said, cli));
+    cli.print(head + (said.waited ? waitedPage(said, said.waited, cli) : whyPage(said, cli)));
   });
 }
 
 /** People also ask why a schedule does not run. An answer about services would mislead them. */
 async function scheduleInstead(
-  client: Client,
+  client: Reader,
   name: string,
   error: unknown,
   signal: AbortSignal,
@@ -87,7 +93,7 @@ async function scheduleInstead(
   });
 }
 
-function whyPage(why: WhyView, cli: Cli): string {
+function whyPage(why: AnyView<"why">, cli: Cli): string {
   const style = cli.out;
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
@@ -99,7 +105,7 @@ function whyPage(why: WhyView, cli: Cli): string {
     ["logs", `skein logs ${shortId(job)}/${task}`],
     ["retry", `skein job retry ${shortId(job)}`],
   ];
-  const next = why.state === "failed" ? stepsText(steps, style) : "";
+  const next = why.state === "failed" ? cli.steps(steps) : "";
   return [
     verdict + command,
     alone ? "" : reasons(why, cli),
@@ -111,7 +117,18 @@ function whyPage(why: WhyView, cli: Cli): string {
     .join("\n");
 }
 
-function reasons(why: WhyView, cli: Cli): string {
+function waitedPage(why: AnyView<"why">, waited: NonNullable<WhyView["waited"]>, cli: Cli): string {
+  const [job = "", task = ""] = why.task.split("/");
+  const name = `Task ${cli.out.bold(`${shortId(job)}/${task}`)}`;
+  const parts = waited.reasons.map(({ ms, text }) => `about ${duration(ms)} ${text}`);
+  const [only, ...others] = waited.reasons;
+  if (waited.ms === 0) return `${name} did not wait.\n`;
+  const what =
+    only === undefined ? "" : others.length === 0 ? ` ${only.text}` : `: ${parts.join(", then ")}`;
+  return linesOf(`${name} waited ${duration(waited.ms)}${what}.`, cli.out);
+}
+
+function reasons(why: AnyView<"why">, cli: Cli): string {
   return table<WhyView["reasons"][number]>(
     [
       { title: "RULE", cell: (reason) => reason.rule },
@@ -123,8 +140,8 @@ function reasons(why: WhyView, cli: Cli): string {
   );
 }
 
-function attempts(why: WhyView, cli: Cli): string {
-  if (why.attempts.length === 0) return "";
+function attempts(why: AnyView<"why">, cli: Cli): string {
+  if (!why.attempts?.length) return "";
   return table<WhyView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: ({ attempt }) => String(attempt), align: "right" },
@@ -137,7 +154,7 @@ function attempts(why: WhyView, cli: Cli): string {
 }
 
 /** Describes the work ahead of the task, its expected start, and the changes that would let it run. */
-function ahead({ line, forecast, change }: WhyView, cli: Cli): string {
+function ahead({ line, forecast, change }: AnyView<"why">, cli: Cli): string {
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
   const changes = change.map((one) => adviceText(one, cli.out));
   return [...said.map((text) => linesOf(text, cli.out)), ...changes].join("");

@@ -1,23 +1,28 @@
 // skein worker get: shows a worker and its latest attempts.
 
 import type { Command } from "commander";
-import type { ListedAttemptView, WorkerDetailView } from "../../client/index.ts";
-import type { Cli } from "../invocation/cli.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
+import type { AnyView, ListedAttemptView } from "../../client/index.ts";
+import { isTerm } from "../../protocol/filter.ts";
+import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../text/format.ts";
-import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
+import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import { stepsText, type Step } from "../text/wrap.ts";
+import type { Step } from "../text/wrap.ts";
+
+interface GetOptions extends ReadOptions {
+  readonly limit: number;
+}
 
 export function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a worker and its latest attempts.", ["skein worker get w4"]);
-  clusterOptions(
+  readOptions(
     jsonOption(get)
       .argument("<worker>")
       .option("--limit <n>", "maximum number of attempts", wholeNumber(1, 1_000), 10),
-  ).action(async (id: string, options: ClusterOptions & { readonly limit: number }) => {
-    const client = await cli.client(options);
+  ).action(async (id: string, options: GetOptions) => {
+    const client = await cli.reader(options);
     const { signal } = cli.io;
+    if (options.at !== undefined) return showThen(client, id, options, cli);
     const [worker, attempts] = await Promise.all([
       client.worker(id, { signal }),
       client.workerAttempts(id, { limit: options.limit }, { signal }),
@@ -25,27 +30,41 @@ export function defineGet(get: Command, cli: Cli): void {
     if (options.json) return cli.json({ ...worker, attempts: attempts.items });
     cli.print(workerPage(worker, cli));
     if (attempts.items.length > 0) cli.print(`\n${attemptTable(attempts.items, cli)}`);
-    cli.print(`\n${stepsText(stepsOf(worker), cli.out)}`);
+    cli.print(`\n${cli.steps(stepsOf(worker))}`);
   });
 }
 
-function workerPage(worker: WorkerDetailView, cli: Cli): string {
+/** The state of a moment has no ended attempts, so this lists the tasks that the worker had. */
+async function showThen(client: Reader, id: string, options: GetOptions, cli: Cli): Promise<void> {
+  const { signal } = cli.io;
+  const worker = await client.worker(id, { signal });
+  const filter = `${isTerm("worker", id)} state:assigned`;
+  const tasks = await client.findTasks({ filter, limit: options.limit }, { signal });
+  if (options.json) return cli.json({ ...worker, tasks: tasks.items });
+  const names = tasks.items.map(({ job, task }) => `${shortId(job)}/${task}`).join(" ");
+  const more = tasks.total - tasks.items.length;
+  cli.print(workerPage(worker, cli, more > 0 ? `${names} and ${count(more)} more` : names));
+}
+
+function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
   const style = cli.out;
   const { amounts, used, lastHour, fault, changed, reason } = worker;
-  const since = changed === null ? "" : ` (${ago(changed, cli.io.now())})`;
+  const since = changed === null ? "" : ` (${ago(changed, cli.now())})`;
   const offers = Object.entries(amounts).map(
     ([name, all]) => `${name} ${amount(name, used[name] ?? 0)}/${amount(name, all)}`,
   );
-  const failed = `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
+  const failed = lastHour && `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
+  const address = worker.address === undefined ? "" : `, at ${worker.address}`;
   return fieldList(
     [
       ["worker", worker.id],
       ["state", `${state(worker.state, style)}${since}${reason === null ? "" : `: ${reason}`}`],
       ["in use", offers.join(", ")],
       ["running", `${count(worker.running)}, ${count(worker.ahead)} sent ahead`],
-      ["failed", lastHour.ended === 0 ? undefined : `${failed} in the last hour`],
-      ["fault", fault === null ? undefined : style.red(`it ${fault}`)],
-      ["host", `${worker.hostname}, process ${worker.pid}, at ${worker.address}`],
+      ["tasks", tasks],
+      ["failed", lastHour?.ended ? `${failed} in the last hour` : undefined],
+      ["fault", fault ? style.red(`it ${fault}`) : undefined],
+      ["host", `${worker.hostname}, process ${worker.pid}${address}`],
       ["pool", worker.pool],
       ["labels", labelText(worker.labels)],
       ["version", `${worker.version}, node ${worker.node}`],
@@ -56,7 +75,7 @@ function workerPage(worker: WorkerDetailView, cli: Cli): string {
 
 function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string {
   const style = cli.out;
-  const now = cli.io.now();
+  const now = cli.now();
   return table<ListedAttemptView>(
     [
       { title: "TASK", cell: ({ job, task }) => `${shortId(job)}/${task}` },
@@ -80,7 +99,7 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
 }
 
 /** Suggests the commands that apply to the worker's state. */
-function stepsOf({ id, state: word }: WorkerDetailView): readonly Step[] {
+function stepsOf({ id, state: word }: AnyView<"worker">): readonly Step[] {
   if (word === "lost" || word === "gone") return [["remove", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {
     return [["uncordon", `skein worker uncordon ${id}`]];

@@ -1,13 +1,13 @@
 // skein worker: runs a worker in this process. Also defines skein worker list|drain.
 
 import type { Command } from "commander";
-import type { WorkerView } from "../../client/index.ts";
+import type { AnyItem } from "../../client/index.ts";
 import { parseDuration } from "../../sdk/units.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model.ts";
 import { forEach } from "../invocation/bulk.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -23,6 +23,7 @@ import {
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
+  readOptions,
   collected,
   described,
   dryRunOption,
@@ -68,7 +69,9 @@ export function defineWorker(worker: Command, cli: Cli): void {
   defineRemove(worker.command("remove"), cli);
 }
 
-interface ListOptions extends ClusterOptions, FilterOptions {
+type Listed = AnyItem<"workers">;
+
+interface ListOptions extends ReadOptions, FilterOptions {
   readonly limit: number;
 }
 
@@ -83,37 +86,38 @@ function defineList(list: Command, cli: Cli): void {
       .option("--pool <name>", "workers in this pool"),
     "workers with this label",
   );
-  clusterOptions(
+  readOptions(
     filterOption(narrowed).option("--limit <n>", "maximum number to show", wholeNumber(1), 100),
   ).action(async (options: ListOptions) => {
-    const client = await cli.client(options);
+    const client = await cli.reader(options);
     const query = filterQuery(options);
     const page = await take(options.limit, (part) =>
       client.workers({ ...query, ...part }, { signal: cli.io.signal }),
     );
     if (options.json) return printPage(cli, page, "workers", options.limit);
     if (page.total === 0) {
-      return cli.say(query.filter ? "No worker matches." : "No workers. Start one: skein worker");
+      const none = options.at ? "No workers." : "No workers. Start one: skein worker";
+      return cli.say(query.filter ? "No worker matches." : none);
     }
     cli.print(workerTable(page.items, cli));
     for (const { id, state: word, fault } of page.items) {
-      if (fault === null || word !== "active") continue;
+      if (!fault || word !== "active") continue;
       cli.sayNext(`Worker ${id} ${fault}.`, ["cordon it", `skein worker cordon ${id}`]);
     }
     sayPart(cli, page, "workers", options.limit);
   });
 }
 
-function workerTable(workers: readonly WorkerView[], cli: Cli): string {
+function workerTable(workers: readonly Listed[], cli: Cli): string {
   const style = cli.out;
-  const use = (name: string) => (worker: WorkerView) =>
+  const use = (name: string) => (worker: Listed) =>
     `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
-  const others = ({ amounts }: WorkerView) =>
+  const others = ({ amounts }: Listed) =>
     Object.entries(amounts)
       .filter(([name]) => name !== "cpu" && name !== "memory")
       .map(([name, n]) => `${name}=${amount(name, n)}`)
       .join(" ");
-  return table<WorkerView>(
+  return table<Listed>(
     [
       { title: "WORKER", cell: (worker) => worker.id, shrinks: true },
       {
@@ -192,10 +196,10 @@ function defineDrain(drain: Command, cli: Cli): void {
 
 function planned(
   id: string,
-  worker: WorkerView | undefined,
+  worker: Listed | undefined,
   { json, undo }: DrainOptions,
   cli: Cli,
-): WorkerView | undefined {
+): Listed | undefined {
   if (json) return worker;
   if (!worker) {
     cli.exitCode = exitCodes.notFound;
@@ -205,7 +209,7 @@ function planned(
   return worker;
 }
 
-function sayDrained(worker: WorkerView, options: DrainOptions, cli: Cli): void {
+function sayDrained(worker: Listed, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
   if (options.undo) return cli.say(`${ok} Worker ${worker.id} takes work again.`);
   const limit = duration(parseDuration(options.deadline));
@@ -215,18 +219,18 @@ function sayDrained(worker: WorkerView, options: DrainOptions, cli: Cli): void {
   cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);
 }
 
-function copyingText({ copying }: WorkerView): string {
+function copyingText({ copying }: Listed): string {
   if (!copying) return "";
   const what = `${plural(copying.blobs, "blob")} (${bytes(copying.bytes)})`;
   return ` ${what} ${copying.blobs === 1 ? "is" : "are"} being copied to other workers.`;
 }
 
 async function waitDrained(
-  worker: WorkerView,
+  worker: Listed,
   overdueAt: number,
-  find: (id: string) => Promise<WorkerView | undefined>,
+  find: (id: string) => Promise<Listed | undefined>,
   cli: Cli,
-): Promise<WorkerView> {
+): Promise<Listed> {
   let now = worker;
   let uncopied = 0;
   while (now.state === "draining" || now.copying) {

@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import type { Looking } from "../../client/ask.ts";
 // The client's index would also load the decoder of outcomes, which slows every start.
 import { createClient } from "../../client/client.ts";
 import type { CallOptions, Client, Transport } from "../../client/index.ts";
@@ -45,8 +46,9 @@ export async function connectClient(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
+  looking?: Looking,
 ): Promise<Client> {
-  const client = await clientOf(cluster, env, say);
+  const client = await clientOf(cluster, env, say, looking);
   if (cluster.remember) {
     const { items } = await client.masters();
     cluster.remember(items.map(({ address }) => address));
@@ -58,6 +60,7 @@ export async function clientOf(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
+  { at, onAsOf }: Looking = {},
 ): Promise<Client> {
   const send = httpTransportBy(cluster.dialer);
   const transport = reportingFailures(send, cluster, env, say);
@@ -65,6 +68,8 @@ export async function clientOf(
     masters: await answeringFirst(cluster, env),
     token: cluster.token,
     retryMs,
+    at,
+    onAsOf,
     // Another machine can vanish without closing its connections, and only a probe notices that.
     transport: cluster.listens ? Object.assign(transport, { aside: send }) : transport,
   });
@@ -191,10 +196,12 @@ const leaderMs = 3_000;
 
 /** Reads from the leader, and falls back to any master if there is no leader. */
 export async function fromLeader<T>(
-  cli: { readonly io: Io },
+  cli: { readonly io: Io; readonly looksBack?: boolean },
   ask: (options: CallOptions) => Promise<T>,
 ): Promise<T> {
   const { signal } = cli.io;
+  // Every master has the past, so a standby may spare the leader that work.
+  if (cli.looksBack) return ask({ signal });
   try {
     return await ask({ signal, strong: true, retryMs: leaderMs });
   } catch (error) {

@@ -3,19 +3,29 @@
 // - Data goes to stdout, and messages go to stderr.
 // - The progress line appears on stderr, and only on a terminal. All other output is printed above it.
 
-import type { Client } from "../../client/index.ts";
+import type { AnyView, Client, MomentRoute } from "../../client/index.ts";
 import type { Cluster, ClusterOptions } from "../connection/connection.ts";
 import type { Inside } from "../connection/inside-command.ts";
+import type { LookBack } from "../past/look-back.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Io, Sink } from "../process/io.ts";
 import { plainText, styleFor, widthOf, type Style, type StyleFlags } from "../text/style.ts";
 import { terminalText, TerminalText } from "../text/terminal-text.ts";
-import { stepLines, wrapped, type Step } from "../text/wrap.ts";
+import { stepLines, stepsText, wrapped, type Step } from "../text/wrap.ts";
 
 export interface CliFlags extends StyleFlags {
   readonly debug: boolean;
   /** The arguments after the first `--`, or undefined if there is no `--`. */
   readonly behindDashes?: readonly string[] | undefined;
+}
+
+/** A client whose reads may be about a moment, so that they lack some fields. */
+export type Reader = Omit<Client, MomentRoute> & {
+  readonly [Name in MomentRoute]: (...all: Parameters<Client[Name]>) => Promise<AnyView<Name>>;
+};
+
+export interface ReadOptions extends ClusterOptions {
+  readonly at?: string | undefined;
 }
 
 /** Version of the documents that --json prints. */
@@ -30,6 +40,7 @@ export class Cli {
   readonly err: Style;
   exitCode: number = exitCodes.ok;
   readonly #inside: Inside | undefined;
+  #past: LookBack | undefined;
   #line = "";
   readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
 
@@ -53,13 +64,30 @@ export class Cli {
   }
 
   /** Writes a message and suggested commands, on one line if the terminal is wide enough. */
-  sayNext(text: string, ...steps: readonly Step[]): void {
+  sayNext(text: string, ...all: readonly Step[]): void {
+    const steps = this.#past?.steps(all) ?? all;
+    if (steps.length === 0) return this.say(text);
     const { width } = this.err;
     const [first = "", ...more] = stepLines(steps, width - 2);
     const fits = more.length === 0 && widthOf(text) + widthOf(first) + 3 <= width;
     if (fits) return this.say(`${text}   ${first}`);
     this.say(text);
     for (const line of [first, ...more]) this.raw(`  ${line}\n`);
+  }
+
+  /** Formats suggested commands as the last lines of a page. */
+  steps(all: readonly Step[], style = this.out): string {
+    const steps = this.#past?.steps(all) ?? all;
+    return steps.length === 0 ? "" : stepsText(steps, style);
+  }
+
+  get looksBack(): boolean {
+    return this.#past !== undefined;
+  }
+
+  /** The time that ages count from: now, or the moment of `--at`. */
+  now(): number {
+    return this.#past?.asOf ? Date.parse(this.#past.asOf.time) : this.io.now();
   }
 
   /** Writes to stderr without adding a newline. */
@@ -75,7 +103,9 @@ export class Cli {
 
   /** Prints the document for --json. */
   json(document: object): void {
-    this.print(`${JSON.stringify({ apiVersion, ...document }, null, 2)}\n`);
+    const asOf = this.#past?.asOf;
+    const whole = { apiVersion, ...document, ...(asOf && { asOf }) };
+    this.print(`${JSON.stringify(whole, null, 2)}\n`);
   }
 
   /** Prints a document on one line, for commands that print several or keep running. */
@@ -101,6 +131,17 @@ export class Cli {
   async client(options: ClusterOptions): Promise<Client> {
     const { connectClient } = await import("../connection/connection.ts");
     return connectClient(await this.cluster(options), this.io.env, (text) => this.say(text));
+  }
+
+  /** Like `client`, for the commands that take `--at`. */
+  async reader(options: ReadOptions): Promise<Reader> {
+    if (options.at === undefined) return this.client(options);
+    const { LookBack } = await import("../past/look-back.ts");
+    const say = (text: string) => this.say(text);
+    const past = new LookBack(options.at, this.io.now(), (text) => say(this.err.yellow(text)));
+    this.#past = past;
+    const { connectClient } = await import("../connection/connection.ts");
+    return connectClient(await this.cluster(options), this.io.env, say, past);
   }
 
   async cluster(options: ClusterOptions): Promise<Cluster> {

@@ -15,15 +15,17 @@ interface PageQuery {
   readonly cursor?: string;
 }
 
+type Fetched<Item> = Omit<Page<Item>, "partial"> & { readonly partial?: string | undefined };
+
 /** Fetches pages until it has `limit` items or the list ends. */
 export async function take<Item>(
   limit: number,
-  page: (query: PageQuery) => Promise<Page<Item>>,
+  page: (query: PageQuery) => Promise<Fetched<Item>>,
 ): Promise<Page<Item>> {
   const items: Item[] = [];
   for (let cursor: string | null = null; ;) {
     const size = Math.min(pageMax, limit - items.length);
-    const got: Page<Item> = await page({ limit: size, ...(cursor === null ? {} : { cursor }) });
+    const got: Fetched<Item> = await page({ limit: size, ...(cursor === null ? {} : { cursor }) });
     items.push(...got.items);
     cursor = got.nextCursor;
     if (cursor === null || items.length >= limit || got.items.length === 0) {

@@ -36,6 +36,12 @@ export function clusterOptions(command: Command): Command {
   return showOptions(placeOptions(command));
 }
 
+/** Like `clusterOptions`, for the commands that can show a past moment. */
+export function readOptions(command: Command): Command {
+  const help = `show a past moment: 14:03, 2h (ago), "2026-11-17 14:03", or an event's id`;
+  return clusterOptions(command.option("--at <time>", help));
+}
+
 export function jsonOption(command: Command, text = "print one JSON document"): Command {
   return command.option("--json", text);
 }
@@ -148,4 +154,8 @@ function badId(text: string) {
     `"${text}" is not a job or task id.`,
     "An id has 4 to 16 hex digits, followed by /NUMBER for a task: 4f2a91c0 or 4f2a91c0/17.",
   );
+}
+
+export function cannotWaitInPast() {
+  return usageError("--wait cannot be combined with --at.", "Leave out one of them.");
 }

@@ -1,8 +1,9 @@
 // Resolves a JOB or JOB/TASK argument to one task.
 
-import type { Client, JobView, TaskView } from "../../client/index.ts";
+import type { AnyItem, AnyView } from "../../client/index.ts";
 import { usageError } from "../text/errors.ts";
 import { count, shortId } from "../text/format.ts";
+import type { Reader } from "./cli.ts";
 import { taskArgument } from "./options.ts";
 
 interface CallOptions {
@@ -11,7 +12,7 @@ interface CallOptions {
 
 /** Returns the named task. A job id is enough if the job has only one task. */
 export async function oneTask(
-  client: Client,
+  client: Reader,
   text: string,
   options: CallOptions,
 ): Promise<{ readonly job: string; readonly task: number }> {
@@ -31,10 +32,10 @@ export async function oneTask(
  * state.
  */
 export async function mostRelevantTask(
-  client: Client,
-  job: JobView,
+  client: Reader,
+  job: AnyView<"job">,
   options: CallOptions,
-): Promise<{ readonly task: TaskView; readonly like: number } | undefined> {
+): Promise<{ readonly task: AnyItem<"tasks">; readonly like: number } | undefined> {
   if (job.asks) {
     const [task] = (await client.tasks(job.id, { filter: "asks:true", limit: 1 }, options)).items;
     if (task) return { task, like: job.asks.tasks };

@@ -1,13 +1,12 @@
 // Explains a name that `skein logs` or `skein why` took for a service, but that belongs to a schedule.
 
-import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { Cli, Reader } from "../invocation/cli.ts";
 
 /** Rethrows the error of a service's lookup, with a better text if a schedule has that name. */
 export async function blameSchedule(
   error: unknown,
-  client: Client,
+  client: Reader,
   name: string,
   cli: Cli,
 ): Promise<never> {

@@ -32,7 +32,7 @@ export function versionNumber(text: string): number {
 
 /** @throws SkeinError `not_found` */
 export function keptVersion(
-  { name, versions }: ServiceDetailView,
+  { name, versions }: Pick<ServiceDetailView, "name" | "versions">,
   number: number,
 ): ServiceVersionView {
   const version = versions.find((one) => one.number === number);

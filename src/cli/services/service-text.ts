@@ -1,7 +1,7 @@
 // Renders services, their versions and their replicas for the terminal.
 
-import type { ReplicaView, ServiceDetailView } from "../../protocol/services/service-views.ts";
-import type { ServiceVersionView, ServiceView } from "../../protocol/services/service-views.ts";
+import type { AnyItem, AnyView } from "../../client/index.ts";
+import type { ServiceVersionView } from "../../protocol/services/service-views.ts";
 import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
 import { replicasText } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -10,9 +10,12 @@ import { fieldList, state, table } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";
 
-export function serviceTable(services: readonly ServiceView[], style: Style): string {
+type Listed = AnyItem<"services">;
+type Replica = AnyView<"service">["replicaList"][number];
+
+export function serviceTable(services: readonly Listed[], style: Style): string {
   const right = { align: "right", spare: true } as const;
-  return table<ServiceView>(
+  return table<Listed>(
     [
       { title: "SERVICE", cell: ({ name }) => name, shrinks: true },
       { title: "STATE", cell: (one) => state(one.state, style) },
@@ -28,7 +31,7 @@ export function serviceTable(services: readonly ServiceView[], style: Style): st
   );
 }
 
-export function servicePage(service: ServiceDetailView, cli: Cli): string {
+export function servicePage(service: AnyView<"service">, cli: Cli): string {
   const { calls, versions, replicaList } = service;
   const shown = newestVersion(service);
   const load = calls && [
@@ -69,7 +72,7 @@ function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string
     [
       { title: "VERSION", cell: ({ number }) => `v${number}` },
       { title: "STATE", cell: (one) => state(one.state, cli.out) },
-      { title: "DEPLOYED", cell: ({ created }) => ago(created, cli.io.now()) },
+      { title: "DEPLOYED", cell: ({ created }) => ago(created, cli.now()) },
       { title: "BY", cell: ({ by }) => by, shrinks: true },
       {
         title: "CODE",
@@ -83,19 +86,19 @@ function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string
 }
 
 /** Returns "" if there are none. */
-export function replicaTable(replicas: readonly ReplicaView[], cli: Cli): string {
+export function replicaTable(replicas: readonly Replica[], cli: Cli): string {
   if (replicas.length === 0) return "";
-  const place = ({ worker, zone }: ReplicaView) => (worker ?? "-") + (zone ? ` (${zone})` : "");
-  const ends = { title: "LAST END", cell: (one: ReplicaView) => one.lastEnd ?? "", prose: true };
-  return table<ReplicaView>(
+  const place = ({ worker, zone }: Replica) => (worker ?? "-") + (zone ? ` (${zone})` : "");
+  const ends = { title: "LAST END", cell: (one: Replica) => one.lastEnd ?? "", prose: true };
+  return table<Replica>(
     [
       { title: "REPLICA", cell: ({ version, task }) => replicaLabel(version, task) },
       { title: "STATE", cell: (one) => state(one.state, cli.out) },
-      { title: "FOR", cell: ({ since }) => between(since, null, cli.io.now()), align: "right" },
+      { title: "FOR", cell: ({ since }) => between(since, null, cli.now()), align: "right" },
       { title: "WORKER", cell: place, shrinks: true },
       {
         title: "CALLS",
-        cell: ({ calls }) => (calls === null ? "-" : count(calls)),
+        cell: ({ calls = null }) => (calls === null ? "-" : count(calls)),
         align: "right",
       },
       ...(replicas.some(({ lastEnd }) => lastEnd) ? [ends] : []),
@@ -105,7 +108,7 @@ export function replicaTable(replicas: readonly ReplicaView[], cli: Cli): string
   );
 }
 
-function versionText({ current, next }: ServiceView, style: Style): string {
+function versionText({ current, next }: Listed, style: Style): string {
   const running = [current, next].filter((number) => number !== null);
   return running.map((number) => `v${number}`).join(` ${style.symbols.arrow} `) || "-";
 }

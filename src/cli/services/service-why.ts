@@ -1,11 +1,8 @@
 // Prints the explanation for `skein why SERVICE`.
 
-import type { Client } from "../../client/index.ts";
-import type {
-  ServiceDetailView,
-  ServiceVersionView,
-} from "../../protocol/services/service-views.ts";
-import type { Cli } from "../invocation/cli.ts";
+import type { AnyView } from "../../client/index.ts";
+import type { ServiceVersionView } from "../../protocol/services/service-views.ts";
+import type { Cli, Reader } from "../invocation/cli.ts";
 import { fromLeader } from "../connection/connection.ts";
 import { adviceText, linesOf } from "../text/wrap.ts";
 import { blameSchedule } from "./schedule-instead.ts";
@@ -13,7 +10,7 @@ import { keptVersion, type ServiceName } from "./service-name.ts";
 import { replicaTable } from "./service-text.ts";
 
 export async function showServiceWhy(
-  client: Client,
+  client: Reader,
   name: ServiceName,
   { json }: { readonly json?: boolean | undefined },
   cli: Cli,
@@ -41,7 +38,7 @@ export async function showServiceWhy(
   cli.print(parts.filter((part) => part !== "").join("\n"));
 }
 
-function versionSentence({ name }: ServiceDetailView, version: ServiceVersionView): string {
+function versionSentence({ name }: AnyView<"service">, version: ServiceVersionView): string {
   const { number, failure } = version;
   const output = `Its output: \`skein logs ${name} --version ${number}\``;
   const is = {

@@ -3,7 +3,9 @@
 import type { ServiceDetailView, ServiceVersionView, ServiceView } from "./service-views.ts";
 
 /** The version that is being deployed, or else the current one, or else the last that was tried. */
-export function newestVersion(service: ServiceDetailView): ServiceVersionView | undefined {
+export function newestVersion(
+  service: Pick<ServiceDetailView, "next" | "current" | "versions">,
+): ServiceVersionView | undefined {
   const { next, current, versions } = service;
   return versions.find(({ number }) => number === (next ?? current)) ?? versions[0];
 }
@@ -13,7 +15,9 @@ export function replicaLabel(version: number, task: number): string {
 }
 
 /** Ready and wanted replicas, and the range if there is one: "3/3 (1..10)". */
-export function replicasText({ replicas: { min, max, wanted, ready } }: ServiceView): string {
+export function replicasText({
+  replicas: { min, max, wanted, ready },
+}: Pick<ServiceView, "replicas">): string {
   return `${ready}/${wanted}${min === max ? "" : ` (${min}..${max})`}`;
 }
 

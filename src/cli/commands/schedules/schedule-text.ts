@@ -17,9 +17,8 @@ export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): str
   const next = ({ next: [time] }: ScheduleView) =>
     time === undefined ? state("paused", style) : untilText(time, cli);
   const last = (one: ScheduleView) => {
-    if (one.skipped)
-      return `${style.yellow("skipped")} ${ago(one.skipped.scheduled, cli.io.now())}`;
-    return one.last ? `${endText(one.last, cli)} ${ago(one.last.scheduled, cli.io.now())}` : "";
+    if (one.skipped) return `${style.yellow("skipped")} ${ago(one.skipped.scheduled, cli.now())}`;
+    return one.last ? `${endText(one.last, cli)} ${ago(one.last.scheduled, cli.now())}` : "";
   };
   return table<ScheduleView>(
     [
@@ -61,7 +60,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
       ["overlap", `${schedule.overlap}: ${overlapWords[schedule.overlap]}`],
       ["missed", `${schedule.missed}: ${missedWords[schedule.missed]}`],
       ["owner", schedule.by],
-      ["set", ago(schedule.set, cli.io.now())],
+      ["set", ago(schedule.set, cli.now())],
     ],
     style,
   );
@@ -74,7 +73,7 @@ export function nextSentence(schedule: ScheduleView, cli: Cli): string {
 }
 
 function untilText(time: string, cli: Cli): string {
-  const ms = Date.parse(time) - cli.io.now();
+  const ms = Date.parse(time) - cli.now();
   const seconds = Math.ceil(ms / 1_000);
   if (seconds <= 0) return "due";
   return seconds < 60 ? `in ${seconds} s` : `in ${duration(ms)}`;

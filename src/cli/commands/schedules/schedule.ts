@@ -4,9 +4,15 @@ import { InvalidArgumentError, type Command } from "commander";
 import type { Client, ScheduleChangedView } from "../../../client/index.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
-import type { Cli } from "../../invocation/cli.ts";
+import type { Cli, ReadOptions } from "../../invocation/cli.ts";
 import { printPage, sayPart, take } from "../../invocation/lists.ts";
-import { clusterOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";
+import {
+  clusterOptions,
+  readOptions,
+  described,
+  dryRunOption,
+  jsonOption,
+} from "../../invocation/options.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
 import { plural, shortId } from "../../text/format.ts";
@@ -34,9 +40,9 @@ function defineList(list: Command, cli: Cli): void {
   list
     .argument("[prefix]", "only names that begin with this")
     .option("--limit <n>", "maximum number to show", wholeNumber(1), 50);
-  clusterOptions(jsonOption(list)).action(
-    async (prefix: string | undefined, options: ClusterOptions & { readonly limit: number }) => {
-      const client = await cli.client(options);
+  readOptions(jsonOption(list)).action(
+    async (prefix: string | undefined, options: ReadOptions & { readonly limit: number }) => {
+      const client = await cli.reader(options);
       const page = await take(options.limit, (part) =>
         client.schedules({ prefix, ...part }, { signal: cli.io.signal }),
       );
@@ -56,12 +62,12 @@ function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a schedule with its settings and its next three runs.", [
     "skein schedule get nightly",
   ]);
-  clusterOptions(jsonOption(get.argument("<schedule>"))).action(
-    async (name: string, options: ClusterOptions) => {
-      const schedule = await (await cli.client(options)).schedule(name, { signal: cli.io.signal });
+  readOptions(jsonOption(get.argument("<schedule>"))).action(
+    async (name: string, options: ReadOptions) => {
+      const schedule = await (await cli.reader(options)).schedule(name, { signal: cli.io.signal });
       if (options.json) return cli.json(schedule);
       cli.print(schedulePage(schedule, cli));
-      cli.raw(stepsText([["all runs", `skein job list --label schedule=${name}`]], cli.err));
+      cli.raw(cli.steps([["all runs", `skein job list --label schedule=${name}`]], cli.err));
     },
   );
 }

@@ -5,9 +5,9 @@ import type { Client } from "../../../client/index.ts";
 import { delay } from "../../../lib/abort.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { ServiceDetailView } from "../../../protocol/services/service-views.ts";
-import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
-import type { Cli } from "../../invocation/cli.ts";
-import { clusterOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";
+import { fromLeader } from "../../connection/connection.ts";
+import type { Cli, ReadOptions } from "../../invocation/cli.ts";
+import { readOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";
 import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
 import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
 import { versionNumber } from "../../services/service-name.ts";
@@ -37,8 +37,8 @@ export function defineService(service: Command, cli: Cli): void {
 
 function defineList(list: Command, cli: Cli): void {
   described(list, "List services with their replicas and calls.", []);
-  clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
-    const client = await cli.client(options);
+  readOptions(jsonOption(list)).action(async (options: ReadOptions) => {
+    const client = await cli.reader(options);
     const page = await fromLeader(cli, (call) => client.services(call));
     if (options.json) return cli.json(page);
     if (page.items.length > 0) return void cli.print(serviceTable(page.items, cli.out));
@@ -50,9 +50,9 @@ function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a service with its settings, versions and replicas.", [
     "skein service get web",
   ]);
-  clusterOptions(jsonOption(get.argument("<service>"))).action(
-    async (name: string, options: ClusterOptions) => {
-      const client = await cli.client(options);
+  readOptions(jsonOption(get.argument("<service>"))).action(
+    async (name: string, options: ReadOptions) => {
+      const client = await cli.reader(options);
       const service = await fromLeader(cli, (call) => client.service(name, call));
       if (options.json) return cli.json(service);
       cli.print(servicePage(service, cli));
