@@ -234,7 +234,7 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
     // If stdout failed, report that instead of the errors it caused.
     const said = io.signal.aborted ? io.signal.reason : error;
     cli.progress("");
-    cli.raw(describeError(said, cli.err, cli.flags.debug));
+    cli.raw(describeError(cli.past?.localError(said) ?? said, cli.err, cli.flags.debug));
     return exitCodeOf(said);
   } finally {
     cli.progress("");

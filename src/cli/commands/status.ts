@@ -61,7 +61,9 @@ function statusPage(view: Status, cli: Cli): string {
     ...(view.asks ? [["asking", "skein job list --filter asks:true"] as const] : []),
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
-  const verdict = wrapped(view.verdict, style.width).join("\n");
+  const verdict = wrapped(cli.past?.localText(view.verdict) ?? view.verdict, style.width).join(
+    "\n",
+  );
   return `${style.bold(verdict)}\n\n${page}\n${cli.steps(steps)}`;
 }
 

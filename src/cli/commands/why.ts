@@ -125,7 +125,8 @@ function waitedPage(why: AnyView<"why">, waited: NonNullable<WhyView["waited"]>,
   if (waited.ms === 0) return `${name} did not wait.\n`;
   const what =
     only === undefined ? "" : others.length === 0 ? ` ${only.text}` : `: ${parts.join(", then ")}`;
-  return linesOf(`${name} waited ${duration(waited.ms)}${what}.`, cli.out);
+  const verb = ["waiting", "ready", "backoff"].includes(why.state) ? "has waited" : "waited";
+  return linesOf(`${name} ${verb} ${duration(waited.ms)}${what}.`, cli.out);
 }
 
 function reasons(why: AnyView<"why">, cli: Cli): string {

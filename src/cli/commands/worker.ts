@@ -124,7 +124,9 @@ function workerTable(workers: readonly Listed[], cli: Cli): string {
         title: "STATE",
         cell: (worker) =>
           state(worker.state, style) +
-          (worker.connected || worker.state !== "active" ? "" : style.yellow(" (not connected)")),
+          (worker.connected === false && worker.state === "active"
+            ? style.yellow(" (not connected)")
+            : ""),
       },
       { title: "CPU", cell: use("cpu"), align: "right" },
       { title: "MEMORY", cell: use("memory"), align: "right" },

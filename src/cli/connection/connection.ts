@@ -196,12 +196,12 @@ const leaderMs = 3_000;
 
 /** Reads from the leader, and falls back to any master if there is no leader. */
 export async function fromLeader<T>(
-  cli: { readonly io: Io; readonly looksBack?: boolean },
+  cli: { readonly io: Io; readonly past?: object | undefined },
   ask: (options: CallOptions) => Promise<T>,
 ): Promise<T> {
   const { signal } = cli.io;
   // Every master has the past, so a standby may spare the leader that work.
-  if (cli.looksBack) return ask({ signal });
+  if (cli.past) return ask({ signal });
   try {
     return await ask({ signal, strong: true, retryMs: leaderMs });
   } catch (error) {

@@ -39,8 +39,9 @@ export class Cli {
   /** The style for stderr. */
   readonly err: Style;
   exitCode: number = exitCodes.ok;
+  /** Set by `reader` if the command has `--at`. */
+  past: LookBack | undefined;
   readonly #inside: Inside | undefined;
-  #past: LookBack | undefined;
   #line = "";
   readonly #filters = { stdout: new TerminalText(), stderr: new TerminalText() };
 
@@ -65,7 +66,7 @@ export class Cli {
 
   /** Writes a message and suggested commands, on one line if the terminal is wide enough. */
   sayNext(text: string, ...all: readonly Step[]): void {
-    const steps = this.#past?.steps(all) ?? all;
+    const steps = this.past?.steps(all) ?? all;
     if (steps.length === 0) return this.say(text);
     const { width } = this.err;
     const [first = "", ...more] = stepLines(steps, width - 2);
@@ -77,17 +78,13 @@ export class Cli {
 
   /** Formats suggested commands as the last lines of a page. */
   steps(all: readonly Step[], style = this.out): string {
-    const steps = this.#past?.steps(all) ?? all;
+    const steps = this.past?.steps(all) ?? all;
     return steps.length === 0 ? "" : stepsText(steps, style);
-  }
-
-  get looksBack(): boolean {
-    return this.#past !== undefined;
   }
 
   /** The time that ages count from: now, or the moment of `--at`. */
   now(): number {
-    return this.#past?.asOf ? Date.parse(this.#past.asOf.time) : this.io.now();
+    return this.past?.asOf ? Date.parse(this.past.asOf.time) : this.io.now();
   }
 
   /** Writes to stderr without adding a newline. */
@@ -103,7 +100,7 @@ export class Cli {
 
   /** Prints the document for --json. */
   json(document: object): void {
-    const asOf = this.#past?.asOf;
+    const asOf = this.past?.asOf;
     const whole = { apiVersion, ...document, ...(asOf && { asOf }) };
     this.print(`${JSON.stringify(whole, null, 2)}\n`);
   }
@@ -139,7 +136,7 @@ export class Cli {
     const { LookBack } = await import("../past/look-back.ts");
     const say = (text: string) => this.say(text);
     const past = new LookBack(options.at, this.io.now(), (text) => say(this.err.yellow(text)));
-    this.#past = past;
+    this.past = past;
     const { connectClient } = await import("../connection/connection.ts");
     return connectClient(await this.cluster(options), this.io.env, say, past);
   }

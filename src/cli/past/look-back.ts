@@ -2,6 +2,7 @@
 // commands stay in the past.
 
 import type { AsOf } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Step } from "../text/wrap.ts";
 import { parseMoment } from "./moment-flag.ts";
 
@@ -9,6 +10,7 @@ import { parseMoment } from "./moment-flag.ts";
 const looksBack = /^skein (status|why|(job|task|worker|queue|service|schedule) (list|get))\b/;
 /** These show what never changes. */
 const isTimeless = /^skein (logs|results|incident)\b/;
+const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
 
 export class LookBack {
   /** The moment as the API takes it. */
@@ -28,16 +30,29 @@ export class LookBack {
     for (const line of asOfLines(asOf)) this.#say(line);
   };
 
+  /** Shows the times in a master's sentence as `--at` takes them. */
+  localText(text: string): string {
+    return text.replaceAll(isoTime, (iso) => local(iso).join(" "));
+  }
+
+  localError(error: unknown): unknown {
+    // A usage error quotes what was typed.
+    if (!(error instanceof SkeinError) || error.code === "usage") return error;
+    const details = { ...error.details, hint: this.localText(error.hint) };
+    return new SkeinError(error.code, this.localText(error.message), details);
+  }
+
   /** Drops the commands that change something, since their reason may be gone by now. */
   steps(steps: readonly Step[]): readonly Step[] {
     return steps.flatMap(([what, command]): Step[] => {
-      if (looksBack.test(command)) return [[what, `${command} --at ${this.at}`]];
+      if (looksBack.test(command))
+        return [[what, `${command} --at ${this.at.replace(".000Z", "Z")}`]];
       return isTimeless.test(command) ? [[what, command.replace(/ -f$/, "")]] : [];
     });
   }
 }
 
-export function asOfLines({ time, batch, recorded, silentUntil, contradiction }: AsOf): string[] {
+function asOfLines({ time, batch, recorded, silentUntil, contradiction }: AsOf): string[] {
   const [day, clock] = local(time);
   const since = (iso: string) => (local(iso)[0] === day ? local(iso)[1] : local(iso).join(" "));
   const last = since(recorded) === clock ? "" : `, which was recorded at ${since(recorded)}`;

@@ -24,6 +24,7 @@ const selfExplaining: ReadonlySet<ErrorCode> = new Set([
   "bad_request",
   "invalid",
   "not_found",
+  "history_gone",
   "conflict",
   "unreachable",
   "unknown_service",
