@@ -83,6 +83,8 @@ function callsOf(
     forgetWorker: () => client.forgetWorker("w1"),
     drainWorker: () => client.drainWorker("w1"),
     poolBeat: () => client.poolBeat("gpu", poolBeat),
+    beginDrill: () => client.beginDrill("4f2a91c0d1e2f3a4", { argv: ["true"] }),
+    endDrill: () => client.endDrill("4f2a91c0d1e2f3a4"),
     masters: () => client.masters(),
     stepDown: () => client.stepDown({}),
     loginCode: () => client.loginCode(),

@@ -176,6 +176,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "check for common problems and suggest fixes",
       load: async () => (await import("./commands/doctor.ts")).defineDoctor,
     },
+    {
+      name: "drill",
+      summary: "test that the cluster survives a failure, without touching any work",
+      load: async () => (await import("./commands/past/drill.ts")).defineDrill,
+    },
   ],
   "Back up and restore:": [
     {

@@ -38,6 +38,7 @@ import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import { fetchTransport } from "./transport.ts";
 import { payloadCalls, type PayloadClient } from "./payload-calls.ts";
 import { pictureCalls, type PictureClient } from "./picture-calls.ts";
+import type { BegunDrill } from "../protocol/past/drill-routes.ts";
 import type { PoolAnswer } from "../protocol/services/pool-routes.ts";
 import { scheduleCalls, type ScheduleClient } from "./service-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
@@ -227,6 +228,9 @@ export interface PresentClient
   ): Promise<WorkerView>;
   /** What `skein autoscale` says each second. */
   poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
+  /** What `skein drill` says first and last. Both calls can be repeated. */
+  beginDrill(id: string, body: RouteBody<"beginDrill">, options?: CallOptions): Promise<BegunDrill>;
+  endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** Lists the masters as the responding master sees them. The client also learns their addresses. */
   masters(options?: CallOptions): Promise<MastersView>;
   /** Makes the leader hand over to a standby. Pass the term, so that a retry does not hand over twice. */
@@ -325,6 +329,8 @@ function masterCalls(ask: AskRoute, caller: Caller) {
     },
     loginCode: (options) => ask("loginCode", { json: {} }, options),
     stepDown: (body, options) => ask("stepDown", { json: body }, options),
+    beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
+    endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
   } satisfies Partial<PresentClient>;
 }
 

@@ -72,6 +72,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   cordonWorker: ["POST", "/v1/workers/:worker/cordon"],
   forgetWorker: ["DELETE", "/v1/workers/:worker"],
   poolBeat: ["POST", "/v1/pools/:pool"],
+  beginDrill: ["PUT", "/v1/drills/:drill"],
+  endDrill: ["DELETE", "/v1/drills/:drill"],
   drainWorker: ["POST", "/v1/workers/:worker/drain"],
   masters: ["GET", "/v1/masters"],
   stepDown: ["POST", "/v1/masters/step-down"],

@@ -2,7 +2,7 @@
 // ready tasks, oldest first. The tasks themselves are found in each job's state column.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, Needs } from "../protocol/model.ts";
+import { drillQueue, type JobSpec, type Needs } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob } from "./job-line.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
@@ -44,7 +44,8 @@ export function makeClass(job: Job): TaskClass {
     priority: job.spec.priority,
     depth: job.spec.childOf?.depth ?? 0,
     belowKeeper: job.spec.childOf?.keeps ?? false,
-    shape: JSON.stringify(needsOf(job.spec)),
+    // Classes of one shape share their candidate workers, which a drill shares with nobody.
+    shape: job.spec.queue === drillQueue ? job.classKey : JSON.stringify(needsOf(job.spec)),
     ...makeLine(),
     open: makeLine(),
     ready: 0,

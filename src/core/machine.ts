@@ -32,6 +32,12 @@ import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./fleet/to
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./commands/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
 import { answer, type AnswerRequest } from "./commands/asking.ts";
+import {
+  beginDrill,
+  endDrill,
+  type BeginDrillRequest,
+  type EndDrillRequest,
+} from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./flows/submit.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
@@ -80,6 +86,8 @@ type FleetRequest =
   | EndTokensRequest
   | SetKeyRequest
   | MoveJournalRequest
+  | BeginDrillRequest
+  | EndDrillRequest
   | SetTroubleRequest
   | DataRequest
   | ServiceRequest;
@@ -145,6 +153,8 @@ export interface Answers extends ScheduleAnswers {
   readonly endTokens: ReturnType<typeof endTokens>;
   readonly setKey: Answer;
   readonly moveJournal: Answer;
+  readonly beginDrill: ReturnType<typeof beginDrill>;
+  readonly endDrill: ReturnType<typeof endDrill>;
   readonly setTrouble: Answer;
   readonly setService: ReturnType<typeof setService>;
   readonly removeService: Answer;
@@ -220,6 +230,10 @@ function decideFleet(turn: Turn, request: FleetRequest): Answers[FleetRequest["k
       return setKey(turn, request);
     case "moveJournal":
       return moveJournal(turn, request);
+    case "beginDrill":
+      return beginDrill(turn, request);
+    case "endDrill":
+      return endDrill(turn, request);
     case "setTrouble":
       return setTrouble(turn, request);
     default:

@@ -2,7 +2,7 @@
 // The columns remain the source of truth: a range may include tasks that have since left the worker. The
 // index is compacted when those are the majority, so its size stays proportional to the worker's tasks.
 
-import { taskState } from "../protocol/model.ts";
+import { isDrillWorker, taskState } from "../protocol/model.ts";
 import type { JobNumber } from "../protocol/ids.ts";
 import { isHeld, stateOf, workerOf } from "./columns.ts";
 import type { Columns, Job, State, TaskRange, Worker } from "./state.ts";
@@ -69,4 +69,9 @@ function append(ranges: TaskRange[], job: JobNumber, first: number, count: numbe
   const last = ranges[ranges.length - 1];
   if (last?.job === job && last.first + last.count === first) last.count += count;
   else ranges.push({ job, first, count });
+}
+
+/** All workers except those of drills, whose silence or loss says nothing about the cluster (X26). */
+export function regularWorkers(state: State): Worker[] {
+  return [...state.workers.values()].filter(({ info }) => !isDrillWorker(info.id));
 }

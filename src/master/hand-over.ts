@@ -1,6 +1,7 @@
 // A leader hands over by itself in two cases: it is told to stop (L6), or many workers go silent at once while
 // a standby still hears them, so that the leader must be the one that is cut off (L8).
 
+import { regularWorkers } from "../core/on-worker.ts";
 import { delay } from "../lib/abort.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Master } from "./parts.ts";
@@ -38,9 +39,7 @@ export function handOverIfCutOff(
   const brake = loop.peek((state) => {
     const began = state.brakeUntil - limits.brakeMs;
     const own = state.leader !== null && state.leader.electedAt <= began;
-    const working = [...state.workers.values()].filter(
-      ({ state: is }) => is !== "lost" && is !== "gone",
-    );
+    const working = regularWorkers(state).filter(({ state: is }) => is !== "lost" && is !== "gone");
     return own ? { working: working.map(({ number }) => number) } : undefined;
   });
   if (!brake) return;

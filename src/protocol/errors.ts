@@ -240,7 +240,7 @@ export const errorKinds = {
     504,
     6,
     true,
-    "The wait timed out, but the job continues",
+    "The wait timed out",
     "Wait again, or check the job with `skein job get`.",
   ),
   // Flows

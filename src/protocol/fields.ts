@@ -1,10 +1,12 @@
 // The schemas of fields and lists that are shared by the API's routes.
 
 import { z } from "zod";
-import { hashPattern, jobPrefixPattern, namePattern } from "./ids.ts";
+import { workerIdPattern, hashPattern, jobPrefixPattern, namePattern } from "./ids.ts";
 import { limits } from "./limits.ts";
 
-export const name = z.string().regex(namePattern, "letters, digits and _ . : @ # -, at most 128");
+const nameRule = "letters, digits and _ . : @ # -, at most 128";
+export const name = z.string().regex(namePattern, nameRule);
+export const workerId = z.string().regex(workerIdPattern, nameRule);
 export const labels = z
   .record(name, z.string().max(limits.labelBytesMax))
   .refine(

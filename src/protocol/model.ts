@@ -179,6 +179,21 @@ export function isDrillWorker(id: string): boolean {
   return id.startsWith(drillQueue);
 }
 
+/** The ids of a drill's two workers. A drill has the id of its job. */
+export function drillWorkers(drill: JobId): readonly string[] {
+  return [`${drillQueue}-${drill}-1`, `${drillQueue}-${drill}-2`];
+}
+
+/** The drill that the worker with this id belongs to. */
+export function drillOf(worker: string): JobId {
+  return worker.split("-")[1] ?? "";
+}
+
+/** The only amount that a drill's workers offer and its tasks need. So two drills do not share their workers. */
+export function drillAmount(drill: JobId): string {
+  return `drill-${drill}`;
+}
+
 // ── services ─────────────────────────────────────────────────────────────────────────────
 
 /** The queue of all replicas. No user can name it, because a name cannot begin with a colon. */

@@ -7,9 +7,11 @@ import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
+import { workerId } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { incidentRoutes } from "./past/incident-routes.ts";
+import { drillRoutes } from "./past/drill-routes.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
@@ -48,7 +50,7 @@ const flag = z
   .transform((word) => word === "true")
   .optional();
 const ownJobs = "A submitter may change only the jobs of its own name.";
-const workerPath = z.object({ worker: name });
+const workerPath = z.object({ worker: workerId });
 const jobPath = z.object({ job: jobRef });
 const taskPath = z.object({ job: jobRef, task: z.coerce.number().int().min(0) });
 
@@ -465,6 +467,7 @@ export const routes = {
   ...serviceRoutes,
   ...scheduleRoutes,
   ...poolRoutes,
+  ...drillRoutes,
   ...pictureRoutes,
   ...incidentRoutes,
   ...tokenRoutes,

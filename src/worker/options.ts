@@ -32,6 +32,8 @@ export interface WorkerOptions extends DataOptions {
   readonly slotsMax?: number;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
+  /** Set by `skein drill`, and by no option of the command line. */
+  readonly ofDrill?: boolean;
 }
 
 const nameRule = "Letters, digits and _ . : @ # -, at most 128.";
@@ -45,7 +47,8 @@ export function checkOptions(options: WorkerOptions): void {
       wrong === undefined ? "A worker needs a master" : `${wrong} is not a valid address`;
     throw new SkeinError("usage", message, { hint: "Name masters as http://host:7420." });
   }
-  checkOffer(options);
+  // Only a drill may use names that begin with a colon.
+  if (!options.ofDrill) checkOffer(options);
   checkAdvertise(options.advertise);
 }
 

@@ -32,6 +32,8 @@ const withoutCommand: Readonly<Record<string, string>> = {
   save: "the same",
   saved: "the same",
   poolBeat: "`skein autoscale` sends it, and runs until it is stopped",
+  beginDrill: "`skein drill` sends it, and test/processes/drill.test.ts runs that command",
+  endDrill: "the same",
   probe: "`skein doctor` sends it only when it examines a cluster on several machines",
 };
 
@@ -54,6 +56,8 @@ const withoutPage: Readonly<Record<string, string>> = {
   waits: "tasks alone send it",
   save: "the same",
   poolBeat: "the command that adds and removes machines sends it",
+  beginDrill: "a drill starts processes on the machine where it is typed",
+  endDrill: "the same",
   loginCode: "it opens the page",
   probe: "it changes nothing, and measures the path from the machine that sends it",
   join: "the machine that joins sends it",

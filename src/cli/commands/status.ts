@@ -2,13 +2,14 @@
 
 import type { Command } from "commander";
 import type { AnyView } from "../../client/index.ts";
-import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import type { Cli } from "../invocation/cli.ts";
 import { fromLeader } from "../connection/connection.ts";
 import { ago, bytes, count, plural } from "../text/format.ts";
-import { readOptions, described, jsonOption } from "../invocation/options.ts";
+import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
 import { wrapped, type Step } from "../text/wrap.ts";
+import type { WaitOptions } from "../watch/until-whole.ts";
 
 type Status = AnyView<"status">;
 
@@ -17,8 +18,16 @@ export function defineStatus(status: Command, cli: Cli): void {
     "skein status",
     "skein status --at 14:03",
     "skein status --json",
+    "skein status --wait --workers 3",
   ]);
-  readOptions(jsonOption(status)).action(async (options: ReadOptions) => {
+  status
+    .option("--wait", "first wait until a master leads, and no master is away or behind")
+    .option("--workers <n>", "with --wait: also wait for this many active workers", wholeNumber(0))
+    .option("--timeout <time>", "with --wait: give up with exit code 6 (default: 10m)");
+  readOptions(jsonOption(status)).action(async (options: WaitOptions) => {
+    if ((options.wait ?? options.workers ?? options.timeout) !== undefined) {
+      await (await import("../watch/until-whole.ts")).untilWhole(options, cli);
+    }
     const client = await cli.reader(options);
     const view = await fromLeader(cli, (how) => client.status(how));
     if (options.json) return cli.json(view);

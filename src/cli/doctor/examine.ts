@@ -7,6 +7,7 @@ import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { clientProtocol } from "../../protocol/messages.ts";
+import { isDrillWorker } from "../../protocol/model.ts";
 import { joinedFiles } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { findCluster, type Cluster, type ClusterOptions } from "../connection/connection.ts";
@@ -247,7 +248,9 @@ async function ask(client: Client, { signal }: Io) {
     client.overview({ signal }),
     client.version({ signal }),
   ]);
-  return { status, view, workers: workers.items, overview, server };
+  // A drill must not set off an alarm that relies on this command.
+  const regular = workers.items.filter(({ id }) => !isDrillWorker(id));
+  return { status, view, workers: regular, overview, server };
 }
 
 /** Returns the active workers whose port cannot be reached from here. */

@@ -209,6 +209,9 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ui: [line("ui --no-open")],
   status: [
     line("status"),
+    line("status --workers 3"),
+    line("status --wait --at 2h"),
+    line("status --wait --timeout soon"),
     line("status", { env: { SKEIN_TOKEN: "", SKEIN_URL: "", SKEIN_DATA: "empty" } }),
     line("status", { env: { SKEIN_URL: "http://127.0.0.1:2" } }),
   ],
@@ -279,6 +282,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   "token end": [line("token end ana"), line("token end nobody", { real: true })],
   // A unit names this machine's paths, so systemd/systemd.test.ts checks it instead.
   systemd: [line("systemd master --lisen"), line("systemd master --listen --new-key")],
+  // A drill starts processes and prints times, so test/processes/drill.test.ts runs it instead.
+  drill: [line("drill --leader", { real: true, json: false }), line("drill --as-worker")],
   version: [line("version")],
   explain: [
     line("explain journal_full"),

@@ -31,7 +31,7 @@ export async function checkGolden(golden: Golden): Promise<void> {
     parts.push(await transcriptOf(one, runOf(one), scrub));
   }
   const first = lines.find(({ json }) => json) ?? lines[0];
-  if (hasJson && first) {
+  if (hasJson && first && first.json !== false) {
     const one = { ...first, line: withJson(first.line) };
     parts.push(await jsonOf(one, runOf(one), scrub));
   }

@@ -22,7 +22,7 @@ export interface Case {
   readonly endsAt?: RegExp;
   /** The case takes seconds, so it runs only in one terminal and a pipe. */
   readonly slow?: boolean;
-  /** Selects the case that also runs with --json. The default is the first. */
+  /** Selects the case that also runs with --json. The default is the first, unless it says false. */
   readonly json?: boolean;
   /** Runs against a real master instead of world.fixture.ts. */
   readonly real?: boolean;

@@ -2,9 +2,11 @@
 // network, a zone or the leader than the workers or their tasks.
 
 import { limits } from "../../protocol/limits.ts";
+import { isDrillWorker } from "../../protocol/model.ts";
 import type { Effect } from "../effect.ts";
 import type { Braked } from "../entry.ts";
 import { silenceOf } from "../explain/silence.ts";
+import { regularWorkers } from "../on-worker.ts";
 import type { Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -12,8 +14,9 @@ import { emit, type Turn } from "../turn.ts";
 /** Whether the loss of this silent worker must wait. Engages the brake if many are silent. */
 export function holdsBrake(turn: Turn, worker: Worker): boolean {
   const { state } = turn;
+  if (isDrillWorker(worker.info.id)) return false;
   if (state.brakeUntil > turn.time) return true;
-  const live = [...state.workers.values()].filter(
+  const live = regularWorkers(state).filter(
     (other) => other.state !== "gone" && other.state !== "lost",
   );
   const silent = live.filter((other) => other.state === "suspect" || other === worker).length;

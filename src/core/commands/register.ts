@@ -1,7 +1,7 @@
 // Registers a worker. If it is a new incarnation of a known worker, the previous one is declared lost first.
 
 import { limits } from "../../protocol/limits.ts";
-import type { WorkerInfo } from "../../protocol/model.ts";
+import { drillOf, drillQueue, isDrillWorker, type WorkerInfo } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
@@ -35,6 +35,9 @@ export interface RegisterRequest {
 export function register(turn: Turn, request: RegisterRequest): Answer<{ worker: number }> {
   const { state } = turn;
   const { info } = request;
+  if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
+    return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
+  }
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   const another = known !== undefined && known.info.incarnation !== info.incarnation;
   const isCordoned = known !== undefined && (known.cordoned || (another && keepsOut(known)));
@@ -67,6 +70,11 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     changeTo(turn, anew, "draining", { deadline: 0, exit: false, reason: known.drainReason });
   }
   return { ok: true, worker };
+}
+
+function isDrillOpen(state: State, id: string): boolean {
+  const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+  return job?.spec.queue === drillQueue && job.open;
 }
 
 export function applyWorkerRegistered(

@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import { drillQueue, type JobSpec } from "../../protocol/model.ts";
 import { allocate, copyAs } from "../arrays.ts";
 import { classKeyOf, sortedAmounts } from "../classes.ts";
 import {
@@ -66,6 +66,11 @@ export interface PartInput {
 /** Refuses a new job that is not valid, or has no room. */
 export function checkJob(state: State, request: SubmitRequest): Refusal | undefined {
   const { spec } = request;
+  // No submit can name this queue, but a retry or a child would inherit it.
+  if (spec.queue === drillQueue) {
+    const hint = "Run `skein drill` again.";
+    return refuse("conflict", "Only a drill can add a job to the queue of drills.", { hint });
+  }
   const tooEarly = spec.scratch ? checkDataLevel(state, "scratch jobs") : undefined;
   const invalid = tooEarly ?? (isWorkSpec(spec) ? checkWorkSpec(state, spec) : undefined);
   return (

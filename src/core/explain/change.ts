@@ -4,7 +4,13 @@
 import type { Amounts, Labels } from "../../protocol/model.ts";
 import { makeClass } from "../classes.ts";
 import { present } from "../invariants.ts";
-import { keyLimitRoom, keyRoom, runningOf, workerFilters } from "../placement/filters.ts";
+import {
+  isOnSameSide,
+  keyLimitRoom,
+  keyRoom,
+  runningOf,
+  workerFilters,
+} from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
 
@@ -41,7 +47,7 @@ export function smallestChange(state: State, job: Job, line: InLine): readonly C
 function whereItRuns(state: State, job: Job): "now" | "later" | Change {
   const own = state.classes.get(job.classKey) ?? makeClass(job);
   const workers = [...state.workers.values()].filter(
-    ({ state: is }) => is !== "gone" && is !== "lost",
+    (worker) => worker.state !== "gone" && worker.state !== "lost" && isOnSameSide(job, worker),
   );
   const refusedBy = (worker: Worker) =>
     workerFilters

@@ -13,7 +13,7 @@ import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
 import { isAsking } from "../marks/asks.ts";
-import { isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
+import { isOnSameSide, isPassedBy, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { askText, sleepText } from "./flows.ts";
@@ -258,7 +258,9 @@ function ready(state: State, job: Job, time: number, ailing: WorkerFacts["ailing
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
 function byWorkers(state: State, job: Job, ailing: WorkerFacts["ailing"] = new Map()): Reason[] {
-  const workers = [...state.workers.values()].filter((worker) => worker.state !== "gone");
+  const workers = [...state.workers.values()].filter(
+    (worker) => worker.state !== "gone" && isOnSameSide(job, worker),
+  );
   if (workers.length === 0) {
     return [reason("workers", `No worker has joined. ${startWorkerAdvice}`)];
   }

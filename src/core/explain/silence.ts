@@ -3,6 +3,7 @@
 
 import type { Labels } from "../../protocol/model.ts";
 import type { Silence } from "../note.ts";
+import { regularWorkers } from "../on-worker.ts";
 import type { State } from "../state.ts";
 
 /** The labels that say where a worker is, widest first. */
@@ -17,7 +18,7 @@ export function brakeText(state: State, time: number): string | undefined {
 }
 
 export function silenceOf(state: State): Silence {
-  const live = [...state.workers.values()].filter(({ number }) => !state.away.has(number));
+  const live = regularWorkers(state).filter(({ number }) => !state.away.has(number));
   const silent = live.filter((worker) => worker.state === "suspect");
   return {
     silent: silent.length,

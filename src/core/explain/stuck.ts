@@ -1,6 +1,7 @@
 // Finds ready tasks that will never start without intervention, so that users can be warned. Placement does
 // not use this. There may be 10,000 classes, so the search has a budget.
 
+import { drillQueue } from "../../protocol/model.ts";
 import type { Job, State, TaskClass } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
@@ -40,6 +41,8 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
     const job = state.jobs.get(own.jobs[own.head] ?? 0);
     // A service explains its own replicas.
     if (!job || job.spec.serves || state.queues.get(own.queue)?.paused === true) continue;
+    // A drill has tasks without a worker if it was killed. Its job is then cancelled (K1).
+    if (own.queue === drillQueue) continue;
     if (job.gang) {
       if ((looks -= workers.length) < 0) continue;
       found.set(own.key, stuckGangs(state, own, roomEver(state, job, workers)));

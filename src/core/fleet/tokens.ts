@@ -51,7 +51,11 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   if (taken) return taken;
   const forMs = request.forMs || (invitation ? limits.invitationMs : 0);
   const untilWall = forMs === 0 ? 0 : turn.wall + forMs;
-  return add(turn, { hash, name, role, invitation, untilWall, on: "", by, from: null }, connected);
+  return addToken(
+    turn,
+    { hash, name, role, invitation, untilWall, on: "", by, from: null },
+    connected,
+  );
 }
 
 function checkShape({ invitation, name, role, uses }: MakeTokenRequest): Refusal | undefined {
@@ -104,7 +108,7 @@ export function join(turn: Turn, request: JoinRequest): TokenAnswer {
   if (taken) return taken;
   const untilWall = role === "master" ? invited.untilWall : 0;
   const token = { hash, name, role, invitation: null, untilWall, on, by, from };
-  return add(turn, token, request.connected);
+  return addToken(turn, token, request.connected);
 }
 
 /** Answers a request whose hash is in the table. It never changes that token or brings it back. */
@@ -118,7 +122,7 @@ function repeated(turn: Turn, token: Token, isSame: boolean): TokenAnswer {
   });
 }
 
-function add(
+export function addToken(
   turn: Turn,
   token: Omit<TokenMade, "kind" | "v" | "forgets">,
   connected: boolean,
@@ -133,7 +137,7 @@ function add(
   if (!room.ok) return room;
   if (isMachine && role === "worker") {
     const old = tokensNamed(turn.state, name).filter((one) => one.role === role && !one.invitation);
-    end(turn, old, by, "replaced");
+    endEach(turn, old, by, "replaced");
   }
   emit(turn, { kind: "tokenMade", v: 1, ...token, forgets: room.forgets });
   return { ok: true, token: present(turn.state.tokens.get(hash), "the new token") };
@@ -178,13 +182,18 @@ export function endTokens(turn: Turn, request: EndTokensRequest): Answer<{ ended
   const tokens = tokensNamed(turn.state, name).filter(
     (token) => token.hash === (hash ?? token.hash),
   );
-  if (tokens.length > 0) return { ok: true, ended: end(turn, tokens, asker.name, "asked") };
+  if (tokens.length > 0) return { ok: true, ended: endEach(turn, tokens, asker.name, "asked") };
   const hint = "`skein token list` shows the names.";
   return refuse("not_found", "No token has this name.", { hint });
 }
 
 /** An expired token is ended too, or a clock that is set back would make it valid again. */
-function end(turn: Turn, tokens: readonly Token[], by: string, why: TokenEnd["why"]): Token[] {
+export function endEach(
+  turn: Turn,
+  tokens: readonly Token[],
+  by: string,
+  why: TokenEnd["why"],
+): Token[] {
   const hashes = tokens.filter(({ ended }) => ended === null).map(({ hash }) => hash);
   if (hashes.length > 0) emit(turn, { kind: "tokenEnded", v: 1, hashes, by, why });
   return hashes.map((hash) => present(turn.state.tokens.get(hash), "an ended token"));

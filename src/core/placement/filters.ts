@@ -5,6 +5,8 @@ import { fitCount } from "../accounting.ts";
 import { makeClass } from "../classes.ts";
 import { firstOf } from "../job-line.ts";
 import {
+  drillQueue,
+  isDrillWorker,
   flowsProtocol,
   isHiddenLabel,
   replicasProtocol,
@@ -23,6 +25,12 @@ export interface WorkerFilter {
 }
 
 export const workerFilters: readonly WorkerFilter[] = [
+  {
+    name: "drill",
+    passing: false,
+    refuses: (_state, job, _own, worker) =>
+      isOnSameSide(job, worker) ? undefined : "a drill's workers and tasks keep to themselves",
+  },
   {
     name: "state",
     passing: true,
@@ -108,9 +116,15 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
   return !isKept(state, own, worker);
 }
 
-/** Checks state, labels, and size. The result is the same for all classes with equal needs. */
+/** Checks state, labels, size and drills. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
-  return isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
+  const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
+  return fits && isOnSameSide(job, worker);
+}
+
+/** A drill's workers take only the tasks of drills, and those run nowhere else (X26). */
+export function isOnSameSide(job: Job, worker: Worker): boolean {
+  return (job.spec.queue === drillQueue) === isDrillWorker(worker.info.id);
 }
 
 /** Whether the worker may be given work. */
@@ -155,7 +169,7 @@ export function keeps(state: State, own: TaskClass): boolean {
   return queue !== undefined && queueRoom(queue) > 0 && firstOf(own.open) !== 0;
 }
 
-/** Whether the worker passes the permanent filters: labels and size. */
+/** Whether the worker passes the permanent filters: drill, labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
   const own = state.classes.get(job.classKey) ?? makeClass(job);
   return workerFilters.every(

@@ -1,6 +1,7 @@
 // Maps each route of protocol/routes.ts to its handler. The imports show which file handles which route.
 // Probes, login, /metrics and the routes between masters are not in that table. api.ts adds them.
 
+import { handleBeginDrill, handleEndDrill } from "./cluster/drills.ts";
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
@@ -167,6 +168,8 @@ const serviceHandlers = {
   gateways: handleGateways,
   gatewayBeat: handleGatewayBeat,
   poolBeat: handlePoolBeat,
+  beginDrill: handleBeginDrill,
+  endDrill: handleEndDrill,
 };
 
 const tokenHandlers = {

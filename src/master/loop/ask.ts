@@ -1,7 +1,7 @@
 // Promises over the loop's callbacks: `ask` for a decision, `look` at the state.
 
 import type { AnswerOf, Request } from "../../core/machine.ts";
-import type { Refusal } from "../../core/refusal.ts";
+import type { Answer, Refusal } from "../../core/refusal.ts";
 import type { State } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Loop } from "./loop.ts";
@@ -15,7 +15,8 @@ export function ask<R extends Request>(
   bytes = 256,
 ): Promise<Accepted<AnswerOf<R>>> {
   return new Promise((resolve, reject) => {
-    master.loop.request(request, bytes, (answer) => {
+    master.loop.request(request, bytes, (answer: Answer) => {
+      // The loop answers each request with the type of its kind. Narrowing them all is too much for the compiler.
       if (answer.ok) resolve(answer as Accepted<AnswerOf<R>>);
       else reject(toError(answer));
     });

@@ -5,7 +5,7 @@
 import { unended } from "../../core/columns.ts";
 import type { Queue, State, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { servicesQueue } from "../../protocol/model.ts";
+import { drillQueue, servicesQueue } from "../../protocol/model.ts";
 import type { SeriesView } from "../../protocol/picture-views.ts";
 
 export interface SeriesSample {
@@ -101,9 +101,12 @@ function sampleOf(state: State, wall: number): SeriesSample {
   return { wall, succeeded, failed, waiting, assigned, used, total, oldestWaitMs };
 }
 
-/** The queues of jobs. Replicas never end, and a free task waits for nothing, so neither counts as work to do. */
+/**
+ * The queues of jobs. Replicas never end, and a free task waits for nothing, so neither counts as work to do.
+ * Nor does a drill.
+ */
 export function jobQueues({ queues }: State): Queue[] {
-  return [...queues.values()].filter(({ name }) => name !== servicesQueue);
+  return [...queues.values()].filter(({ name }) => name !== servicesQueue && name !== drillQueue);
 }
 
 export function inQueues(state: State): { readonly waiting: number; readonly assigned: number } {
@@ -144,7 +147,7 @@ export function oldestWait(state: State, time: number): number {
   let since = time;
   for (const { jobs, head } of state.classes.values()) {
     const job = state.jobs.get(jobs[head] ?? 0);
-    if (job && !job.spec.serves && unended(job) > 0)
+    if (job && !job.spec.serves && job.spec.queue !== drillQueue && unended(job) > 0)
       since = Math.min(since, Math.max(job.createdTime, job.wakeTime));
   }
   return Math.max(0, time - since);

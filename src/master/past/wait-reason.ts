@@ -4,6 +4,7 @@
 import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
 import { nextStartAt } from "../../core/marks/pace.ts";
+import { regularWorkers } from "../../core/on-worker.ts";
 import { couldEverRun, isSuitable, words } from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
@@ -50,7 +51,7 @@ function upstreamOf({ spec: { after } }: Job): string {
 
 /** The task is ready, and no limit holds it back. The workers that came closest to taking it give the reason. */
 function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reason[]): WaitReason {
-  const all = [...state.workers.values()].filter((worker) => worker.state !== "gone");
+  const all = regularWorkers(state).filter((worker) => worker.state !== "gone");
   if (all.length === 0) return { rule: "workers", text: "for a worker to join" };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {

@@ -1,8 +1,10 @@
 // What happens in a healthy cluster is no trouble (X13, X16).
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { lines } from "../../core/cluster.fixture.ts";
+import { pastLevel } from "../../core/commands/feature-level.ts";
 import { command, ServiceCluster } from "../../core/services/services.fixture.ts";
-import { drillQueue, servicesQueue } from "../../protocol/model.ts";
+import { drillAmount, drillWorkers, drillQueue, servicesQueue } from "../../protocol/model.ts";
 import { Slowness } from "../metrics/slowness.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
 import { ofWorkers } from "./of-workers.ts";
@@ -176,9 +178,20 @@ test("the queue of services has ready tasks and no worker", () => {
 });
 
 test("a drill's tasks fail and wait, and its workers are silent, ailing and lost", () => {
-  const ids = [1, 2, 3].map((n) => `${drillQueue}-${n}`);
-  const workers = ids.map((id) => cluster.worker(id, { cpu: 1_000 }, { pool: drillQueue }));
-  cluster.render(1_000, "a", { queue: drillQueue });
+  const drill = "d".repeat(16);
+  cluster.state.featureLevel = pastLevel;
+  cluster.ask({
+    kind: "beginDrill",
+    asker: { name: "olga" },
+    id: drill,
+    argv: ["true"],
+    hashes: [],
+  });
+  const ids = drillWorkers(drill);
+  const workers = ids.map((id) =>
+    cluster.worker(id, { [drillAmount(drill)]: 1_000 }, { pool: drillQueue }),
+  );
+  cluster.ask({ kind: "part", job: 1, part: 0, input: lines(1_000) });
   cluster.behaviour = (worker) => (worker === ids[0] ? "fails" : "succeeds");
   cluster.run(40);
   expect(cluster.state.totals.failed).toBe(40);

@@ -4,13 +4,13 @@
 import { explain } from "../../core/explain/explain.ts";
 import { timeOfDay } from "../../core/explain/silence.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../core/explain/stuck.ts";
+import { regularWorkers } from "../../core/on-worker.ts";
 import { couldEverRun } from "../../core/placement/filters.ts";
 import type { Queue, State } from "../../core/state.ts";
 import { troubleKey } from "../../core/work/trouble.ts";
-import { drillQueue, servicesQueue, taskState } from "../../protocol/model.ts";
+import { servicesQueue, taskState } from "../../protocol/model.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
 import { whom } from "../archive/timeline/audit-words.ts";
-import { usersWorkers } from "./of-workers.ts";
 import { asTrouble, bad, shortId, tasksWait, warn, type Problem } from "./problem.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
@@ -20,14 +20,13 @@ export function ofStuck(
   ailing: ReadonlyMap<number, string>,
   isScaled = false,
 ): Problem[] {
-  const workers = usersWorkers(state);
+  const workers = regularWorkers(state);
   // A cluster without active workers has already been reported.
   if (!workers.some((worker) => worker.state === "active")) return [];
   const resting = workers.filter(({ state: is }) => is === "draining" || is === "drained");
   // Omit why the workers are ailing: an earlier problem in the list gives that reason.
   const said = new Map([...ailing.keys()].map((number) => [number, ""]));
   return stuckTasks(state, ailing)
-    .filter(({ job }) => job.spec.queue !== drillQueue)
     .slice(0, pastLimits.troublesEachMax)
     .map((stuck) => {
       const { job } = stuck;

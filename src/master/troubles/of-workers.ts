@@ -3,6 +3,7 @@
 
 import { listed } from "../../core/explain/explain.ts";
 import { brakeText, silenceOf } from "../../core/explain/silence.ts";
+import { regularWorkers } from "../../core/on-worker.ts";
 import type { State, Worker } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { drillQueue, isDrillWorker, servicesQueue } from "../../protocol/model.ts";
@@ -16,7 +17,7 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   const problems: Problem[] = [];
   const braked = brakeText(state, time);
   if (braked !== undefined) problems.push(bad(braked, null, "/workers"));
-  const workers = usersWorkers(state);
+  const workers = regularWorkers(state);
   const idsOf = (...names: Worker["state"][]) =>
     workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
   if (idsOf("active").length === 0) {
@@ -37,13 +38,9 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   return problems;
 }
 
-export function usersWorkers({ workers }: State): Worker[] {
-  return [...workers.values()].filter(({ info }) => !isDrillWorker(info.id));
-}
-
 /** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
-  const waiting = inQueues(state).waiting - drillTasksWaiting(state);
+  const { waiting } = inQueues(state);
   const wait = tasksWait(waiting);
   let problem = bad(
     `No worker is active, and ${wait}. Start one: "skein worker".`,
@@ -62,10 +59,6 @@ function ofNone(state: State, resting: readonly string[], isScaled: boolean): Pr
   const isPlanned = resting.length > 0 || isScaled;
   const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
   return [asTrouble(problem, { name: "NoWorker", about: "", patienceMs })];
-}
-
-function drillTasksWaiting({ queues }: State): number {
-  return queues.get(drillQueue)?.waiting ?? 0;
 }
 
 /** A task that waits for its time, or in a paused queue, does not miss a worker yet. */

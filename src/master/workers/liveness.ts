@@ -6,6 +6,7 @@
 import { canReleaseBrake } from "../../core/commands/brake.ts";
 import type { StartedAttempt } from "../../core/commands/worker.ts";
 import { brakeText } from "../../core/explain/silence.ts";
+import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts } from "./session-ports.ts";
@@ -152,13 +153,14 @@ export class WorkerLiveness {
     this.#brakeUntil = until;
     const text = this.#ports.loop.peek((state) => brakeText(state, state.time));
     if (text !== undefined) this.#ports.log.warn(text);
-    const silent = [...this.#watches].filter(([, watch]) => watch.silent);
-    this.#ports.onBraked?.(silent.map(([worker]) => worker));
+    const workers = this.#ports.loop.peek(regularWorkers).map(({ number }) => number);
+    this.#ports.onBraked?.(workers.filter((worker) => this.#watches.get(worker)?.silent));
   }
 
   /** An election restarts every deadline, so only a session shows that a worker is back. */
   #releaseIfAllAreBack(): void {
-    for (const worker of this.#watches.keys()) {
+    for (const { number: worker } of this.#ports.loop.peek(regularWorkers)) {
+      if (!this.#watches.has(worker)) continue;
       if (!this.isHeard(worker) || !this.#sessions.isBound(worker)) return;
     }
     this.#ports.loop.request({ kind: "releaseBrake" }, 64, () => {});

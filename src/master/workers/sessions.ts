@@ -76,6 +76,11 @@ export class WorkerSessions {
 
   // ── queries from the API ───────────────────────────────────────────────────────────────
 
+  /** How long a worker may be silent before it is lost. */
+  get lostAfterMs(): number {
+    return this.#ports.lostAfterMs ?? limits.lostAfterMs;
+  }
+
   isConnected(state: State, worker: number): boolean {
     // A standby's sessions are idle, so it knows only whether it hears the worker.
     if (!this.#ports.loop.leads) return this.hears(state, [worker]).length > 0;

@@ -8,7 +8,7 @@
 //   merely too long is truncated.
 
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
-import { hashPattern, namePattern } from "../../protocol/ids.ts";
+import { workerIdPattern, hashPattern, namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { WorkerLoad, WorkerMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -125,7 +125,7 @@ function checkPosition({ position }: Fields): void {
 
 function lifeOf(of: Fields): Life {
   const { id, incarnation } = of;
-  if (typeof id !== "string" || !namePattern.test(id)) throw wrong("id", id, "a name");
+  if (typeof id !== "string" || !workerIdPattern.test(id)) throw wrong("id", id, "a name");
   if (typeof incarnation !== "string" || !incarnationPattern.test(incarnation)) {
     throw wrong("incarnation", incarnation, "letters and digits");
   }

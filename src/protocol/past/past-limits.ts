@@ -61,4 +61,15 @@ export const pastLimits = {
   // Drills and waits.
   /** How long `skein status --wait` waits by default. */
   statusWaitMs: 600_000,
+  /** A master or worker counts after it has been present this long, which is longer than `suspectAfterMs`. */
+  statusSteadyMs: 4_000,
+  /** A standby is behind if it lacks a batch of this age. */
+  statusBehindMs: 2_000,
+  /** What a drill holds its times against: after the leader has given up a worker, and after a step-down. */
+  drillRecoveryMs: 1_000,
+  drillHandOverMs: 2_500,
+  /** A drill waits this much longer than promised, before it says that something has not happened. */
+  drillWaitMs: 60_000,
+  /** How long a drill that ends waits for its workers, and then for the leader. */
+  drillEndMs: 10_000,
 } as const;

@@ -2,6 +2,7 @@
 // dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
 // are none. Most of them are found in src/master/troubles.
 
+import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Master } from "../../parts.ts";
@@ -9,7 +10,7 @@ import { ofFailures } from "../../troubles/of-failures.ts";
 import { ofSelf } from "../../troubles/of-self.ts";
 import { ofStandbys } from "../../troubles/of-standbys.ts";
 import { ofQueues, ofStuck } from "../../troubles/of-tasks.ts";
-import { ofAiling, ofWorkers, usersWorkers } from "../../troubles/of-workers.ts";
+import { ofAiling, ofWorkers } from "../../troubles/of-workers.ts";
 import { asTrouble, bad, shortId, warn, type Problem } from "../../troubles/problem.ts";
 import { blobProblems } from "../data/problems.ts";
 import { freshLeader } from "../http/not-leading.ts";
@@ -143,7 +144,7 @@ function ofLastHour(
 ): Problem[] {
   const ailing = sessions.conditions.ailing(state);
   const named = failures.flatMap(({ troubles = [] }) => troubles.map(({ about }) => about));
-  return usersWorkers(state).flatMap(({ number, info: { id }, state: word }) => {
+  return regularWorkers(state).flatMap(({ number, info: { id }, state: word }) => {
     const { fault } = workerEnds.of(number);
     const isHere = word === "active" || word === "suspect";
     if (fault === null || !isHere || ailing.has(number) || named.includes(id)) return [];

@@ -5,7 +5,8 @@
 // not.
 
 import { shownState } from "../../../core/commands/worker.ts";
-import { servicesQueue, workerStates } from "../../../protocol/model.ts";
+import { regularWorkers } from "../../../core/on-worker.ts";
+import { drillQueue, servicesQueue, workerStates } from "../../../protocol/model.ts";
 import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../metrics/series.ts";
 import { sleepingTasks } from "../../metrics/series.ts";
 import type { State } from "../../../core/state.ts";
@@ -126,7 +127,8 @@ function addFlows({ registry }: Metrics, see: See): void {
 
 function tasksByState(state: State): GaugeSample[] {
   let ready = 0;
-  for (const own of state.classes.values()) if (own.queue !== servicesQueue) ready += own.ready;
+  for (const own of state.classes.values())
+    if (own.queue !== servicesQueue && own.queue !== drillQueue) ready += own.ready;
   const { waiting: pending, assigned } = inQueues(state);
   return [
     [Math.max(0, pending - ready), "waiting"],
@@ -140,7 +142,7 @@ function oldestByQueue(state: State, time: number, shown: (name: string) => stri
   for (const { name } of jobQueues(state)) oldest.set(shown(name), 0);
   for (const { queue, jobs, head } of state.classes.values()) {
     const job = state.jobs.get(jobs[head] ?? 0);
-    if (!job || job.spec.serves) continue;
+    if (!job || job.spec.serves || queue === drillQueue) continue;
     const waited = Math.max(0, time - Math.max(job.createdTime, job.wakeTime)) / 1_000;
     const label = shown(queue);
     oldest.set(label, Math.max(waited, oldest.get(label) ?? 0));
@@ -152,9 +154,9 @@ function addWorkers({ registry }: Metrics, see: See): void {
   registry.gauge(
     { name: "skein_workers", help: `Workers, by state. ${sameOnAll}`, labels: ["state"] },
     () =>
-      see(({ workers }) => {
+      see((seen) => {
         const counts = new Map<string, number>(workerStates.map((state) => [state, 0]));
-        for (const worker of workers.values()) {
+        for (const worker of regularWorkers(seen)) {
           const state = shownState(worker);
           counts.set(state, (counts.get(state) ?? 0) + 1);
         }
@@ -181,7 +183,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
       name: "skein_workers_here",
       help: `Workers that are neither lost nor gone. ${sameOnAll}`,
     },
-    () => see(({ workers }) => [[[...workers.values()].filter(isHere).length]]),
+    () => see((state) => [[regularWorkers(state).filter(isHere).length]]),
   );
 }
 

@@ -3,9 +3,10 @@
 import { awakeOn } from "../../../core/accounting.ts";
 import { counted, lasting } from "../../../core/explain/forecast.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
+import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
-import { servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
+import { drillQueue, servicesQueue, type TaskCounts } from "../../../protocol/model.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { look } from "../../loop/ask.ts";
@@ -55,7 +56,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
 
 /** What the state says about the cluster. */
 export function recordedStatus(state: State): Omit<StateView<"status">, "verdict"> {
-  const workers = [...state.workers.values()];
+  const workers = regularWorkers(state);
   const asks = askingTasks(state);
   return {
     journal: { id: state.journalId, index: state.index, trimmed: Math.max(0, state.trimIndex - 1) },
@@ -114,7 +115,7 @@ function countTasks(state: State): TaskCounts {
   const { succeeded, failed, cancelled } = state.totals;
   const sum = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded, failed, cancelled };
   for (const job of state.jobs.values()) {
-    if (job.ended !== "" || job.spec.serves) continue;
+    if (job.ended !== "" || job.spec.serves || job.spec.queue === drillQueue) continue;
     const counts = countsOf(job);
     sum.waiting += counts.waiting;
     sum.ready += counts.ready;
@@ -132,13 +133,13 @@ export function healthVerdict(master: Master, state: State, time: number): strin
 }
 
 export function healthy(state: State, time: number): string {
-  const workers = [...state.workers.values()].filter((worker) => worker.state === "active");
+  const workers = regularWorkers(state).filter((worker) => worker.state === "active");
   const asleep = sleepingTasks(state);
   const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);
   const { waiting } = inQueues(state);
   const waited = oldestWait(state, time);
   if (workers.length === 0) {
-    return `Healthy: no worker ${state.workers.size === 0 ? "has joined yet" : "takes work now"}.`;
+    return `Healthy: no worker ${regularWorkers(state).length === 0 ? "has joined yet" : "takes work now"}.`;
   }
   const parts = [
     workersText(workers.length),
@@ -146,7 +147,9 @@ export function healthy(state: State, time: number): string {
   ];
   if (asleep > 0) parts.push(`${asleep} asleep`);
   if (waiting > 0) parts.push(`${waiting} waiting`);
-  const isAnyReady = [...state.classes.values()].some(({ queue }) => queue !== servicesQueue);
+  const isAnyReady = [...state.classes.values()].some(
+    ({ queue }) => queue !== servicesQueue && queue !== drillQueue,
+  );
   if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
   if (state.services.size > 0) parts.push(counted(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;

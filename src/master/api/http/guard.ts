@@ -67,6 +67,8 @@ export const acts: Partial<Record<RouteName, string>> = {
   forgetWorker: "forget a worker",
   drainWorker: "drain a worker",
   poolBeat: "scale a pool",
+  beginDrill: "run a drill",
+  endDrill: "end a drill",
   stepDown: "make the leader step down",
   setQueue: "change a queue",
   setService: "deploy or change a service",

@@ -44,6 +44,19 @@ describe("the client of an open job", () => {
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["succeeded", "cancelled"]);
   });
 
+  test("that was a drill has its tokens ended, too", async () => {
+    const { pass } = watch();
+    const [id, hashes] = ["d".repeat(16), ["1".repeat(64), "2".repeat(64)]];
+    await world.call("PUT", `/v1/drills/${id}`, {
+      body: JSON.stringify({ argv: ["true"], hashes }),
+    });
+    const tokens = async () => (await world.get("/v1/tokens")).json["items"];
+    expect(await tokens()).toHaveLength(2);
+    await pass(100);
+    await pass(1_000);
+    expect([await stateOf(id), await tokens()]).toEqual(["cancelled", []]);
+  });
+
   test("that speaks, or has a stream open, keeps it", async () => {
     const { watch: made, pass } = watch();
     const job = await world.submit([], { open: true });

@@ -4,6 +4,7 @@
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { drillQueue } from "../../../protocol/model.ts";
 import type { Master } from "../../parts.ts";
 
 const looksPerSilence = 10;
@@ -83,6 +84,11 @@ export class ClientWatch {
     const { loop, log } = this.#o.master;
     log.info("the client of an open job is silent", { job, ifGone });
     this.#heard.delete(job);
+    const drill = loop.peek(({ jobs }) => jobs.get(job));
+    // The workers of a drill that was killed must be forgotten, too.
+    if (drill?.spec.queue === drillQueue) {
+      return loop.request({ kind: "endDrill", id: drill.id, by: drill.spec.by }, 1_024, () => {});
+    }
     const request =
       ifGone === "close"
         ? ({ kind: "close", job, parts: null } as const)

@@ -92,6 +92,8 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/workers/:worker/drain": "OACW",
   "DELETE /v1/workers/:worker": "OAC",
   "POST /v1/pools/:pool": "OAC",
+  "PUT /v1/drills/:drill": "OAC",
+  "DELETE /v1/drills/:drill": "OAC",
   "POST /v1/masters/step-down": "OAC",
   "GET /v1/peer/snapshot": "AC",
   "GET /v1/peer/archive": "AC",
@@ -151,7 +153,12 @@ beforeAll(async () => {
   await world.register("w1", { gpu: 1_000 });
   const job = await submitAs(world, owner, { open: true, inputs: [] });
   params = { job, hash: hash("sha256", ""), worker: "w1", queue: "default", name: "target" };
-  Object.assign(params, { schedule: "nightly", service: "web", gateway: "gw" });
+  Object.assign(params, {
+    schedule: "nightly",
+    service: "web",
+    gateway: "gw",
+    drill: "d".repeat(16),
+  });
 });
 afterAll(() => world[Symbol.asyncDispose]());
 
@@ -240,6 +247,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/gateways/:gateway": json(firstBeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
     "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),
+    "PUT /v1/drills/:drill": json({ argv: ["true"] }),
     "POST /v1/join": json({ hash: stranger().hash, on: "laptop" }),
   };
   return (await world.call(method, path, { ...who, ...bodies[route] })).status;

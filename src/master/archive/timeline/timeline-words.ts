@@ -5,7 +5,7 @@ import type { Note, QueueFacts } from "../../../core/note.ts";
 import { silenceText } from "../../../core/explain/silence.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../protocol/event.ts";
-import { endReason, type EndState } from "../../../protocol/model.ts";
+import { isDrillWorker, endReason, type EndState } from "../../../protocol/model.ts";
 import type { TimelineEvent } from "../archive.ts";
 import { decodeJob, type JobRecord } from "../job-json.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords, whom } from "./audit-words.ts";
@@ -111,7 +111,9 @@ function fleetWords(
 }
 
 function ofWorker(worker: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
-  return { ...nobody, kind, level, text: `Worker ${worker} ${text}`, worker };
+  // A drill kills its worker on purpose.
+  const shown = isDrillWorker(worker) ? "info" : level;
+  return { ...nobody, kind, level: shown, text: `Worker ${worker} ${text}`, worker };
 }
 
 function ofMaster(master: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {

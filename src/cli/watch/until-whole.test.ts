@@ -1,0 +1,77 @@
+import { expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { RollCall, type Sight } from "./until-whole.ts";
+
+type Master = Sight["masters"]["items"][number];
+type Worker = Sight["workers"][number];
+
+const m1: Master = { id: "m1", incarnation: "a", state: "leading", applied: 10 };
+const m2: Master = { ...m1, id: "m2", state: "standing by" };
+const w1: Worker = { id: "w1", incarnation: "a", state: "active", connected: true };
+const sight = (items = [m1, m2], workers = [w1], term = 1): Sight => ({
+  masters: { term, items },
+  workers,
+});
+
+/** Looks once a second for a minute. Returns the second at which the cluster is whole, or what is missing. */
+function watch(sightAt: (second: number) => Sight | undefined): number | string {
+  const roll = new RollCall(1);
+  for (let second = 0; second < 60; second++) {
+    const seen = sightAt(second);
+    if (seen) roll.saw(seen, second * 1_000);
+    else roll.sawNoLeader("Nobody answers.");
+    if (roll.isWhole) return second;
+  }
+  return roll.missing.join(" ");
+}
+
+test("a cluster is whole only after the leader has had time to notice a loss", () => {
+  expect(pastLimits.statusSteadyMs).toBeGreaterThan(limits.suspectAfterMs);
+  expect(watch(() => sight())).toBe(4);
+});
+
+test.each<[string, Sight | undefined, Sight]>([
+  [
+    "a master restarts",
+    sight([m1, { ...m2, incarnation: "b" }]),
+    sight([m1, { ...m2, incarnation: "b" }]),
+  ],
+  [
+    "a worker restarts",
+    sight(undefined, [{ ...w1, incarnation: "b" }]),
+    sight(undefined, [{ ...w1, incarnation: "b" }]),
+  ],
+  ["another term begins", sight(undefined, undefined, 2), sight(undefined, undefined, 2)],
+])("the time begins anew when %s", (_, then, later) => {
+  expect(watch((second) => (second < 3 ? sight() : second === 3 ? then : later))).toBe(7);
+});
+
+test("the time begins anew after no leader has answered", () => {
+  expect(watch((second) => (second === 3 ? undefined : sight()))).toBe(8);
+});
+
+test("a master that the leader has forgotten meanwhile is still missing", () => {
+  const away = sight([m1, { ...m2, state: "away" }]);
+  expect(watch((second) => (second < 10 ? away : sight([m1])))).toBe("Master m2 is away.");
+});
+
+test("a standby under load may lack the newest batches, but not older ones", () => {
+  const lagging = (lag: number) => (second: number) =>
+    sight([
+      { ...m1, applied: 1_000 + 100 * second },
+      { ...m2, applied: 1_000 + 100 * second - lag },
+    ]);
+  expect([watch(lagging(50)), watch(lagging(500))]).toEqual([4, "Master m2 is behind."]);
+});
+
+test("workers without a session, draining ones, and those of drills do not count", () => {
+  const workers: Worker[] = [
+    { ...w1, connected: false },
+    { ...w1, id: "w2", state: "draining" },
+    { ...w1, id: ":drill-a-1" },
+  ];
+  expect(watch(() => sight(undefined, workers))).toBe(
+    "Active workers: 0 of 1 (w1 is not connected, w2 is draining).",
+  );
+});

@@ -1,0 +1,159 @@
+// `skein status --wait`: waits until a master leads, all other masters keep up, and enough workers are active.
+//
+// One good answer proves nothing, because the leader needs up to 3 s to notice that a process is gone (X28).
+// So a master or a worker counts only when the same process has been present for longer than that, in one term.
+
+import type { Client, MastersView, WorkerView } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { isDrillWorker } from "../../protocol/model.ts";
+import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { parseDuration } from "../../sdk/units.ts";
+import { clientOf } from "../connection/connection.ts";
+import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import { take } from "../invocation/lists.ts";
+import { usageError } from "../text/errors.ts";
+import { count, duration } from "../text/format.ts";
+
+export interface WaitOptions extends ReadOptions {
+  readonly wait?: boolean;
+  readonly workers?: number;
+  readonly timeout?: string;
+}
+
+type Master = Pick<MastersView["items"][number], "id" | "incarnation" | "state" | "applied">;
+
+/** What the leader says at one moment. */
+export interface Sight {
+  readonly masters: { readonly term: number; readonly items: readonly Master[] };
+  readonly workers: readonly Pick<WorkerView, "id" | "incarnation" | "state" | "connected">[];
+}
+
+const lookMs = 250;
+/** A master that hangs must not keep the others from being asked. */
+const answerMs = 10_000;
+/** Waiting mends these errors. A wrong token, for example, stays wrong. */
+const passing = new Set(["unreachable", "not_leading", "stalled", "overloaded"]);
+
+/** @throws SkeinError `wait_expired`, which names what is missing */
+export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> {
+  const { wait, workers = 0, timeout = pastLimits.statusWaitMs } = options;
+  if (!wait) throw usageError("--workers and --timeout need --wait.", "Add --wait.");
+  if (options.at !== undefined) {
+    throw usageError("The past does not change, so --wait cannot go with --at.", "Leave one out.");
+  }
+  const timeoutMs = parseDuration(timeout, "--timeout");
+  const end = performance.now() + timeoutMs;
+  const roll = new RollCall(workers);
+  let client: Client | undefined;
+  let said = "";
+  for (;;) {
+    try {
+      client ??= await clientOf(await cli.cluster(options), cli.io.env, () => {});
+      roll.saw(await sightOf(client, workers > 0, cli), performance.now());
+    } catch (error) {
+      const isLate = error instanceof Error && error.name === "TimeoutError";
+      if (!isLate && !(error instanceof SkeinError && passing.has(error.code))) throw error;
+      // A master that restarts may come back at another address.
+      client = undefined;
+      roll.sawNoLeader(error.message);
+    }
+    if (roll.isWhole) return cli.progress("");
+    const missing = roll.missing.join(" ");
+    // If nothing is missing, the few seconds of making sure may pass the timeout.
+    if (performance.now() >= end + (missing === "" ? answerMs : 0)) {
+      const what = missing || "Masters or workers keep restarting.";
+      throw new SkeinError(
+        "wait_expired",
+        `The cluster is not whole after ${duration(timeoutMs)}. ${what}`,
+        {
+          hint: "See `skein master list` and `skein worker list`, and the logs of what is missing.",
+        },
+      );
+    }
+    cli.progress(missing || "Everything is there. Making sure that it stays.");
+    if (!cli.canShowProgress && missing !== "" && missing !== said) cli.say(`Waiting. ${missing}`);
+    said = missing;
+    await delay(lookMs, cli.io.signal);
+  }
+}
+
+async function sightOf(client: Client, withWorkers: boolean, cli: Cli): Promise<Sight> {
+  const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(answerMs)]);
+  const how = { signal, strong: true, retryMs: 2_000 };
+  const masters = await client.masters(how);
+  if (!withWorkers) return { masters, workers: [] };
+  const fields = "id,incarnation,state,connected";
+  const { items } = await take(Infinity, (page) => client.workers({ ...page, fields }, how));
+  return { masters, workers: items };
+}
+
+/** Follows who is present, from one sight to the next. */
+export class RollCall {
+  /** Sentences about what the last sight lacked. */
+  missing: readonly string[] = [];
+  isWhole = false;
+  readonly #workersWanted: number;
+  /** The leader forgets a master that stays away, but that master is still missing. */
+  readonly #masters = new Set<string>();
+  /** Since when each process has been present. */
+  #since = new Map<string, number>();
+  /** The leader's last batch at each recent sight. */
+  #batches: { readonly at: number; readonly index: number }[] = [];
+
+  constructor(workersWanted: number) {
+    this.#workersWanted = workersWanted;
+  }
+
+  sawNoLeader(why: string): void {
+    this.#since.clear();
+    this.isWhole = false;
+    this.missing = [this.#masters.size === 0 ? why : "No master leads, or none answers."];
+  }
+
+  saw({ masters: { items, term }, workers }: Sight, now: number): void {
+    const leader = items.find(({ state }) => state === "leading");
+    for (const { id } of items) this.#masters.add(id);
+    const due = this.#dueBatch(leader?.applied ?? 0, now);
+    const here = items.filter(({ state }) => state === "leading" || state === "standing by");
+    const current = here.filter(({ applied }) => (applied ?? 0) >= due);
+    const regular = workers.filter(({ id }) => !isDrillWorker(id));
+    const active = regular.filter(({ state, connected }) => state === "active" && connected);
+    const before = this.#since;
+    this.#since = new Map();
+    const steady = (kind: string, all: readonly { id: string; incarnation: string }[]) =>
+      all.filter(({ id, incarnation }) => {
+        const key = `${term} ${kind} ${id} ${incarnation}`;
+        const since = before.get(key) ?? now;
+        this.#since.set(key, since);
+        return now - since >= pastLimits.statusSteadyMs;
+      }).length;
+    const [steadyMasters, steadyWorkers] = [steady("master", current), steady("worker", active)];
+    this.isWhole = steadyMasters === this.#masters.size && steadyWorkers >= this.#workersWanted;
+    this.missing = [
+      ...[...this.#masters].flatMap((id) => {
+        if (!here.some((one) => one.id === id)) return `Master ${id} is away.`;
+        return current.some((one) => one.id === id) ? [] : `Master ${id} is behind.`;
+      }),
+      ...(active.length < this.#workersWanted ? [this.#workersText(regular, active)] : []),
+    ];
+  }
+
+  /** On a busy cluster every standby lags a little. It is behind if it lacks a batch that is no longer new. */
+  #dueBatch(index: number, now: number): number {
+    this.#batches.push({ at: now, index });
+    const old = this.#batches.findLastIndex(({ at }) => now - at >= pastLimits.statusBehindMs);
+    this.#batches = this.#batches.slice(Math.max(0, old));
+    return old < 0 ? 0 : Math.min(index, this.#batches[0]?.index ?? 0);
+  }
+
+  #workersText(all: Sight["workers"], active: Sight["workers"]): string {
+    const present = new Set(active);
+    const others = all.filter((one) => !present.has(one)).slice(-5);
+    const words = others.map(
+      ({ id, state }) => `${id} is ${state === "active" ? "not connected" : state}`,
+    );
+    const head = `Active workers: ${count(active.length)} of ${count(this.#workersWanted)}`;
+    return words.length === 0 ? `${head}.` : `${head} (${words.join(", ")}).`;
+  }
+}

@@ -1,0 +1,70 @@
+// The routes under /v1/drills: begin a drill, if the cluster is fit for it (X27), and end one.
+
+import { delay } from "../../../lib/abort.ts";
+import { networkId } from "../../../lib/network-id.ts";
+import { may } from "../../../protocol/access/may.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { drillWorkers } from "../../../protocol/model.ts";
+import { requireAccess } from "../../access/bearer.ts";
+import { ask, look } from "../../loop/ask.ts";
+import type { Master } from "../../parts.ts";
+import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { notLeading } from "../http/not-leading.ts";
+import { checkCapacity } from "../jobs/submit.ts";
+import { problemsOf } from "./attention.ts";
+
+const lookMs = 20;
+
+export async function handleBeginDrill(
+  { master, watch }: ApiContext,
+  { bearer, params, body }: Call<"beginDrill">,
+): Promise<RouteResponse<"beginDrill">> {
+  const { argv, hashes, network } = body;
+  if (!master.loop.leads) throw notLeading(master);
+  checkCapacity(master);
+  const standby = body.leader ? await successorOf(master) : null;
+  const request = { kind: "beginDrill", asker: bearer, id: params.drill, argv, hashes } as const;
+  const { job } = await ask(master, request, 2_048 + argv.join("").length);
+  watch.opened(job);
+  const seesExit = network !== "" && network === networkId();
+  const lostAfterMs = seesExit ? 0 : master.sessions.lostAfterMs;
+  return { lostAfterMs, term: await look(master, ({ term }) => term), standby };
+}
+
+/** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
+async function successorOf(master: Master): Promise<string> {
+  const { index, isAlone, trouble } = await look(master, (state, time) => ({
+    index: state.index,
+    isAlone: state.masters.size < 2,
+    trouble: (problemsOf(master, state, time)[0] ?? [...state.troubles.values()][0])?.text,
+  }));
+  if (trouble !== undefined) {
+    throw new SkeinError("conflict", `The leader does not hand over during a trouble. ${trouble}`, {
+      hint: "Mend that first, or leave out --leader. A trouble stays open for a minute after it is gone.",
+    });
+  }
+  // A standby reports its progress only a few times a second, and needs a moment to dial a new leader.
+  for (let waited = 0; !isAlone && waited < limits.suspectAfterMs; waited += lookMs) {
+    if (!master.loop.leads) throw notLeading(master);
+    const standby = master.peers.live().find(({ applied }) => applied >= index);
+    if (standby) return standby.id;
+    await delay(lookMs);
+  }
+  throw new SkeinError("conflict", `${master.identity.id} leads, and no standby is up to date.`, {
+    hint: "`skein master list` shows the masters. Start another one, or leave out --leader.",
+  });
+}
+
+export async function handleEndDrill(
+  { master, requests }: ApiContext,
+  { bearer, params: { drill: id }, reply }: Call<"endDrill">,
+): Promise<RouteResponse<"endDrill">> {
+  // A worker ends its drill if the command was killed. Its token ends with the first batch.
+  if (drillWorkers(id).includes(bearer.name)) requests.spare(reply.raw);
+  else requireAccess(bearer, { may: may.operate, act: "end a drill" });
+  const request = { kind: "endDrill", id, by: bearer.name } as const;
+  // The first request leaves no worker alive, so the second one forgets them all.
+  if (!(await ask(master, request, 1_024)).done) await ask(master, request, 1_024);
+  return { id, done: true };
+}
