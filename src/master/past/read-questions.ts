@@ -42,8 +42,8 @@ export interface WaitedQuestion {
   /** The job's whole id. */
   readonly job: string;
   readonly task: number;
-  /** The last moment before the task ended, or the moment that is asked about. */
-  readonly until: When;
+  /** The wall-clock time at which the task ended, or that is asked about. */
+  readonly until: number;
   /** When its earlier attempts ran. Only the archive knows them. */
   readonly runs: readonly Span[];
 }

@@ -32,15 +32,16 @@ export async function waited(moments: Reader, question: WaitedQuestion): Promise
 
 /** From the task's submit to the assignment of its last attempt, or to `until` if it still waited then. */
 async function wholeWait(moments: Reader, question: WaitedQuestion): Promise<Span | undefined> {
-  const { state, wall } = await moments.at(question.until);
-  const { task } = question;
+  const { task, until } = question;
+  // Once the task has ended, the state no longer shows whether it ran or waited.
+  const { state } = await moments.at({ wall: until - 1 });
   const job = jobWith(state, question);
   if (!job) return undefined;
   // The tasks of an open job come in parts, which may be days apart.
   const later = (partOf(job, task)?.createdTime ?? job.createdTime) - job.createdTime;
   const from = job.createdWall + later;
   const fence = job.tasks.run?.fence[task] ?? 0;
-  if (!hasStarted(job, task) || fence === 0) return { from, to: wall };
+  if (!hasStarted(job, task) || fence === 0) return { from, to: until };
   // The state has the assignment in cluster time, which pauses while no master leads. Its batch has the clock's.
   return { from, to: (await moments.at({ index: fence })).wall };
 }

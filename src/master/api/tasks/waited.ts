@@ -21,7 +21,7 @@ export async function waitedFor(
   const [row] = await master.archive.job(job);
   const record = row && (await master.archive.task(row.number, task));
   const now = asOf ? Date.parse(asOf.time) : clock.wall();
-  const until = { wall: Math.min(now, (record?.outcome?.wall ?? Infinity) - 1) };
+  const until = Math.min(now, record?.outcome?.wall ?? Infinity);
   const runs = record?.attempts.map(runOf) ?? [];
   return master.past.ask("waited", { job, task, until, runs }, untilClosed(reply));
 }
