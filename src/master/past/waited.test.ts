@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { lines, type Submitted } from "../../core/cluster.fixture.ts";
 import { GangCluster } from "../../core/gangs/gangs.fixture.ts";
+import { present } from "../../core/invariants.ts";
 import type { AnswerOf, Request } from "../../core/machine.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { Job, State } from "../../core/state.ts";
@@ -36,9 +37,10 @@ class Recorded extends GangCluster {
   }
 
   at = async (when: When): Promise<Moment> => {
-    const state = this.states.findLast((one) =>
+    const last = this.states.findLast((one) =>
       "wall" in when ? one.wall <= when.wall : one.index <= when.index,
-    )!;
+    );
+    const state = present(last, "a state");
     const wall = "wall" in when ? when.wall : state.wall;
     if (wall < this.begins) throw new SkeinError("history_gone", "Gone.");
     const isSilent = wall >= this.silent.from && wall < this.silent.to;

@@ -51,18 +51,11 @@ export function askedMoment(
   return { route, when: present(parseWhen(text), "a valid moment") };
 }
 
-export function noMoments({ method, url }: FastifyRequest): SkeinError {
+function noMoments({ method, url }: FastifyRequest): SkeinError {
   const path = url.split("?", 1)[0]?.slice(0, 200);
   return new SkeinError("bad_request", `${method} ${path} cannot answer for a moment.`, {
     hint:
       "`at` works on GET of /v1/status, and of jobs, tasks, workers, queues, services and schedules: their lists, each one, and why. " +
       "Results, errors and logs never change, so ask for them without it.",
   });
-}
-
-/** Aborts when the client has left, so that its question does not take a turn. */
-export function untilClosed(reply: FastifyReply): AbortSignal {
-  const left = new AbortController();
-  reply.raw.once("close", () => left.abort(new SkeinError("bad_request", "The client has left.")));
-  return left.signal;
 }

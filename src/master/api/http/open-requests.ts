@@ -1,4 +1,7 @@
-// Tracks streams and long polls, so that they can be ended when the master stops.
+// Ends requests that last: streams and long polls when the master stops, and questions whose client has left.
+
+import type { FastifyReply } from "fastify";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 export class OpenRequests {
   readonly #stops = new Set<() => void>();
@@ -16,4 +19,11 @@ export class OpenRequests {
     for (const stop of this.#stops) stop();
     this.#stops.clear();
   }
+}
+
+/** Aborts when the client has left, so that its question about the past does not take a turn. */
+export function untilClosed(reply: FastifyReply): AbortSignal {
+  const left = new AbortController();
+  reply.raw.once("close", () => left.abort(new SkeinError("bad_request", "The client has left.")));
+  return left.signal;
 }

@@ -8,7 +8,7 @@ import { requireAccess } from "../../access/bearer.ts";
 import type { Master } from "../../parts.ts";
 import type { MissingJob, MomentRead } from "../../past/read-questions.ts";
 import type { MomentHandler } from "../http/handler.ts";
-import { untilClosed } from "../http/moment-query.ts";
+import { untilClosed } from "../http/open-requests.ts";
 import { waitedFor } from "../tasks/waited.ts";
 
 export const handleMoment: MomentHandler = async (context, { route, when }, call) => {

@@ -169,7 +169,7 @@ describe("an answer about a moment is the one that was given then, without the a
     for (const path of requests()[route]) {
       const { json, headers } = await getThen(path);
       const { asOf, partial: _, ...view } = json;
-      const { partial: __, ...given } = then.answers.get(path)!;
+      const { partial: __, ...given } = then.answers.get(path) ?? {};
       expect(view, path).toStrictEqual(withoutAbsent(route, given));
       expect(asOf).toEqual({ time: then.time, recorded: then.time, batch: then.batch });
       expect(headers["skein-at"]).toBe(then.time);

@@ -83,7 +83,8 @@ function listed(
 }
 
 /** Leaves out the fields whose null would claim that there was no such value. */
-function known({ runMs: _, progress: __, worker, ...view }: TaskView): AnyItem<"tasks"> {
+function known(task: TaskView): AnyItem<"tasks"> {
+  const { runMs: _, progress: __, worker, ...view } = task;
   return isEndState(view.state) ? view : { ...view, worker };
 }
 

@@ -6,7 +6,7 @@ import type { AsOf } from "../../../protocol/past/as-of.ts";
 import type { AttemptRecord } from "../../archive/archive.ts";
 import type { Span, Waited } from "../../past/read-questions.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { untilClosed } from "../http/moment-query.ts";
+import { untilClosed } from "../http/open-requests.ts";
 import { runMsOf } from "../jobs/outcome-json.ts";
 
 /** `name` is the task's, with its job's whole id. With `asOf`, only the wait up to that moment counts. */
