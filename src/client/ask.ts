@@ -4,7 +4,7 @@ import type { z } from "zod";
 import type { AsOf } from "../protocol/past/as-of.ts";
 import type { routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
-import type { At } from "./past-types.ts";
+import type { At } from "./call-options.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
 
 export type Query<Name extends keyof typeof routes> = (typeof routes)[Name] extends {

@@ -42,6 +42,9 @@ export interface LogsOptions extends CallOptions {
   readonly since?: number | undefined;
 }
 
+/** A moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */
+export type At = Date | string;
+
 export interface WhyOptions extends CallOptions {
   /** Also say what the task waited for before it started, in the field `waited`. */
   readonly waited?: boolean | undefined;

@@ -25,9 +25,9 @@ import type {
 } from "../protocol/views.ts";
 import { makeAsk, type AskRoute, type AskRequest, type RouteBody, type Query } from "./ask.ts";
 import type { Looking } from "./ask.ts";
-import type { At, MomentReads, PastReads } from "./past-types.ts";
+import type { MomentReads, PastReads } from "./past-types.ts";
 import type { LogsOptions, OutcomesOptions, PartOptions } from "./call-options.ts";
-import type { SubmitOptions, WhyOptions } from "./call-options.ts";
+import type { At, SubmitOptions, WhyOptions } from "./call-options.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./calls.ts";
 import { dataCalls, type DataClient } from "./data-calls.ts";
 import { IdempotencyKeys, newClientId } from "./keys.ts";

@@ -22,8 +22,13 @@ export type {
   VersionView,
 } from "./client.ts";
 export type { CallOptions } from "./calls.ts";
-export type { LogsOptions, OutcomesOptions, SubmitOptions, WhyOptions } from "./call-options.ts";
-export type { At } from "./past-types.ts";
+export type {
+  At,
+  LogsOptions,
+  OutcomesOptions,
+  SubmitOptions,
+  WhyOptions,
+} from "./call-options.ts";
 export type { AsOf, MomentRoute } from "../protocol/past/as-of.ts";
 export type { AnyItem, AnyView, PastView } from "../protocol/past/moment-views.ts";
 export type { NamesPage } from "./data-calls.ts";

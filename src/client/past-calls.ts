@@ -8,7 +8,7 @@ import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { atHeader, isMomentRoute, parseWhen, type AsOf } from "../protocol/past/as-of.ts";
 import { pastLimits } from "../protocol/past/past-limits.ts";
 import type { Caller, CallOptions, CallRequest } from "./calls.ts";
-import type { At } from "./past-types.ts";
+import type { At } from "./call-options.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
 import type { TransportResponse } from "./transport.ts";
 

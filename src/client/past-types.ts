@@ -4,11 +4,8 @@
 import type { MomentRoute } from "../protocol/past/as-of.ts";
 import type { AnyView, PastView } from "../protocol/past/moment-views.ts";
 import type { Query } from "./ask.ts";
-import type { WhyOptions } from "./call-options.ts";
+import type { At, WhyOptions } from "./call-options.ts";
 import type { CallOptions } from "./calls.ts";
-
-/** A moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */
-export type At = Date | string;
 
 type Listed<Name extends MomentRoute> = Partial<Query<Name>> | undefined;
 

@@ -10,7 +10,7 @@ test("a handle shows its job as it was, and says what a task waited for", async 
   const task = await cluster.skein.submit(command, null, { queue: "night" });
   const at = new Date();
   const waitedMs = async () => (await task.why({ waited: true })).waited?.ms;
-  await expect.poll(waitedMs, { timeout: 20_000 }).toBeGreaterThan(100);
+  await expect.poll(waitedMs).toBeGreaterThan(100);
   await client.setQueue("night", { paused: false });
   await task.result();
 

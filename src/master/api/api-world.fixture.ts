@@ -12,7 +12,7 @@ import { attemptOf, stateOf } from "../../core/columns.ts";
 import { featureLevels } from "../../core/commands/feature-level.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
-import { createLog, type LogFields } from "../../lib/log.ts";
+import { createLog, type Log, type LogFields } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -108,13 +108,7 @@ export class ApiWorld {
     const journal = await openMemoryJournal({ store });
     const archive = new MemoryArchive();
     const logged: ApiWorld["logged"] = [];
-    const log = createLog({
-      level: "warn",
-      write: (line) => {
-        const { level, msg, ...fields } = JSON.parse(line) as { level: string; msg: string };
-        logged.push({ level, message: msg, fields });
-      },
-    });
+    const log = logInto(logged);
     const payloads = await openPayloadStore({ dir: folder, log });
     const usage = { journalBytes: 0, share: 0 };
     const identity = {
@@ -125,8 +119,8 @@ export class ApiWorld {
     };
     const logs = new InlineLogs(join(folder, "logs"));
     // No snapshots are kept, and a history only for tests that look back.
-    const history = keepsHistory && (await historyIn(folder, journal.journalId));
-    const unused = { history: { add() {}, begins() {} }, snapshots: { serve() {}, appended() {} } };
+    const history = keepsHistory ? await historyIn(folder, journal) : { add() {}, begins() {} };
+    const snapshots = { serve() {}, appended() {} };
     const wired = await wire({
       identity,
       token,
@@ -135,14 +129,7 @@ export class ApiWorld {
       version: "0.0.0",
       settings: { strictQueues: false, allowedHosts: ["127.0.0.1", "localhost"] },
       dir: folder,
-      stores: {
-        journal,
-        archive,
-        payloads,
-        logStore: logs,
-        ...unused,
-        ...(history && { history }),
-      } as never,
+      stores: { journal, archive, payloads, logStore: logs, history, snapshots } as never,
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],
@@ -328,7 +315,17 @@ export class ApiWorld {
   }
 }
 
-function historyIn(folder: string, journalId: string): Promise<History> {
+function logInto(logged: ApiWorld["logged"]): Log {
+  return createLog({
+    level: "warn",
+    write: (line) => {
+      const { level, msg, ...fields } = JSON.parse(line) as { level: string; msg: string };
+      logged.push({ level, message: msg, fields });
+    },
+  });
+}
+
+function historyIn(folder: string, { journalId }: MemoryJournal): Promise<History> {
   const retain = { ms: limits.historyMs, bytes: limits.historyBytesMax };
   return openHistory({
     dir: join(folder, "history"),

@@ -1,8 +1,10 @@
 // What an answer about a moment lacks, and its types (X5). The state does not hold what only a running process
 // knew, so those fields are absent. Clients load this module, so it imports only types.
 
-import type { z } from "zod";
-import type { routes } from "../routes.ts";
+import type { ScheduleView } from "../schedules/schedule-routes.ts";
+import type { ServiceDetailView, ServiceView, ServiceWhyView } from "../services/service-views.ts";
+import type { JobView, QueueDetailView, QueueView, StatusView, TaskDetailView } from "../views.ts";
+import type { TaskView, WhyView, WorkerDetailView, WorkerView } from "../views.ts";
 import type { AsOf, MomentRoute } from "./as-of.ts";
 
 const ofTask = ["runMs", "progress", "message"] as const;
@@ -64,14 +66,35 @@ type Lacking<View, Paths> = [Paths] extends [never]
         [Key in keyof View as Extract<Key, Paths>]?: View[Key];
       };
 
-type Answer<Name extends MomentRoute> = z.output<(typeof routes)[Name]["answer"]>;
-/** Clients give pages as read-only. */
-type Paged<View> = View extends { items: (infer Item)[] }
-  ? Omit<View, "items"> & { readonly items: readonly Item[] }
-  : View;
+interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly total: number;
+  readonly nextCursor: string | null;
+  readonly partial?: string;
+}
+
+/** What each route answers about now. */
+interface Answers {
+  status: StatusView;
+  jobs: Page<JobView>;
+  job: JobView;
+  tasks: Page<TaskView>;
+  findTasks: Page<TaskView>;
+  task: TaskDetailView;
+  why: WhyView;
+  workers: Page<WorkerView>;
+  worker: WorkerDetailView;
+  queues: Page<QueueView>;
+  queue: QueueDetailView;
+  services: Pick<Page<ServiceView>, "items">;
+  service: ServiceDetailView;
+  serviceWhy: ServiceWhyView;
+  schedules: Page<ScheduleView>;
+  schedule: ScheduleView;
+}
 
 /** The part of a route's answer that the state fills. */
-export type StateView<Name extends MomentRoute> = Lacking<Paged<Answer<Name>>, Absent<Name>>;
+export type StateView<Name extends MomentRoute> = Lacking<Answers[Name], Absent<Name>>;
 
 /** A route's answer about a moment: `PastView<"status">`. */
 export type PastView<Name extends MomentRoute> = StateView<Name> & { readonly asOf: AsOf };

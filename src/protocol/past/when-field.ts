@@ -11,6 +11,8 @@ export const when = z
     "must be a time such as 2026-11-17T14:03:00Z, or the id of an event",
   );
 
+export const momentQuery = z.object({ at: when.optional() });
+
 /** See `AsOf`. */
 export const asOfSchema = z.object({
   time: z.string(),

@@ -12,7 +12,7 @@ import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-re
 import { acts, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
-import { askedMoment, looksBack } from "./moment-query.ts";
+import { askedMoment, looksBack } from "./reads.ts";
 import { parseJson, schemaError } from "./validation.ts";
 
 /** The body limit for all routes that have none of their own. */

@@ -3,7 +3,6 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
-import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Bearers } from "../../access/bearers.ts";
@@ -12,7 +11,7 @@ import type { Master } from "../../parts.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
-import type { Reads } from "./reads.ts";
+import type { AskedMoment, Reads } from "./reads.ts";
 import type { TokenRequests } from "./token-requests.ts";
 
 export interface ApiContext {
@@ -79,11 +78,6 @@ export type Handler<Name extends RouteName> = (
   context: ApiContext,
   call: Call<Name>,
 ) => Promise<RouteResponse<Name>>;
-
-export interface AskedMoment {
-  readonly route: MomentRoute;
-  readonly when: When;
-}
 
 /** Takes the place of a route's handler if the request has `at`. */
 export type MomentHandler = (

@@ -5,12 +5,11 @@ import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/request-key.ts";
 import { isMomentRoute, type MomentRoute } from "../../../protocol/past/as-of.ts";
 import { absentFields } from "../../../protocol/past/moment-views.ts";
-import { asOfSchema } from "../../../protocol/past/when-field.ts";
+import { asOfSchema, momentQuery } from "../../../protocol/past/when-field.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
 import { partyWords } from "../../access/bearer.ts";
 import { JsonText, type Handler } from "./handler.ts";
-import { momentQuery } from "./moment-query.ts";
 import { problemType } from "./problems.ts";
 
 type Json = Readonly<Record<string, unknown>>;

@@ -5,11 +5,14 @@
 //     Skein-Position            the full position of that batch
 //     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
 //     ?strong=true              only the leader responds, after the journal confirms that it still leads
+//     ?at=MOMENT                the state of a past moment; a route that has none refuses, and never ignores it (X9)
 //
 // `ReadGate` decides when a read may proceed. This file maps that to HTTP.
 
+import type { FastifyReply, FastifyRequest } from "fastify";
 import type { IncomingHttpHeaders } from "node:http";
 import { containsPosition, positionOf } from "../../../core/elections.ts";
+import { present } from "../../../core/invariants.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -19,9 +22,14 @@ import {
   positionText,
   seenHeader,
 } from "../../../protocol/headers/position-text.ts";
-import type { ReadQuery } from "../../../protocol/routes.ts";
+import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of.ts";
+import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
+import { momentQuery } from "../../../protocol/past/when-field.ts";
+import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
 import type { Master } from "../../parts.ts";
+import { preferredWaitMs } from "./get-response.ts";
 import { notLeading } from "./not-leading.ts";
+import { schemaError } from "./validation.ts";
 import { headTerm } from "../../loop/journal-ports.ts";
 import { ReadGate, type NotReady } from "../../loop/read-gate.ts";
 
@@ -110,4 +118,58 @@ function tooFar(index: number, applied: number): SkeinError {
   const seconds = limits.atLeastMs / 1_000;
   const message = `Batch ${index} is not applied here after ${seconds} s: this master is at batch ${applied}.`;
   return new SkeinError("stalled", message, { hint: "Ask another master; it may have it." });
+}
+
+// ── moments ──────────────────────────────────────────────────────────────────────────────
+
+export interface AskedMoment {
+  readonly route: MomentRoute;
+  readonly when: When;
+}
+
+interface Query {
+  readonly at?: unknown;
+  readonly wait?: unknown;
+  readonly waited?: unknown;
+}
+
+/** Whether the process of the past takes part in the answer. */
+export function looksBack({ query }: FastifyRequest): boolean {
+  const { at, waited } = query as Query;
+  return at !== undefined || waited === "true";
+}
+
+/** Returns undefined for a request about now. @throws SkeinError `bad_request` */
+export function askedMoment(
+  route: RouteName,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): AskedMoment | undefined {
+  const { at, wait } = request.query as Query;
+  if (at === undefined) return undefined;
+  if (!isMomentRoute(route)) throw noMoments(request);
+  const parsed = momentQuery.safeParse({ at });
+  if (!parsed.success) throw schemaError("bad_request", "The query", parsed.error);
+  const text = present(parsed.data.at, "at");
+  // An error has the header, too. So a client can tell it from the error of a master that ignores `at`.
+  reply.header(atHeader, text);
+  if (wait !== undefined || (route === "job" && preferredWaitMs(request) !== undefined)) {
+    throw new SkeinError(
+      "bad_request",
+      "A request for a moment cannot wait: the past does not change.",
+      {
+        hint: "Leave out either wait or at.",
+      },
+    );
+  }
+  return { route, when: present(parseWhen(text), "a valid moment") };
+}
+
+function noMoments({ method, url }: FastifyRequest): SkeinError {
+  const path = url.split("?", 1)[0]?.slice(0, 200);
+  return new SkeinError("bad_request", `${method} ${path} cannot answer for a moment.`, {
+    hint:
+      "`at` works on GET of /v1/status, and of jobs, tasks, workers, queues, services and schedules: their lists, each one, and why. " +
+      "Results, errors and logs never change, so ask for them without it.",
+  });
 }

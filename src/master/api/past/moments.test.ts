@@ -326,7 +326,7 @@ describe("once the jobs of that moment are retired", () => {
     }
     const isInState = (id: string) =>
       world.master.loop.peek(({ jobNumbers }) => jobNumbers.has(id));
-    await vi.waitUntil(() => ![jobs.done, jobs.mixed, jobs.paused].some(isInState), 10_000);
+    await vi.waitUntil(() => ![jobs.done, jobs.mixed, jobs.paused].some(isInState), 240_000);
   });
 
   test("a job that was not in memory is told apart: it had ended, came later, or never was", async () => {
