@@ -1,6 +1,7 @@
 // `--at` as a user types it, against a real master whose present differs from the moment in every respect.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { until } from "../../../test/processes/tools.ts";
 import { startTestCluster, type TestCluster } from "../../testing/cluster.ts";
 import { fakeCluster, fakeIo, page, wordsOf } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
@@ -23,7 +24,7 @@ beforeAll(async () => {
   cluster = await startTestCluster({ cpus: 1 });
   job = (await skein("map --detach --input 600..601 -- sleep {}")).stdout.slice(0, 8);
   await skein("schedule set nightly --every 24h -- true");
-  await expect.poll(async () => (await json("status")).tasks.assigned).toBe(1);
+  await until(async () => (await json("status")).tasks.assigned === 1);
   worker = (await json("worker list")).items[0].id;
   then = (await json("status")).journal.index;
   for (const line of [
