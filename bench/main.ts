@@ -5,6 +5,7 @@
  * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
  * `npm run bench -- calls …`: calls to services, beside nginx and during faults (calls/main.ts).
  * `npm run bench -- work …`: flows beside BullMQ, schedules and gangs (work/main.ts).
+ * `npm run bench -- replay …`: what-if against real second runs (replay/main.ts).
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
@@ -17,6 +18,7 @@ import { runFailover } from "./failover/main.ts";
 import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
 import { runGoals } from "./goals.ts";
+import { runReplay } from "./replay/main.ts";
 import { runWork } from "./work/main.ts";
 
 const suite = new Map([
@@ -25,6 +27,7 @@ const suite = new Map([
   ["data", runData],
   ["calls", runCalls],
   ["work", runWork],
+  ["replay", runReplay],
   ["failover", runFailover],
   ["dashboard", runDashboard],
   ["commands", runCommands],

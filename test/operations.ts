@@ -134,6 +134,7 @@ function serviceCallsOf(client: Client) {
     setService: () => client.setService("web", { restart: true }),
     waitForVersion: () => client.waitForVersion("web", 1),
     removeService: () => client.removeService("web"),
+    whatIf: () => client.whatIf({ workers: 1 }),
     schedules: () => client.schedules(),
     schedule: () => client.schedule("nightly"),
     setSchedule: () =>

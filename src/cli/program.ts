@@ -172,6 +172,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/past/incident.ts")).defineIncident,
     },
     {
+      name: "what-if",
+      summary: "replay a past load with other workers or queues",
+      load: async () => (await import("./commands/past/what-if.ts")).defineWhatIf,
+    },
+    {
       name: "doctor",
       summary: "check for common problems and suggest fixes",
       load: async () => (await import("./commands/doctor.ts")).defineDoctor,

@@ -4,6 +4,7 @@
 import type { z } from "zod";
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
+import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { routes } from "../protocol/routes.ts";
 import type { SubmitInput } from "../protocol/job-spec.ts";
 import type {
@@ -237,6 +238,8 @@ export interface PresentClient
   stepDown(body: RouteBody<"stepDown">, options?: CallOptions): Promise<SteppedDown>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
   queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;
+  /** Replays a past load with other workers or queues. It changes nothing, and can take a minute. */
+  whatIf(body?: WhatIfInput, options?: CallOptions): Promise<WhatIfView>;
   setQueue(queue: string, body: RouteBody<"setQueue">, options?: CallOptions): Promise<QueueView>;
 }
 
@@ -331,6 +334,8 @@ function masterCalls(ask: AskRoute, caller: Caller) {
     stepDown: (body, options) => ask("stepDown", { json: body }, options),
     beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
     endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
+    whatIf: async (body = {}, options = {}) =>
+      (await import("./past-calls.ts")).askWhatIf(caller, body, options),
   } satisfies Partial<PresentClient>;
 }
 

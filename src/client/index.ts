@@ -29,6 +29,7 @@ export type {
   SubmitOptions,
   WhyOptions,
 } from "./call-options.ts";
+export type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 export type { AsOf, MomentRoute } from "../protocol/past/as-of.ts";
 export type { AnyItem, AnyView, PastView } from "../protocol/past/moment-views.ts";
 export type { NamesPage } from "./data-calls.ts";

@@ -7,6 +7,7 @@
 import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { atHeader, isMomentRoute, parseWhen, type AsOf } from "../protocol/past/as-of.ts";
 import { pastLimits } from "../protocol/past/past-limits.ts";
+import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { Caller, CallOptions, CallRequest } from "./calls.ts";
 import type { At } from "./call-options.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
@@ -64,6 +65,25 @@ export async function askPast<T>(
   });
   if (answer.asOf) onAsOf?.(answer.asOf);
   return answer;
+}
+
+export function askWhatIf(
+  caller: Caller,
+  body: WhatIfInput,
+  options: CallOptions,
+): Promise<WhatIfView> {
+  const [method, path] = addresses.whatIf;
+  const sent = { headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+  const request = { method, path, ...sent, silenceMs: pastLimits.pastAnswerMs + marginMs };
+  let master = "";
+  return askAnyMaster(caller, request, options, {
+    inspect: (from) => void (master = from),
+    // Responses are trusted and not validated.
+    read: async (_, response) => JSON.parse(await response.text()) as WhatIfView,
+  }).catch((error: unknown) => {
+    const isOld = error instanceof SkeinError && error.message.startsWith("There is no route");
+    throw isOld ? cannotLookBack(master) : error;
+  });
 }
 
 function noMoments(name: keyof typeof addresses): SkeinError {

@@ -56,6 +56,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   serviceWhy: ["GET", "/v1/services/:service/why"],
   setService: ["PATCH", "/v1/services/:service"],
   removeService: ["DELETE", "/v1/services/:service"],
+  whatIf: ["POST", "/v1/what-if"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],

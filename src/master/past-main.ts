@@ -21,6 +21,9 @@ const answers: Answers = {
   arrivals: readArrivals,
   span: countSpan,
   read: readMoment,
+  // Other questions need not wait for the code of placement to load.
+  whatIf: async (moments, input) =>
+    (await import("./past/replay/what-if.ts")).whatIf(moments, input),
   waited,
   async moment(moments, when) {
     const { state, asOf } = await moments.at(when);

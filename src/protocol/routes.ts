@@ -12,6 +12,7 @@ import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { incidentRoutes } from "./past/incident-routes.ts";
 import { drillRoutes } from "./past/drill-routes.ts";
+import { whatIfRoutes } from "./past/what-if-routes.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
@@ -468,6 +469,7 @@ export const routes = {
   ...scheduleRoutes,
   ...poolRoutes,
   ...drillRoutes,
+  ...whatIfRoutes,
   ...pictureRoutes,
   ...incidentRoutes,
   ...tokenRoutes,

@@ -138,11 +138,11 @@ function rateOf(text: string): Rate | null {
   return text === "none" ? null : parseRate(text, "--rate");
 }
 
-function weightOf(text: string): number {
+export function weightOf(text: string, flag = "--weight"): number {
   const weight = Number(text) * 1_000;
   if (text.trim() !== "" && Number.isFinite(weight) && weight >= 1) return Math.round(weight);
   throw usageError(
-    `--weight: "${text}" is not a valid weight.`,
+    `${flag}: "${text}" is not a valid weight.`,
     "Write a number above 0: 1, 2, 0.5.",
   );
 }

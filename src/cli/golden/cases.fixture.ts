@@ -58,6 +58,16 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("serve square.ts --route http://example.com"),
     line("serve square.ts --env DATABASE_URL"),
   ],
+  "what-if": [
+    line("what-if --since 8h --workers +4"),
+    line("what-if --workers -2"),
+    line("what-if --queue film:weight=3,running-max=8"),
+    line("what-if"),
+    line("what-if --workers 4"),
+    line("what-if --queue film"),
+    line("what-if --queue film:weight=0"),
+    line("what-if --since tomorrow"),
+  ],
   schedule: [line("schedule")],
   "schedule set": [
     line("schedule set nightly --cron '30 2 * * *' --timezone Europe/Berlin -- /srv/nightly.sh"),

@@ -19,6 +19,7 @@ import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
 import { incidentRoutes } from "./incidents.fixture.ts";
+import { whatIfRoutes } from "./what-if.fixture.ts";
 import { scheduleRoutes } from "./schedules.fixture.ts";
 import { serviceRoutes } from "./services.fixture.ts";
 import { tokenRoutes } from "./tokens.fixture.ts";
@@ -55,6 +56,7 @@ beforeAll(async () => {
       ...dataRoutes,
       ...scheduleRoutes,
       ...incidentRoutes,
+      ...whatIfRoutes,
       ...serviceRoutes(() => places.fake.url),
       ...withFlows(worldRoutes(() => places.fake.url)),
     }),

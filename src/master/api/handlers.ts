@@ -42,6 +42,7 @@ import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
 import { handleLogs } from "./logs/task-logs.ts";
 import { handleMoment } from "./past/handle-moment.ts";
+import { handleWhatIf } from "./past/what-if.ts";
 import { handleErrors } from "./pictures/errors.ts";
 import { handleGraph } from "./pictures/graph.ts";
 import { handleGrid } from "./pictures/grid.ts";
@@ -116,6 +117,7 @@ export function createHandlers(
     setQueue: handleSetQueue,
     overview: () => handleOverview(overview),
     series: handleSeries,
+    whatIf: handleWhatIf,
 
     ...serviceHandlers,
     ...scheduleHandlers,

@@ -3,6 +3,7 @@
 
 import type { Problem } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
+import type { WhatIfQuestion, WhatIfView } from "../../protocol/past/what-if-routes.ts";
 import type { MomentAnswer, MomentRead, Waited, WaitedQuestion } from "./read-questions.ts";
 import type { Arrival, SpanFacts, SpanQuestion } from "./incident-facts.ts";
 
@@ -11,6 +12,8 @@ export interface Questions {
   span: { input: SpanQuestion; answer: SpanFacts };
   /** Answers a route for a moment. */
   read: { input: MomentRead; answer: MomentAnswer };
+  /** Replays a span. */
+  whatIf: { input: WhatIfQuestion; answer: WhatIfView };
   /** Says what a task waited for. */
   waited: { input: WaitedQuestion; answer: Waited };
   /** Rebuilds a moment. The digest tells whether two masters agree on it. */

@@ -54,9 +54,23 @@ export const pastLimits = {
   reportCountMs: 10_000,
 
   // Replays.
+  /** The span of a replay, unless it is given. */
+  replaySpanMs: 86_400_000,
+  /** Retries count as tasks, and changes of workers, queues and schedules count as jobs. */
   replayTasksMax: 1_000_000,
+  replayJobsMax: 100_000,
+  /** A replay gives up after this, so that it can name a shorter span before its process is ended. */
+  replayMs: 50_000,
+  /** A job that comes this soon after the end of its program's last one is taken to have waited for it. */
+  replayFollowMs: 1_000,
+  /** An answer has the numbers of this many queues. */
+  replayQueuesMax: 20,
   /** A change is not shown if the replay without it differs from reality by more than this share. */
   replayErrorShare: 0.1,
+  /** Other numbers of workers are not shown if autoscaled machines did more than this share of the work. */
+  replayAutoscaledShare: 0.1,
+  /** Nor are they if more than this share of the time on slots was overhead. */
+  replayOverheadShare: 0.5,
 
   // Drills and waits.
   /** How long `skein status --wait` waits by default. */

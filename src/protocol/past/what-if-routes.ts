@@ -4,10 +4,12 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import type { Route } from "../route.ts";
+import type { When } from "./as-of.ts";
 import { when } from "./when-field.ts";
 
 /** The numbers of one run of a load. */
 const runSchema = z.object({
+  /** The tasks that ran to their end. Only those count that really did so within the span. */
   tasks: z.int(),
   /** When the last task ended, and how long that was after the work began. */
   ended: z.string(),
@@ -15,6 +17,10 @@ const runSchema = z.object({
   waitMedianMs: z.number(),
   /** The share of the workers' cpus that was in use, from 0 to 1. */
   cpuShare: z.number(),
+  /** The same for the queues with the most tasks. */
+  queues: z.array(
+    z.object({ name: z.string(), tasks: z.int(), ended: z.string(), waitMedianMs: z.number() }),
+  ),
 });
 
 const whatIfSchema = z.object({
@@ -38,6 +44,7 @@ const whatIfBody = z.strictObject({
     .record(
       name,
       z.strictObject({
+        /** In thousandths, as in the settings of a queue. */
         weight: z.int().min(1).max(1_000_000).optional(),
         runningMax: z.int().min(0).optional(),
       }),
@@ -45,6 +52,10 @@ const whatIfBody = z.strictObject({
     .optional(),
 });
 export type WhatIfInput = z.input<typeof whatIfBody>;
+export type WhatIfQuestion = Omit<WhatIfInput, "since" | "until"> & {
+  readonly since?: When | undefined;
+  readonly until?: When | undefined;
+};
 
 export const whatIfRoutes = {
   whatIf: {

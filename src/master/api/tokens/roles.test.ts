@@ -79,6 +79,7 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/services/:service": "SOAC",
   "GET /v1/incidents": people,
   "GET /v1/report": people,
+  "POST /v1/what-if": "SOAC",
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",
@@ -188,7 +189,8 @@ test.each(Object.entries(table))(
     expect(stateOf(world)).toEqual(before);
     // A read may lack its query or its file, and this cluster has no standby and no lost worker.
     const conflicts = /step-down|task\/retry|DELETE \/v1\/workers|leave/.test(route) ? [409] : [];
-    const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
+    const isRead = route.startsWith("GET") || route === "POST /v1/what-if";
+    const admitted = [101, 200, 201, ...(isRead ? [400, 404] : conflicts)];
     for (const [who, caller] of Object.entries(callers).filter(([one]) => allowed.includes(one))) {
       await keepAsOwner(route);
       expect(admitted, who).toContain(await statusOf(route, caller));
@@ -231,6 +233,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
   const bodies: Record<string, object> = {
     "PUT /v1/payloads/:hash": bytes,
     "POST /v1/probe": json({}),
+    "POST /v1/what-if": json({}),
     "POST /v1/worker-logs": bytes,
     "POST /v1/jobs": json({ spec: commandSpec, inputs: [1] }),
     "PUT /v1/jobs/:job/parts/:part": { body: "1\n2\n", type: "application/x-ndjson" },

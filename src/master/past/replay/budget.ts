@@ -1,0 +1,51 @@
+// Bounds a replay in tasks, in memory and in time. Each refusal names a span that would fit.
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import type { Size } from "./recorder.ts";
+
+export type ReplayLimits = Readonly<
+  Record<"replayTasksMax" | "replayJobsMax" | "replayMs", number>
+>;
+
+/** The history is read once and replayed twice. This share of what one pass managed leaves time for all three. */
+const safeShare = 0.25;
+
+export class Budget {
+  readonly #limits: ReplayLimits;
+  readonly #now: () => number;
+  readonly #began: number;
+
+  constructor(now: () => number, limits: ReplayLimits = pastLimits) {
+    this.#limits = limits;
+    this.#now = now;
+    this.#began = now();
+  }
+
+  /** Up to `fitWall`, the span was small enough. */
+  checkSize({ tasks, jobs }: Size, sinceWall: number, fitWall: number): void {
+    const { replayTasksMax, replayJobsMax } = this.#limits;
+    if (tasks <= replayTasksMax && jobs <= replayJobsMax) return;
+    const [most, what] =
+      tasks > replayTasksMax ? [replayTasksMax, "tasks"] : [replayJobsMax, "jobs"];
+    const message = `That span has more than the ${most.toLocaleString("en-US")} ${what} that a replay takes.`;
+    throw tooLarge(message, sinceWall, fitWall);
+  }
+
+  /** `reachedWall` says how far into the span the current pass has come. */
+  checkTime(sinceWall: number, reachedWall: number): void {
+    const { replayMs } = this.#limits;
+    if (this.#now() - this.#began <= replayMs) return;
+    const message = `Replaying that span takes longer than the ${replayMs / 1_000} s that a replay gets.`;
+    throw tooLarge(message, sinceWall, sinceWall + safeShare * (reachedWall - sinceWall));
+  }
+}
+
+function tooLarge(message: string, sinceWall: number, fitWall: number): SkeinError {
+  const [since, until] = [sinceWall, fitWall].map((wall) => new Date(wall).toISOString());
+  const hint =
+    fitWall > sinceWall
+      ? `Ask for a shorter span, such as: --since ${since} --until ${until}`
+      : "Ask for a span that begins at another time, when less work was waiting.";
+  return new SkeinError("too_large", message, { hint });
+}

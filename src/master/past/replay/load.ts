@@ -1,0 +1,175 @@
+// What a replay takes from the history, and what the core decides again (X20).
+
+import type { Entry, EntryKind } from "../../../core/entry.ts";
+import type { Request } from "../../../core/machine.ts";
+import type { JobId } from "../../../protocol/ids.ts";
+import type { JobSpec, WorkerInfo } from "../../../protocol/model.ts";
+
+/** The entries that can hold load. Of `jobStopping`, for example, only a person's cancel is load. */
+const loadKinds = [
+  // What people and programs asked for.
+  "jobCreated",
+  "partAdded",
+  "jobClosed",
+  "jobStopping",
+  "swept",
+  "answered",
+  "keyNoted",
+  "queueSet",
+  "serviceSet",
+  // A schedule comes due when it came due. The core decides again whether a run starts.
+  "scheduleChanged",
+  "scheduleFired",
+  // The core refuses some requests without these. A run of a schedule needs its owner's token.
+  "featureLevel",
+  "tokenMade",
+  "tokenEnded",
+  // Workers come and go.
+  "workerRegistered",
+  "workerChanged",
+  "workerLost",
+  // What the tasks did, and how long that took.
+  "outcomes",
+  "attemptFailed",
+  "memberEnded",
+  "roundEnded",
+  "childAdded",
+  "lent",
+] as const satisfies readonly EntryKind[];
+
+const consequenceKinds = [
+  // The core decides these again.
+  "assigned",
+  "unassigned",
+  "released",
+  "reported",
+  "reserved",
+  "woken",
+  "asking",
+  "claimed",
+  "startedOver",
+  "childrenLeft",
+  "roundStarted",
+  "gangReserved",
+  "replicaChanged",
+  "braked",
+  "workerForgotten",
+  "retired",
+  "forgotten",
+  "keysForgotten",
+  "payloadsFreed",
+  "resultsFreed",
+  "troubleSet",
+  // A replay has one leader, whose time stands still while no master led.
+  "elected",
+  "resigned",
+  "renewed",
+  "masterJoined",
+  "masterLeft",
+  // These do not change when a task runs, since a replay has no data.
+  "nameSet",
+  "stepSaved",
+  "asked",
+  "keyed",
+  "moved",
+  "digest",
+  "snapshotTaken",
+  "trimmed",
+] as const satisfies readonly EntryKind[];
+
+export type LoadEntry = Extract<Entry, { kind: (typeof loadKinds)[number] }>;
+type ListedKind = LoadEntry["kind"] | (typeof consequenceKinds)[number];
+
+const consequences: ReadonlySet<ListedKind> = new Set(consequenceKinds);
+
+/** This compiles only if every kind of entry stands in one of the two lists. */
+export function isLoad(entry: Entry): entry is LoadEntry {
+  return !consequences.has(entry.kind);
+}
+
+export interface Load {
+  /** The jobs that had not ended when the span began, and all later ones. Versions of services are left out. */
+  readonly jobs: Map<JobId, JobLoad>;
+  /** In the order of the history. */
+  readonly arrivals: Arrival[];
+  /** Task name → the average of its successful attempts in ms. The name "" has the average of all tasks. */
+  readonly averages: Map<string, number>;
+  /** How long a running attempt kept its slot after its cancel, on average. */
+  cancelMs: number;
+}
+
+/** Something that reached the leader from outside. All times of a load are cluster times. */
+export type Arrival = { readonly time: number } & (
+  | { readonly kind: "job"; readonly job: JobLoad }
+  | { readonly kind: "request"; readonly request: Request }
+  /** An entry that no other decision depends on, so that it can be repeated as it is. */
+  | { readonly kind: "entry"; readonly entry: Entry }
+  | { readonly kind: "worker"; readonly info: WorkerInfo; readonly entry: WorkerEntry }
+  | { readonly kind: "due"; readonly wall: number; readonly entry: EntryOf<"scheduleFired"> }
+);
+
+export type EntryOf<Kind extends EntryKind> = Extract<Entry, { kind: Kind }>;
+export type WorkerEntry = EntryOf<"workerRegistered" | "workerChanged" | "workerLost">;
+
+export interface JobLoad {
+  readonly id: JobId;
+  readonly spec: JobSpec;
+  readonly createdTime: number;
+  /** A schedule made it, so the core makes it again. */
+  isFired: boolean;
+  /** A job that it needs had failed before it came. */
+  isDoomed: boolean;
+  /** Set if its program waited for other jobs before it sent this one (X22). */
+  follows?: Following | undefined;
+  /** Its parts, its close and its cancels. */
+  readonly changes: JobChange[];
+  /** Task → the times at which a person let it try again. */
+  answers?: Map<number, number[]>;
+  /** By task: its first run. */
+  readonly runs: (Run | undefined)[];
+  /** The average of its successful attempts, if it had any. */
+  averageMs?: number;
+}
+
+export interface Following {
+  /** The job comes `pauseMs` after all of these jobs have done that. */
+  readonly what: "submitted" | "ended";
+  readonly jobs: readonly JobId[];
+  readonly pauseMs: number;
+}
+
+export type JobChange = { readonly afterMs: number } & (
+  | { readonly kind: "part"; readonly part: number; readonly count: number }
+  | { readonly kind: "close" | "cancel" }
+  | { readonly kind: "cancelTask"; readonly task: number }
+);
+
+/** It happens `ms` after the step before it, and after `awaits` of the children that the attempt waits for have ended. */
+export interface Delay {
+  readonly awaits: number;
+  readonly ms: number;
+}
+
+export interface Step extends Delay {
+  readonly kind: "submit" | "wait";
+  readonly child: JobId;
+}
+
+/** An attempt that ended by itself. Its delay is that of its end. */
+export interface Run extends Delay {
+  ms: number;
+  /** The part of its time on a slot in which its code did not run. */
+  overheadMs: number;
+  /** Its end reason. */
+  readonly code: number;
+  readonly steps: readonly Step[];
+  /** The task's next run. */
+  next: Run | undefined;
+}
+
+export const noSteps: readonly Step[] = [];
+
+/** A job's own average is the best guess. A task that never succeeded gets that of all tasks. */
+export function averageMs({ averages, jobs }: Load, id: JobId, name: string): number {
+  return jobs.get(id)?.averageMs ?? averages.get(name) ?? averages.get("") ?? 0;
+}

@@ -1,0 +1,71 @@
+// Services in a replay. What people and the scaling policy asked for is load, and the core places the replicas
+// again. Calls are not journaled, so a virtual replica is ready at once, has no calls, and only takes room.
+
+import { decide, type Request } from "../../../core/machine.ts";
+import { needsRoom, replicasOf } from "../../../core/services/replicas.ts";
+import type { State } from "../../../core/state.ts";
+import type { Turn } from "../../../core/turn.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { EntryOf } from "./load.ts";
+import { report } from "./virtual-report.ts";
+
+/** The request that has led to this entry, if the core did not make the change by itself. */
+export function serviceRequest(
+  state: State,
+  { record, change }: EntryOf<"serviceSet">,
+): Request | undefined {
+  const { name, by, namespace, replicas } = record;
+  const asker = { name, by, anyOwner: true, key: null };
+  const set = { kind: "setService", namespace, id: "", ...asker } as const;
+  switch (change.kind) {
+    case "deployed": {
+      const job = state.jobs.get(record.versions.at(-1)?.job ?? 0);
+      if (!job) return undefined;
+      const { code, needs, serves } = job.spec;
+      const version = { code, needs, stopFirst: serves?.stopFirst, restart: true };
+      return { ...set, id: job.id, change: { ...version, replicas } };
+    }
+    case "rolledBack":
+      return { ...set, change: { version: change.version, replicas } };
+    // A virtual replica never fails, so a deploy that failed is taken back.
+    case "failed":
+      if (record.current === 0) return { kind: "scaleService", name, wanted: 0, why: "" };
+      return { ...set, change: { version: record.current } };
+    case "set":
+      return { ...set, change: { replicas } };
+    case "scaled":
+      return { kind: "scaleService", name, wanted: replicas.wanted, why: change.why };
+    case "removing":
+      return { kind: "removeService", ...asker };
+    case "promoted":
+    case "replacing":
+    case "removed":
+    case "noted":
+      return undefined;
+  }
+}
+
+const nowhere = { local: "", via: "", pin: "" };
+
+/** Says for the workers and the gateways what has become of a service's replicas. */
+export function answerReplicas(turn: Turn, name: string): void {
+  const service = turn.state.services.get(name);
+  if (!service) return;
+  for (const { job, task, attempt, state, worker } of replicasOf(turn.state, service)) {
+    if (!worker) continue;
+    const replica = { job: job.number, task, attempt };
+    if (state === "starting" || state === "sick") {
+      const replicas = [{ ...replica, state: "ready", place: nowhere, functions: [] } as const];
+      const { incarnation } = worker.info;
+      decide(turn, { kind: "serving", worker: worker.number, incarnation, replicas });
+    } else if (state === "leaving") decide(turn, { kind: "replicasIdle", replicas: [replica] });
+    else if (state === "stopping") {
+      report(turn, worker, [{ ...replica, code: endReasons.unwanted.code, micros: 0 }]);
+    }
+  }
+}
+
+export function replicasWithoutRoom(state: State): number {
+  const all = [...state.services.values()].flatMap((service) => replicasOf(state, service));
+  return all.filter(needsRoom).length;
+}

@@ -1,0 +1,120 @@
+// Sends the jobs of a load to the core again, for people, programs, parents and schedules.
+
+import { decide } from "../../../core/machine.ts";
+import { isAsking } from "../../../core/marks/asks.ts";
+import type { Job, State } from "../../../core/state.ts";
+import type { Turn } from "../../../core/turn.ts";
+import type { AttemptName } from "../../../core/work/flow.ts";
+import type { JobId } from "../../../protocol/ids.ts";
+import { Milestones, type Agenda } from "./agenda.ts";
+import type { Arrival, JobChange, JobLoad, Load } from "./load.ts";
+
+export class VirtualClients {
+  readonly submitted = new Milestones();
+  readonly ended = new Milestones();
+  readonly #state: State;
+  readonly #load: Load;
+  readonly #agenda: Agenda;
+  /** How jobs have ended. A job may have left the state before another one comes after it. */
+  readonly #ends = new Map<JobId, string>();
+  /** "job/task" → the answers that the task has had. */
+  readonly #answered = new Map<string, number>();
+
+  constructor(state: State, load: Load, agenda: Agenda) {
+    this.#state = state;
+    this.#load = load;
+    this.#agenda = agenda;
+    for (const job of state.jobs.values()) {
+      if (job.ended !== "") this.jobEnded(job);
+      else this.#created(job.id, job.createdTime);
+      if (job.flow?.asking) this.asking({ job: job.number, first: 0, count: job.tasks.count });
+    }
+  }
+
+  /** Plans the submit of a job that a person or a program sent. */
+  expect(job: JobLoad): void {
+    const { follows, spec } = job;
+    if (job.isFired) return;
+    // A program can name a job only when it has its id.
+    const named = spec.after.map((one) => one.job).filter((id) => this.#load.jobs.has(id));
+    const sendAt = (time: number) =>
+      this.submitted.after(named, () => this.#agenda.at(time, (turn) => this.submit(turn, job)));
+    if (!follows) return sendAt(job.createdTime);
+    this[follows.what].after(follows.jobs, (time) => sendAt(time + follows.pauseMs));
+  }
+
+  submit(turn: Turn, { id, spec, isDoomed }: JobLoad, from?: AttemptName): void {
+    // An earlier attempt of the parent has made this child.
+    if (this.submitted.has(id)) return;
+    const endOf = (other: JobId) => this.#ends.get(other) ?? (isDoomed ? "failed" : "succeeded");
+    const archived = new Map(spec.after.map(({ job }) => [job, endOf(job)]));
+    const inherits = { queue: false, priority: false };
+    const parent = from && { ...from, body: id, inherits, outlive: false, waits: false };
+    const rest = { open: true, parts: [], key: null, strictQueues: false };
+    const answer = decide(turn, { kind: "submit", id, spec, archived, parent, ...rest });
+    if (answer.ok && answer.isNew) this.#created(id, turn.time);
+    else this.#neverRuns(id, turn.time);
+  }
+
+  /** The calendar knows only the times that the entry has recorded. */
+  fire(turn: Turn, { entry, wall }: Extract<Arrival, { kind: "due" }>): void {
+    const { name, run } = entry;
+    const id = typeof run === "string" ? run : `${name}@${entry.wall}`;
+    const calendar = { after: () => entry.nextWall, latest: () => entry.wall, text: String };
+    const answer = decide({ ...turn, wall }, { kind: "fire", name, id, calendar });
+    if (answer.ok && answer.outcome === "started") this.#created(id, turn.time);
+    else this.#neverRuns(id, turn.time);
+  }
+
+  #created(id: JobId, time: number): void {
+    for (const change of this.#load.jobs.get(id)?.changes ?? []) {
+      this.#agenda.at(time + change.afterMs, (turn) => changeJob(turn, id, change));
+    }
+    this.submitted.reach(id, time);
+  }
+
+  /** Whoever waits for a job that was skipped or refused goes on. */
+  #neverRuns(id: JobId, time: number): void {
+    this.submitted.reach(id, time);
+    this.ended.reach(id, time);
+  }
+
+  jobEnded({ id, ended, endedTime }: Job): void {
+    this.#ends.set(id, ended);
+    this.ended.reach(id, endedTime);
+  }
+
+  /** A person answers when they did, or at once if the task asks later than it really did. */
+  asking({ job: number, first, count }: { job: number; first: number; count: number }): void {
+    const job = this.#state.jobs.get(number);
+    const answers = job && this.#load.jobs.get(job.id)?.answers;
+    for (let task = first; answers && task < first + count; task++) {
+      const before = this.#answered.get(`${number}/${task}`) ?? 0;
+      const time = answers.get(task)?.[before];
+      if (time === undefined || !isAsking(job, task)) continue;
+      this.#answered.set(`${number}/${task}`, before + 1);
+      const answer = { kind: "answer", job: number, first: task, count: 1, key: null } as const;
+      this.#agenda.at(time, (turn) => decide(turn, answer));
+    }
+  }
+}
+
+/** The core refuses a change that no longer makes sense, such as a part of a job that has been stopped. */
+function changeJob(turn: Turn, id: JobId, change: JobChange): unknown {
+  const job = turn.state.jobNumbers.get(id) ?? 0;
+  switch (change.kind) {
+    case "part":
+      return decide(turn, { kind: "part", job, part: change.part, input: inputs(change.count) });
+    case "close":
+      return decide(turn, { kind: "close", job, parts: null });
+    case "cancel":
+      return decide(turn, { kind: "cancelJob", job, reason: "cancelled" });
+    case "cancelTask":
+      return decide(turn, { kind: "cancelTask", job, task: change.task });
+  }
+}
+
+/** No task really runs, so the real inputs would only take memory. */
+function inputs(count: number) {
+  return { bytes: new TextEncoder().encode("0\n".repeat(count)), count, sum: 0, payloads: [] };
+}
