@@ -6,6 +6,7 @@
  * `npm run bench -- calls …`: calls to services, beside nginx and during faults (calls/main.ts).
  * `npm run bench -- work …`: flows beside BullMQ, schedules and gangs (work/main.ts).
  * `npm run bench -- replay …`: what-if against real second runs (replay/main.ts).
+ * `npm run bench -- past …`: answers about the past, and what they cost a working cluster (past/main.ts).
  * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
@@ -19,6 +20,7 @@ import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
 import { runGoals } from "./goals.ts";
 import { runReplay } from "./replay/main.ts";
+import { runPast } from "./past/main.ts";
 import { runWork } from "./work/main.ts";
 
 const suite = new Map([
@@ -28,6 +30,7 @@ const suite = new Map([
   ["calls", runCalls],
   ["work", runWork],
   ["replay", runReplay],
+  ["past", runPast],
   ["failover", runFailover],
   ["dashboard", runDashboard],
   ["commands", runCommands],

@@ -10,13 +10,23 @@ export async function ratioOfRates(
   first: Rate,
   second: Rate,
 ): Promise<Omit<Row, "what" | "goal">> {
-  const pairs: [number, number][] = [];
-  for (let round = 0; round < rounds; round++) {
-    const early = round % 2 === 1 ? await second() : undefined;
-    pairs.push([await first(), early ?? (await second())]);
-  }
+  const pairs = await inPairs(rounds, first, second);
   const samples = pairs.map(([a, b]) => a / b);
   const side = (at: 0 | 1) => figure(median(pairs.map((pair) => pair[at])));
   const note = `${side(0)} and ${side(1)} a second; ${rounds === 1 ? "one pair" : `${rounds} pairs`}`;
   return { value: median(samples), unit: "×", note, samples };
+}
+
+/** Runs both in each round. The order alternates. */
+export async function inPairs<Result>(
+  rounds: number,
+  first: () => Promise<Result>,
+  second: () => Promise<Result>,
+): Promise<[Result, Result][]> {
+  const pairs: [Result, Result][] = [];
+  for (let round = 0; round < rounds; round++) {
+    const early = round % 2 === 1 ? await second() : undefined;
+    pairs.push([await first(), early ?? (await second())]);
+  }
+  return pairs;
 }

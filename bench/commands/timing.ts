@@ -27,7 +27,7 @@ export async function timeInTurns(starts: readonly Start[], rounds: number): Pro
   return times;
 }
 
-async function timeOf({ argv, env }: Start): Promise<Spent> {
+export async function timeOf({ argv, env }: Start): Promise<Spent> {
   const cpuBefore = childrenCpuMs();
   const began = performance.now();
   const child = spawn(process.execPath, argv, { env, stdio: "ignore" });

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import type { StatusView } from "../../src/protocol/views.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll } from "./ask.ts";
 
@@ -21,6 +22,17 @@ test("a data directory of the first version opens whole, and its cluster goes on
   for (const [question, answer] of Object.entries(before)) {
     expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
   }
+
+  // The first version's history begins at batch 1, so all of its moments can be rebuilt.
+  const headers = { authorization: `Bearer ${cluster.token}` };
+  const past = async (at: number) =>
+    (await fetch(`${cluster.url}/v1/status?at=${at}`, { headers })).json() as Promise<StatusView>;
+  const { journal, jobs, history } = (await cluster.masters[0]?.status()) ?? {};
+  expect(history?.batch).toBe(1);
+  expect((await past(1)).jobs).toEqual({ unfinished: 0, finished: 0 });
+  const last = await past(journal?.index ?? 0);
+  expect(last.jobs).toEqual(jobs);
+  expect(last).not.toHaveProperty("asOf.contradiction");
 
   cluster.startWorker("new");
   await using skein = await cluster.connect();
