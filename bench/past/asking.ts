@@ -17,7 +17,7 @@ export async function ask<Answer>(
 
 /** Ends the process of the past, the master's only child, so that the next question is a first one. */
 export async function endPastProcess(cluster: ProcessCluster): Promise<void> {
-  for (const pid of descendantsOf(cluster.master.pid ?? 0)) {
+  for (const pid of descendantsOf(cluster.master.pid ?? 0).slice(1)) {
     process.kill(pid, "SIGKILL");
     await until(() => hasEnded(pid));
   }
