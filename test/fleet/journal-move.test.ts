@@ -113,6 +113,16 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     const { journal: shown, survives } = await clientOf(master).status();
     expect(shown).toMatchObject({ engine: "etcd", id: journal.journalId });
     expect(survives).toContain("the snapshot is on one machine only");
+    // The history goes on across the move.
+    const headers = { authorization: `Bearer ${master.token}` };
+    for (const batch of [1, index, shown.index]) {
+      const past = await fetch(`${master.url}/v1/status?at=${batch}`, { headers });
+      expect(await past.json()).toHaveProperty("asOf", {
+        batch,
+        time: expect.any(String),
+        recorded: expect.any(String),
+      });
+    }
   });
 
   test("etcd gets nothing if SQLite cannot be closed", async () => {

@@ -13,6 +13,7 @@ import type { Log } from "../../lib/log.ts";
 import { runnableFile } from "../../lib/thread.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { processFile } from "./process-file.ts";
 import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
 
 export interface PastAskerOptions {
@@ -118,8 +119,8 @@ export class PastAsker {
   }
 
   #start(): ChildProcess {
-    const { main = new URL("../past-main.ts", import.meta.url), log } = this.#options;
-    const child = fork(runnableFile(main), [], {
+    const { main, log } = this.#options;
+    const child = fork(main ? runnableFile(main) : processFile(), [], {
       // The master's environment may hold the cluster's token and the journal's password.
       env: { LD_LIBRARY_PATH: process.env["LD_LIBRARY_PATH"] },
       execArgv: [],
