@@ -1,11 +1,11 @@
 // `--at` as a user types it, against a real master whose present differs from the moment in every respect.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { until } from "../../../test/processes/tools.ts";
-import { startTestCluster, type TestCluster } from "../../testing/cluster.ts";
-import { fakeCluster, fakeIo, page, wordsOf } from "../fakes.fixture.ts";
-import { runCli } from "../program.ts";
-import { LookBack } from "./look-back.ts";
+import { until } from "../processes/tools.ts";
+import { startTestCluster, type TestCluster } from "../../src/testing/cluster.ts";
+import { fakeCluster, fakeIo, page, wordsOf } from "../../src/cli/fakes.fixture.ts";
+import { runCli } from "../../src/cli/program.ts";
+import { LookBack } from "../../src/cli/past/look-back.ts";
 
 let cluster: TestCluster;
 let job = "";
