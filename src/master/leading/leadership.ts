@@ -309,10 +309,10 @@ export class Leadership {
    * resigns all the same, so that the history tells a stop from a crash (X16).
    */
   leave(done: () => void): void {
-    const { loop, live } = this.#ports;
+    const { loop } = this.#ports;
     this.#leaving = true;
     loop.withdraw();
-    const hasStandby = live().some(({ doubts }) => doubts === 0);
+    const hasStandby = this.#ports.live().some(({ doubts }) => doubts === 0);
     if (loop.leads && !hasStandby) loop.resign(null, () => done());
     else this.stepDown(null, () => done());
   }
