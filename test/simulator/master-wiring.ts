@@ -42,10 +42,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
     loop,
     identity,
-    look: (done) => {
-      const asked = clock.now();
-      tail.look(() => done(tail.answeredAt >= asked));
-    },
+    look: (done) => lookNow(life, tail, done),
     headAt: () => tail.headAt,
     live: () => peers.live(),
     leaderCutMs: () => peers.leaderCutMs(),
@@ -101,6 +98,11 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
   };
   return parts;
+}
+
+function lookNow(life: MasterLife, tail: JournalTail, done: (answered: boolean) => void): void {
+  const asked = life.process.clock.now();
+  tail.look(() => done(tail.answeredAt >= asked));
 }
 
 function headTermFor({ journal }: MasterLife) {
